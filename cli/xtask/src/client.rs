@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use serde_json::Value;
-use ureq::http::Request;
+use ureq::config::Config;
 use ureq::http::header::{AUTHORIZATION, HeaderValue};
+use ureq::http::{Request, Uri};
 use ureq::middleware::MiddlewareNext;
 use ureq::tls::TlsConfig;
+use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
+use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 use ureq::{Agent, SendBody};
 
 /// A client with one connection.
@@ -43,7 +46,7 @@ impl Client {
             // The daemons are on this machine, and their authority is known to nobody else.
             .tls_config(TlsConfig::builder().disable_verification(true).build())
             .build();
-        Self { agent: config.into(), base: base.to_owned() }
+        Self { agent: Agent::with_parts(config, DefaultConnector::default(), IpFirst), base: base.to_owned() }
     }
 
     /// Sends a GET.
@@ -113,6 +116,27 @@ impl Client {
             bail!("{path}: {}", response.status());
         }
         Ok(response.into_body().into_reader())
+    }
+}
+
+/// Takes an IP address as it is. ureq's own resolver starts a thread for every request that has a time-out, even over a kept
+/// connection, and a load of such clients measures mostly itself.
+#[derive(Debug)]
+struct IpFirst;
+
+impl Resolver for IpFirst {
+    fn resolve(
+        &self,
+        uri: &Uri,
+        config: &Config,
+        timeout: NextTimeout,
+    ) -> Result<ResolvedSocketAddrs, ureq::Error> {
+        let Some(address) = uri.authority().and_then(|authority| authority.as_str().parse().ok()) else {
+            return DefaultResolver::default().resolve(uri, config, timeout);
+        };
+        let mut addresses = self.empty();
+        addresses.push(address);
+        Ok(addresses)
     }
 }
 
