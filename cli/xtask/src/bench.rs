@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use clap::{Args, ValueEnum};
-use report::{Measurement, Report};
+use report::Report;
 
 use crate::dev_cluster::DevCluster;
 use crate::process;
@@ -126,7 +126,6 @@ impl Extent {
     }
 }
 
-const CLIENTS: [usize; 3] = [1, 64, 256];
 /// Number of clients that create VMs, and of VMs in a request.
 const LOADS: [(usize, usize); 3] = [(64, 1), (8, 50), (8, 100)];
 
@@ -185,7 +184,7 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
         let cluster = DevCluster::up(programs, parent, 3, "simulated")?;
         report.add(memory::daemons(&cluster, "idle", "target < 50")?);
         if writes {
-            measure_writes(&cluster, parent, &extent, report)?;
+            writes::measure(&cluster, parent, extent.write_time, report)?;
         }
         if creates {
             measure_creates(programs, &cluster, &extent, report)?;
@@ -270,35 +269,6 @@ fn measure_creates(
     }
     report.add(memory::daemons(cluster, "after the load", "the log's cache and the window included")?);
     report.add(failover::measure(cluster, extent.kills)?);
-    Ok(())
-}
-
-/// Measures writes of Holm and etcd in turn, so that both meet the machine in the same state.
-fn measure_writes(
-    cluster: &DevCluster,
-    parent: &Path,
-    extent: &Extent,
-    report: &mut Report,
-) -> anyhow::Result<()> {
-    let folder = tempfile::Builder::new().prefix("etcd-").tempdir_in(parent)?;
-    let etcd = etcd::Etcd::start(folder.path())?;
-    if etcd.is_none() {
-        report.note("etcd is not on PATH: there is nothing to compare the writes with".to_owned());
-    }
-    for clients in CLIENTS {
-        let name = format!("Holm, replicated writes, {clients} clients");
-        let holm = load::run(&name, "writes/s", writes::writers(cluster, clients)?, extent.write_time)?;
-        let ours = holm.value;
-        report.add([holm]);
-        if let Some(etcd) = &etcd {
-            let name = format!("etcd, replicated writes, {clients} clients");
-            let theirs = load::run(&name, "writes/s", etcd.writers(clients), extent.write_time)?;
-            let ratio = ours / theirs.value;
-            report.add([Measurement { note: format!("{}; {}", etcd.version, theirs.note), ..theirs }]);
-            let target = if clients == 64 { "target > 1" } else { "" };
-            report.add([Measurement::number(&format!("Holm / etcd, {clients} clients"), "×", ratio, target)]);
-        }
-    }
     Ok(())
 }
 

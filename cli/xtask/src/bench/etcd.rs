@@ -2,6 +2,7 @@
 //! same run.
 
 use std::net::TcpListener;
+use std::ops::Range;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -20,7 +21,7 @@ pub struct Etcd {
     pub version: String,
     /// Base URLs for clients.
     pub endpoints: Vec<String>,
-    _members: Vec<Running>,
+    members: Vec<Running>,
 }
 
 impl Etcd {
@@ -54,12 +55,16 @@ impl Etcd {
             let healthy = || Ok(client.get("/health").ok().filter(|answer| answer["health"] == "true"));
             interrupt::wait_for("etcd to be healthy", Duration::from_secs(30), healthy)?;
         }
-        Ok(Some(Self { version, endpoints, _members: members }))
+        Ok(Some(Self { version, endpoints, members }))
     }
 
-    /// `count` clients, spread over the members.
-    pub fn writers(&self, count: usize) -> Vec<Box<dyn Asker>> {
-        (0..count)
+    pub fn pids(&self) -> Vec<i32> {
+        self.members.iter().map(Running::pid).collect()
+    }
+
+    /// A client for each of `numbers`, which spread them over the members.
+    pub fn writers(&self, numbers: Range<usize>) -> Vec<Box<dyn Asker>> {
+        numbers
             .map(|n| {
                 let client = Client::new(&self.endpoints[n % 3], Duration::from_secs(10));
                 // Keys and values are sent as base64: any eight digits are valid.

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 
+use super::load;
 use super::report::{Measurement, Sample};
 use crate::client::Client;
 use crate::dev_cluster::{DevCluster, DevNode};
@@ -61,7 +62,6 @@ pub fn measure(cluster: &DevCluster, time: Duration) -> anyhow::Result<Vec<Measu
 fn count(node: &DevNode) -> anyhow::Result<Count> {
     let process = procfs::process::Process::new(node.process.pid).context("the daemon has ended")?;
     let written = process.io().context("cannot read what the daemon wrote")?.write_bytes;
-    let stat = process.stat().context("cannot read the daemon's times")?;
     let metrics = Client::new(&node.endpoint(), TIMEOUT).get_bytes("/metrics")?;
     let metrics = String::from_utf8(metrics)?;
     let entries = metrics
@@ -71,6 +71,6 @@ fn count(node: &DevNode) -> anyhow::Result<Count> {
     Ok(Count {
         entries: entries.parse()?,
         written_kib: written as f64 / 1024.0,
-        cpu_s: (stat.utime + stat.stime) as f64 / procfs::ticks_per_second() as f64,
+        cpu_s: load::cpu_s(node.process.pid)?,
     })
 }

@@ -63,7 +63,7 @@ pub fn measure(
     images::write_disk(&image, work.image_mib)?;
     for _ in 0..work.rounds {
         for (at, (cluster, name)) in clusters.into_iter().enumerate() {
-            let writers = writes::writers(cluster, CLIENTS)?;
+            let writers = writes::writers(cluster, 0..CLIENTS)?;
             rates[at].push(load::run(name, "writes/s", writers, work.write_time)?.value);
             copies[at].push(work.image_mib as f64 / copy_time(cluster, &image)?.as_secs_f64());
         }

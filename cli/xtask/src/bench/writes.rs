@@ -1,20 +1,103 @@
 //! Replicated writes through the REST API of three daemons, each one log entry, fsynced by a majority
 //! before it is acknowledged. Clients are spread over the nodes, so two in three writes are forwarded.
 
+use std::ops::Range;
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use anyhow::Context;
 use serde_json::json;
 
-use super::load::Asker;
+use super::etcd::Etcd;
+use super::load::{self, Asker};
+use super::report::{Measurement, Report};
 use crate::client::Client;
 use crate::dev_cluster::DevCluster;
 
-/// `count` clients, spread over the nodes.
+const CLIENTS: [usize; 3] = [1, 64, 256];
+/// Each round moves the clients on by one node, so a single client meets the leader once, whichever node leads.
+const ROUNDS: u32 = 3;
+
+/// Measures writes of Holm and etcd for `time` each, in alternating rounds, so that both meet the machine in the same state.
+///
+/// # Errors
+/// When a write fails.
+pub fn measure(
+    cluster: &DevCluster,
+    parent: &Path,
+    time: Duration,
+    report: &mut Report,
+) -> anyhow::Result<()> {
+    let folder = tempfile::Builder::new().prefix("etcd-").tempdir_in(parent)?;
+    let etcd = Etcd::start(folder.path())?;
+    if etcd.is_none() {
+        report.note("etcd is not on PATH: there is nothing to compare the writes with".to_owned());
+    }
+    let daemons: Vec<i32> = cluster.nodes()?.iter().map(|node| node.process.pid).collect();
+    for clients in CLIENTS {
+        let (mut ours, mut theirs) = (Rounds::default(), Rounds::default());
+        for first in 0..ROUNDS as usize {
+            ours.run(writers(cluster, first..first + clients)?, &daemons, time / ROUNDS).context("Holm")?;
+            if let Some(etcd) = &etcd {
+                theirs
+                    .run(etcd.writers(first..first + clients), &etcd.pids(), time / ROUNDS)
+                    .context("etcd")?;
+            }
+        }
+        let ours = ours.measurement(&format!("Holm, replicated writes, {clients} clients"), time)?;
+        let rate = ours.value;
+        report.add([ours]);
+        if let Some(etcd) = &etcd {
+            let theirs = theirs.measurement(&format!("etcd, replicated writes, {clients} clients"), time)?;
+            let note = format!("target > 1, then 2; {}", etcd.version);
+            let ratio = Measurement::number(
+                &format!("Holm / etcd, {clients} clients"),
+                "×",
+                rate / theirs.value,
+                &note,
+            );
+            report.add([theirs, ratio]);
+        }
+    }
+    Ok(())
+}
+
+/// The rounds of one cluster under one number of clients.
+#[derive(Default)]
+struct Rounds {
+    latencies_ms: Vec<f64>,
+    /// Writes and the servers' processor time, both with the warm-ups.
+    writes: usize,
+    cpu_s: f64,
+}
+
+impl Rounds {
+    fn run(&mut self, writers: Vec<Box<dyn Asker>>, servers: &[i32], time: Duration) -> anyhow::Result<()> {
+        let cpu_s = || servers.iter().map(|pid| load::cpu_s(*pid)).sum::<anyhow::Result<f64>>();
+        let before = cpu_s()?;
+        let answers = load::answers(writers, time)?;
+        self.cpu_s += cpu_s()? - before;
+        self.writes += answers.in_warm_up + answers.latencies_ms.len();
+        self.latencies_ms.extend(answers.latencies_ms);
+        Ok(())
+    }
+
+    fn measurement(self, name: &str, time: Duration) -> anyhow::Result<Measurement> {
+        let rate = load::rate(name, "writes/s", self.latencies_ms, time)?;
+        let cpu_us = self.cpu_s * 1e6 / self.writes as f64;
+        Ok(Measurement {
+            note: format!("{}; {cpu_us:.0} µs of the servers' processor time a write", rate.note),
+            ..rate
+        })
+    }
+}
+
+/// A client for each of `numbers`, which spread them over the nodes.
 ///
 /// # Errors
 /// When the cluster's nodes cannot be read.
-pub fn writers(cluster: &DevCluster, count: usize) -> anyhow::Result<Vec<Box<dyn Asker>>> {
+pub fn writers(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Vec<Box<dyn Asker>>> {
     // Writers of an earlier measurement may have ended between creation and deletion.
     static MEASUREMENTS: AtomicU64 = AtomicU64::new(0);
     let measurement = MEASUREMENTS.fetch_add(1, Ordering::Relaxed);
@@ -24,7 +107,7 @@ pub fn writers(cluster: &DevCluster, count: usize) -> anyhow::Result<Vec<Box<dyn
         Box::new(CreateAndDelete { client, name: format!("load-{measurement}-{n}"), created: false })
             as Box<dyn Asker>
     };
-    Ok((0..count).map(writer).collect())
+    Ok(numbers.map(writer).collect())
 }
 
 /// A flavor created and deleted in turn: both are writes.
