@@ -29,7 +29,12 @@ impl Run {
 
     /// Asks the VMM to pause the guest.
     pub(super) fn pause_for(&mut self, client: u64, limit: Duration, now: Instant) {
+        // The late answer to an earlier client would count for this one, and the guest would run on while its disk is copied.
+        let is_late = self.api.is_pending(&Call::Pause) || self.api.is_pending(&Call::Resume);
         let refusal = match (&self.phase, &self.paused) {
+            (Phase::Running, None) if is_late => {
+                Some("Cloud Hypervisor has not yet ended an earlier pause of the guest: try again")
+            }
             (Phase::Running, None) => None,
             (Phase::Running | Phase::Paused, _) => Some("the guest is paused already"),
             _ => Some("the guest does not run"),
@@ -38,6 +43,7 @@ impl Run {
             let status = Status { error: Some(refusal.to_owned()), ..self.status(now) };
             return self.control.answer(client, &status);
         }
+        self.resume_at = None;
         self.paused = Some(Paused { client, until: now + limit });
         self.api.submit(Call::Pause, now);
     }

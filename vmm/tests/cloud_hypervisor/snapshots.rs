@@ -9,7 +9,7 @@ use holm_vmm::disk_snapshot::{self, Progress};
 use holm_vmm::hypervisor::{Error, InstanceState};
 use holm_vmm::test_guest::Variant;
 
-use crate::rig::{PATIENCE, Rig};
+use crate::rig::{PATIENCE, Rig, signal};
 
 const LONG: Duration = Duration::from_secs(3600);
 
@@ -71,4 +71,23 @@ async fn snapshot_of_a_running_guests_disk_leaves_it_running_and_no_file() {
     assert_eq!(files(), before);
     rig.until(spec.vm, |state| *state == InstanceState::Running).await;
     rig.driver.stop(spec.vm, holm_model::vm::StopMode::Force).await.expect("stopped");
+}
+
+#[tokio::test]
+async fn pause_is_refused_while_the_vmm_has_not_answered_an_earlier_one() {
+    let Some(rig) = Rig::real("late pause").await else { return };
+    let spec = rig.spec(Variant::Banner);
+    rig.driver.start(spec.clone()).await.expect("started");
+    let vmm = rig.processes(spec.vm).1;
+    signal(vmm, libc::SIGSTOP);
+    rig.until(spec.vm, |state| *state != InstanceState::Running).await;
+    assert!(rig.driver.pause(spec.vm, Duration::from_millis(50)).await.is_err());
+
+    let second = rig.driver.pause(spec.vm, LONG).await;
+    signal(vmm, libc::SIGCONT);
+    assert!(matches!(second, Err(Error::Refused(why)) if why.contains("an earlier pause")));
+
+    rig.until(spec.vm, |state| *state == InstanceState::Running).await;
+    rig.driver.stop(spec.vm, holm_model::vm::StopMode::Force).await.expect("stopped");
+    rig.assert_no_leak(spec.vm);
 }
