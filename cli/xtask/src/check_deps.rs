@@ -18,6 +18,7 @@ use crate::workspace;
 
 /// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup` only; `trust ← raft ← raft/sim`.
 const ALLOWED: &[(&str, &[&str])] = &[
+    ("base2histogram", &[]),
     ("holm-model", &[]),
     ("holm-api", &["holm-model"]),
     ("holm-trust", &["holm-model"]),
