@@ -38,7 +38,8 @@ fn copy(from: &Path, to: &Path) {
 /// Changes a byte in the middle of `file`.
 fn damage(file: &Path) {
     let mut bytes = std::fs::read(file).unwrap();
-    let middle = bytes.len() / 2;
+    // A log ends with zeros, which hold nothing.
+    let middle = bytes.iter().rposition(|byte| *byte != 0).unwrap() / 2;
     bytes[middle] ^= 1;
     std::fs::write(file, &bytes).unwrap();
 }

@@ -327,7 +327,9 @@ impl Daemon {
         let path = segments.filter(|path| path.extension().is_some_and(|end| end == "wal")).max();
         let path = path.context("the log has no segment")?;
         let file = OpenOptions::new().write(true).open(&path).with_context(|| path.display().to_string())?;
-        let from = (file.metadata()?.len() as f64 * share) as u64;
+        // A log ends with zeros, which hold nothing.
+        let used = std::fs::read(&path)?.iter().rposition(|byte| *byte != 0).unwrap_or(0);
+        let from = (used as f64 * share) as u64;
         if gone {
             file.set_len(from)?;
         } else {

@@ -1,7 +1,7 @@
 //! The layout of a segment, and how an interrupted write is distinguished from damage.
 //!
 //! ```text
-//! segment: magic (8) │ header │ batches
+//! segment: magic (8) │ header │ batches │ zeros, in the last segment only
 //! batch:   mark │ records
 //! each of them a frame: length of the body (4) │ checksum (4) │ kind (1) │ content
 //! ```

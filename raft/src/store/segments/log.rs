@@ -22,6 +22,9 @@ use crate::types::{Entry, LogId, Vote, entry_bytes};
 const SEGMENT_BYTES: u64 = 8 << 20;
 /// Size of a segment in a simulation, whose runs are too short to fill a larger one.
 const SIMULATED_BYTES: u64 = 16 << 10;
+/// A segment grows by zeros, in steps of this size. Most batches then change neither the length of the file nor its blocks, and
+/// their `fdatasync` writes no metadata.
+const STEP_BYTES: u64 = 64 << 10;
 /// Memory that is kept for the next batch.
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -40,7 +43,10 @@ pub(super) struct Segment {
     pub(super) number: u64,
     pub(super) salt: u64,
     pub(super) file: File,
+    /// End of the last batch.
     pub(super) length: u64,
+    /// End of the zeros after the last batch, if this process wrote any.
+    pub(super) zeros_end: u64,
 }
 
 /// The log in segments. All calls may block, and only the storage thread makes them.
@@ -54,6 +60,7 @@ pub(in crate::store) struct Segments {
     /// Oldest segment first, without a gap. New batches go to the last one.
     pub(super) segments: VecDeque<Segment>,
     pub(super) segment_bytes: u64,
+    pub(super) step_bytes: u64,
     /// Frames that are not yet written.
     pub(super) batch: Vec<u8>,
 }
@@ -61,6 +68,11 @@ pub(in crate::store) struct Segments {
 /// Size at which a segment is full.
 pub(super) fn segment_bytes() -> u64 {
     if simulated::is_on() { SIMULATED_BYTES } else { SEGMENT_BYTES }
+}
+
+/// Size of the steps in which a segment grows.
+pub(super) fn step_bytes() -> u64 {
+    STEP_BYTES.min(segment_bytes() / 4)
 }
 
 /// The file of segment `number`.
@@ -76,7 +88,13 @@ pub(super) fn create_segment(dir: &Path, owner: &Owner, number: u64, marks: &Mar
     frame::write_value(&mut bytes, frame::MAGIC.len() as u64, 0, Kind::Header, &header);
     let path = path(dir, number);
     durable::replace(&path, &bytes)?;
-    Ok(Segment { number, salt, file: files::open_to_update(&path)?, length: bytes.len() as u64 })
+    Ok(Segment {
+        number,
+        salt,
+        file: files::open_to_update(&path)?,
+        length: bytes.len() as u64,
+        zeros_end: 0,
+    })
 }
 
 impl Segments {
@@ -176,8 +194,14 @@ impl Segments {
             return Ok(());
         }
         let segment = self.segments.back_mut().expect("a log always keeps its last segment");
+        let end = segment.length + self.batch.len() as u64;
+        // A full segment ends with its last batch: only the last segment of a log may have anything after that.
+        if end > segment.zeros_end && end < self.segment_bytes {
+            segment.zeros_end = end.next_multiple_of(self.step_bytes).min(self.segment_bytes);
+            self.batch.resize((segment.zeros_end - segment.length) as usize, 0);
+        }
         files::write_at(&segment.file, &self.batch, segment.length)?;
-        segment.length += self.batch.len() as u64;
+        segment.length = end;
         self.batch.clear();
         self.batch.shrink_to(BATCH_BYTES);
         if planted::skips_sync() {

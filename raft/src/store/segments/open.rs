@@ -9,7 +9,9 @@ use std::path::Path;
 use super::super::Error;
 use super::super::marks::{Marks, Owner, next_index};
 use super::frame::Record;
-use super::log::{Header, Segment, Segments, create_segment, path, purge, segment_bytes, truncate};
+use super::log::{
+    Header, Segment, Segments, create_segment, path, purge, segment_bytes, step_bytes, truncate,
+};
 use super::places::{Place, Places};
 use super::scan::Scan;
 use crate::host::durable;
@@ -33,6 +35,7 @@ impl Segments {
             places: Places::default(),
             segments: VecDeque::from([first]),
             segment_bytes: segment_bytes(),
+            step_bytes: step_bytes(),
             batch: Vec::new(),
         })
     }
@@ -72,6 +75,7 @@ impl Segments {
             places,
             segments,
             segment_bytes: segment_bytes(),
+            step_bytes: step_bytes(),
             batch: Vec::new(),
         })
     }
@@ -136,7 +140,7 @@ impl Found {
         if is_last {
             mend_end(&file, &bytes, &scan).and_then(|()| durable::sync_parent(&path)).map_err(Error::Io)?;
         }
-        let segment = Segment { number, salt: scan.header.salt, file, length: scan.end as u64 };
+        let segment = Segment { number, salt: scan.header.salt, file, length: scan.end as u64, zeros_end: 0 };
         Ok(Self { header: scan.header, segment, records: scan.records })
     }
 }
@@ -144,11 +148,10 @@ impl Found {
 /// Removes the incomplete end, and writes the last batch once more. If the process ended because an fsync failed, that
 /// batch is only in the kernel's memory: it reads well, counts as written, and would never reach the disk.
 fn mend_end(file: &files::File, bytes: &[u8], scan: &Scan) -> io::Result<()> {
+    if let Some(last) = bytes[scan.end..].iter().rposition(|byte| *byte != 0) {
+        tracing::info!(bytes = last + 1, "cuts off the end of the log, which was never acknowledged");
+    }
     if scan.end < bytes.len() {
-        tracing::info!(
-            bytes = bytes.len() - scan.end,
-            "cuts off the end of the log, which was never acknowledged"
-        );
         file.set_len(scan.end as u64)?;
     }
     files::write_at(file, &bytes[scan.batch..scan.end], scan.batch as u64)?;

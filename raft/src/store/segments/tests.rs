@@ -27,6 +27,8 @@ fn entries(indexes: std::ops::Range<u64>) -> Vec<Entry> {
 fn log(dir: &TempDir) -> Segments {
     let mut log = Segments::create(&dir.path().join("wal"), &owner(), Marks::default()).unwrap();
     log.segment_bytes = 1_000;
+    // Without zeros, the length of a file is the end of its last batch.
+    log.step_bytes = 1;
     log
 }
 
@@ -169,8 +171,8 @@ fn a_last_batch_cut_off_anywhere_costs_only_its_own_entries() {
     drop(log);
     let whole = fs::read(&file).unwrap();
     for length in usize::try_from(durable).unwrap()..whole.len() {
-        // The rest of the batch never reached the disk, or only its length did.
-        for rest in [0, whole.len() - length] {
+        // The rest of the batch never reached the disk, or only its length did, or it was to replace zeros.
+        for rest in [0, whole.len() - length, 4_096] {
             fs::write(&file, [&whole[..length], &vec![0; rest]].concat()).unwrap();
             let mut log = open(&dir).unwrap();
             let found = readable(&log);
@@ -286,4 +288,39 @@ fn a_creation_that_was_cut_short_leaves_no_log() {
     let file = path(&dir.path().join("wal"), 1);
     fs::rename(&file, file.with_extension("tmp")).unwrap();
     assert!(matches!(open(&dir), Err(Error::Empty(_))));
+}
+
+#[test]
+fn batches_within_a_step_leave_the_length_of_the_file_unchanged() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut log = Segments::create(&dir.path().join("wal"), &owner(), Marks::default()).unwrap();
+    for index in 0..20 {
+        log.append(&entries(index..index + 1)).unwrap();
+        log.sync().unwrap();
+        assert_eq!(fs::metadata(&files(dir.path())[0]).unwrap().len(), 65_536);
+    }
+    assert_eq!(readable(&log).len(), 20);
+}
+
+#[test]
+fn a_log_that_grows_by_zeros_opens_whole_after_any_batch() {
+    for batches in 1..30 {
+        let dir = tempfile::tempdir().unwrap();
+        let mut log = log(&dir);
+        // A segment is no whole number of these steps.
+        log.step_bytes = 700;
+        for index in 0..batches {
+            log.append(&entries(index..index + 1)).unwrap();
+            log.sync().unwrap();
+        }
+        drop(log);
+        let mut log = open(&dir).unwrap();
+        (log.segment_bytes, log.step_bytes) = (1_000, 700);
+        for index in batches..batches + 10 {
+            log.append(&entries(index..index + 1)).unwrap();
+            log.sync().unwrap();
+        }
+        drop(log);
+        assert_eq!(readable(&open(&dir).unwrap()), (0..batches + 10).collect::<Vec<_>>());
+    }
 }
