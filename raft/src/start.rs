@@ -60,7 +60,7 @@ pub struct Timing {
     pub heartbeat: Duration,
     pub election_min: Duration,
     pub election_max: Duration,
-    /// Entries between two snapshots.
+    /// Entries between two snapshots. Each holds the replies to the last 16,384 entries, which more snapshots would write several times.
     pub snapshot_every: u64,
     /// Entries kept after a snapshot, so that a follower that was away for a while needs no snapshot.
     pub keep: u64,
@@ -74,7 +74,7 @@ impl Default for Timing {
             heartbeat: Duration::from_millis(250),
             election_min: Duration::from_millis(500),
             election_max: Duration::from_millis(900),
-            snapshot_every: 5_000,
+            snapshot_every: 16_000,
             keep: 10_000,
             replace_voter_after: Duration::from_secs(180),
         }
