@@ -20,6 +20,7 @@ pub mod log;
 pub mod pace;
 pub mod peer;
 pub mod program;
+mod raft_thread;
 pub mod recover;
 pub mod reset;
 pub mod systemd;

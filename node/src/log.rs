@@ -24,6 +24,8 @@ pub const LAST_WORDS: Duration = Duration::from_millis(500);
 pub const TASKS: &str = "tasks";
 /// Name of the threads that work on VMs and images; see [`TASKS`].
 pub const VM_TASKS: &str = "vms";
+/// Name of the threads that run Raft; see [`TASKS`].
+pub const RAFT_TASKS: &str = "raft";
 
 /// The log of this process, for writing its last lines.
 static LOG: OnceLock<Log> = OnceLock::new();
@@ -48,7 +50,7 @@ pub fn init(config: &LogConfig) -> io::Result<()> {
     unsafe { nix::libc::atexit(write_last_words) };
     std::panic::set_hook(Box::new(|panic| {
         tracing::error!(%panic, "a panic");
-        if !matches!(std::thread::current().name(), Some(TASKS | VM_TASKS)) {
+        if !matches!(std::thread::current().name(), Some(TASKS | VM_TASKS | RAFT_TASKS)) {
             tracing::error!("the daemon cannot go on and exits; running VMs are left alone");
             std::process::exit(holm_raft::EXIT_CODE);
         }

@@ -38,6 +38,7 @@ use crate::audit::Audit;
 use crate::cli::Run;
 use crate::config::{Config, FILE, HypervisorChoice};
 use crate::health::ProbePaths;
+use crate::raft_thread::RaftThread;
 use crate::{cells, event_log, http, leader, lease, listen, log, recover, systemd};
 
 /// File in the run directory: why the daemon did not start.
@@ -63,14 +64,16 @@ pub fn run(mut args: Run) -> Result<()> {
     // Work on VMs and images writes to disks on threads of its own. If a disk hangs, only they do: leases, leadership
     // and answers go on.
     let vms = tokio::runtime::Builder::new_multi_thread().thread_name(log::VM_TASKS).enable_all().build()?;
+    let raft = RaftThread::start()?;
     let run_dir = config.run_dir.clone();
-    let result = runtime.block_on(serve(config, &data_dir, moved, timing, vms.handle()));
+    let result = runtime.block_on(serve(config, &data_dir, moved, timing, &raft.runtime, vms.handle()));
     if let Err(error) = &result {
         // `holm` shows it to people who find no daemon here.
         let _ = std::fs::write(run_dir.join(LAST_ERROR), format!("{error:#}\n"));
     }
     runtime.shutdown_timeout(Duration::from_secs(2));
     vms.shutdown_timeout(Duration::from_secs(1));
+    raft.end();
     match result? {
         End::Stopped => Ok(()),
         End::Again => Err(again()).context("cannot start again by itself; start it"),
@@ -112,7 +115,14 @@ fn configuration(args: Run) -> Result<Config> {
     Ok(config)
 }
 
-async fn serve(config: Config, data_dir: &Path, moved: bool, timing: Timing, vms: &Handle) -> Result<End> {
+async fn serve(
+    config: Config,
+    data_dir: &Path,
+    moved: bool,
+    timing: Timing,
+    raft_runtime: &Handle,
+    vms: &Handle,
+) -> Result<End> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     std::fs::create_dir_all(&config.run_dir)
@@ -130,10 +140,11 @@ async fn serve(config: Config, data_dir: &Path, moved: bool, timing: Timing, vms
         boot: Some(holm_vmm::host::boot_id().context("cannot read the host's boot id")?),
         timing,
     });
-    let raft = raft.await.map_err(|error| match error {
-        StartError::Listen(address, error) => listen::refusal("peer", address, &settings, error),
-        error => error.into(),
-    })?;
+    let raft =
+        raft_runtime.spawn(raft).await.context("Raft did not start")?.map_err(|error| match error {
+            StartError::Listen(address, error) => listen::refusal("peer", address, &settings, error),
+            error => error.into(),
+        })?;
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
     let audit = Audit::start(data_dir, move || clock.now()).context("cannot start the audit log")?;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use holm_model::NodeId;
 
 use crate::handle::Handle;
@@ -16,18 +17,23 @@ const KNOWN_SINCE: u32 = 2;
 impl Handle {
     /// Reports the load of this host to the leader, and learns the loads of the others. If no reply comes in time, the
     /// known loads grow older; the next report comes soon.
-    pub async fn exchange_loads(&self, thousandths: u32, timeout: Duration) {
-        let core = self.core();
-        core.loads.report(core.node(), thousandths, boot_ms());
-        let leader = core.leader().filter(|leader| *leader != core.node());
-        let Some(leader) = leader.filter(|_| core.state().state.version() >= KNOWN_SINCE) else { return };
-        let answer = core.peers.call(leader, Lane::Calls, timeout, |client, context, caller| async move {
-            client.loads(context, caller, thousandths).await
-        });
-        match answer.await {
-            Ok(heard) => core.loads.learn(heard, boot_ms()),
-            Err(error) => tracing::debug!(%error, "the leader does not answer with the loads of the hosts"),
-        }
+    pub fn exchange_loads(&self, thousandths: u32, timeout: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let core = self.core();
+            core.loads.report(core.node(), thousandths, boot_ms());
+            let leader = core.leader().filter(|leader| *leader != core.node());
+            let Some(leader) = leader.filter(|_| core.state().state.version() >= KNOWN_SINCE) else { return };
+            let answer =
+                core.peers.call(leader, Lane::Calls, timeout, |client, context, caller| async move {
+                    client.loads(context, caller, thousandths).await
+                });
+            match answer.await {
+                Ok(heard) => core.loads.learn(heard, boot_ms()),
+                Err(error) => {
+                    tracing::debug!(%error, "the leader does not answer with the loads of the hosts")
+                }
+            }
+        })
     }
 
     /// The latest load of each host that this node knows.

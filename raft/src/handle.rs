@@ -1,11 +1,16 @@
 //! The handle through which the rest of Holm uses Raft: propose, read, watch. Cheap to clone.
+//!
+//! Its large futures are boxed. The body of an `async fn` is compiled anew in each crate that awaits it, and is copied with the future
+//! of each request.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use holm_model::{Actor, BootId, Command, NodeId, Proposal, Revision, Timestamp};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use holm_model::{Actor, BootId, Command, NodeId, Proposal, Revision, State, Timestamp};
 use holm_trust::Trust;
 use parking_lot::Mutex;
 use tokio::sync::{broadcast, watch};
@@ -14,6 +19,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::core::{Core, deadline_after};
 use crate::host::blocking;
+use crate::host::runtime::Runtime;
 use crate::identity::Identity;
 use crate::leader_write::LeaderRead;
 use crate::leadership::transfer::TransferError;
@@ -33,11 +39,12 @@ pub struct Handle {
     core: Arc<Core>,
     tasks: Arc<Mutex<JoinSet<()>>>,
     peer_addr: SocketAddr,
+    runtime: Runtime,
 }
 
 impl Handle {
     pub(crate) fn new(core: Arc<Core>, tasks: JoinSet<()>, peer_addr: SocketAddr) -> Self {
-        Self { core, tasks: Arc::new(Mutex::new(tasks)), peer_addr }
+        Self { core, tasks: Arc::new(Mutex::new(tasks)), peer_addr, runtime: Runtime::current() }
     }
 
     pub(crate) fn core(&self) -> &Arc<Core> {
@@ -76,42 +83,54 @@ impl Handle {
     ///
     /// # Errors
     /// See [`ProposeError`], which tells whether the proposal may have taken effect.
-    pub async fn propose(&self, proposal: Proposal, timeout: Duration) -> Result<Committed, ProposeError> {
-        self.core.propose(proposal, timeout).await
+    pub fn propose(
+        &self,
+        proposal: Proposal,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
+        let core = Arc::clone(&self.core);
+        self.runtime.run(async move { core.propose(proposal, timeout).await }.boxed())
     }
 
     /// Proposes for a controller: only while this process leads, never forwarded.
     ///
     /// # Errors
     /// See [`ProposeError`].
-    pub async fn propose_here(&self, command: Command, actor: &str) -> Result<Committed, ProposeError> {
-        if !self.core.is_leading() {
-            return Err(ProposeError::NotLeader);
-        }
-        let seen = self.core.state().state.revision;
-        let actor = Actor { name: actor.to_owned(), project: String::new() };
-        let proposal = Proposal { key: None, seen, actor, command };
-        match self.core.propose_as_leader(proposal, Instant::now() + PROPOSE_HERE).await {
-            Proposed::Committed { log_index, reply } => Ok(Committed { log_index, reply }),
-            Proposed::NotLeader(_) => Err(ProposeError::NotLeader),
-            Proposed::Unavailable(why) => Err(ProposeError::Unavailable(why)),
-            Proposed::Unknown(why) => Err(ProposeError::Unknown(why)),
-            Proposed::Refused(reason) => Ok(self.core.refused(reason)),
-        }
+    pub fn propose_here<'a>(
+        &'a self,
+        command: Command,
+        actor: &'a str,
+    ) -> BoxFuture<'a, Result<Committed, ProposeError>> {
+        Box::pin(async move {
+            if !self.core.is_leading() {
+                return Err(ProposeError::NotLeader);
+            }
+            let seen = self.core.state().state.revision;
+            let actor = Actor { name: actor.to_owned(), project: String::new() };
+            let proposal = Proposal { key: None, seen, actor, command };
+            match self.core.propose_as_leader(proposal, Instant::now() + PROPOSE_HERE).await {
+                Proposed::Committed { log_index, reply } => Ok(Committed { log_index, reply }),
+                Proposed::NotLeader(_) => Err(ProposeError::NotLeader),
+                Proposed::Unavailable(why) => Err(ProposeError::Unavailable(why)),
+                Proposed::Unknown(why) => Err(ProposeError::Unknown(why)),
+                Proposed::Refused(reason) => Ok(self.core.refused(reason)),
+            }
+        })
     }
 
     /// A state that contains everything acknowledged before this call by any node.
     ///
     /// # Errors
     /// If no quorum confirms the state within `timeout`, or this replica lags until then.
-    pub async fn read(&self, timeout: Duration) -> Result<Arc<Published>, ReadError> {
-        self.core.read(timeout).await
+    pub fn read(&self, timeout: Duration) -> BoxFuture<'_, Result<Arc<Published>, ReadError>> {
+        let core = Arc::clone(&self.core);
+        self.runtime.run(async move { core.read(timeout).await }.boxed())
     }
 
     /// Reads this node's own state, as the leader, to build one proposal from it without asking a quorum. `None` if
     /// this node does not lead.
-    pub async fn read_as_leader(&self) -> Option<LeaderRead> {
-        self.core.read_as_leader().await
+    pub fn read_as_leader(&self) -> BoxFuture<'_, Option<LeaderRead>> {
+        self.core.read_as_leader().boxed()
     }
 
     /// Proposes a command that was built from `read`. `None` if the leadership of `read` is over, or nothing can be
@@ -119,28 +138,30 @@ impl Handle {
     ///
     /// # Errors
     /// Only [`ProposeError::Unknown`].
-    pub async fn propose_under(
-        &self,
-        read: &LeaderRead,
+    pub fn propose_under<'a>(
+        &'a self,
+        read: &'a LeaderRead,
         proposal: Proposal,
         timeout: Duration,
-    ) -> Result<Option<Committed>, ProposeError> {
-        match self.core.propose_under(read, proposal, deadline_after(timeout)).await {
-            Proposed::Committed { log_index, reply } => Ok(Some(Committed { log_index, reply })),
-            Proposed::NotLeader(_) | Proposed::Unavailable(_) | Proposed::Refused(_) => Ok(None),
-            Proposed::Unknown(why) => Err(ProposeError::Unknown(why)),
-        }
+    ) -> BoxFuture<'a, Result<Option<Committed>, ProposeError>> {
+        Box::pin(async move {
+            match self.core.propose_under(read, proposal, deadline_after(timeout)).await {
+                Proposed::Committed { log_index, reply } => Ok(Some(Committed { log_index, reply })),
+                Proposed::NotLeader(_) | Proposed::Unavailable(_) | Proposed::Refused(_) => Ok(None),
+                Proposed::Unknown(why) => Err(ProposeError::Unknown(why)),
+            }
+        })
     }
 
     /// The members that prevent a raise of the cluster to `version`, and why; empty if it may be raised.
-    pub async fn laggards(&self, version: u32) -> Vec<Laggard> {
-        self.core.laggards(version).await
+    pub fn laggards(&self, version: u32) -> BoxFuture<'_, Vec<Laggard>> {
+        self.core.laggards(version).boxed()
     }
 
     /// The revision at which no other host was alive as this node; none while that is unknown. Ends this process if
     /// another host is (FENCING.md, rule 24).
-    pub async fn only_host(&self, boot: BootId) -> Option<Revision> {
-        self.core.only_host(boot).await
+    pub fn only_host(&self, boot: BootId) -> BoxFuture<'_, Option<Revision>> {
+        self.core.only_host(boot).boxed()
     }
 
     /// The current time by the clock of the log, to compare with timestamps of entries. It jumps only by an applied
@@ -159,6 +180,23 @@ impl Handle {
         self.core.published.clone()
     }
 
+    /// The applied state, with a notification only when `is_same` denies that a part of it is as before. A task that waits for
+    /// images is then not woken by every other write. `is_same` runs at every change, so it must be cheap.
+    pub fn watch_part(&self, is_same: fn(&State, &State) -> bool) -> watch::Receiver<Arc<Published>> {
+        let mut all = self.watch();
+        let (part, watcher) = watch::channel(Arc::clone(&all.borrow_and_update()));
+        self.runtime.spawn(async move {
+            while all.changed().await.is_ok() && !part.is_closed() {
+                let now = Arc::clone(&all.borrow_and_update());
+                part.send_if_modified(|latest| {
+                    let before = std::mem::replace(latest, now);
+                    !is_same(&before.state, &latest.state)
+                });
+            }
+        });
+        watcher
+    }
+
     pub fn status(&self) -> watch::Receiver<RaftStatus> {
         self.core.status.subscribe()
     }
@@ -167,19 +205,21 @@ impl Handle {
     ///
     /// # Errors
     /// See [`TransferError`].
-    pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<NodeId, TransferError> {
-        self.core.transfer_leadership(to).await
+    pub fn transfer_leadership(&self, to: Option<NodeId>) -> BoxFuture<'_, Result<NodeId, TransferError>> {
+        self.core.transfer_leadership(to).boxed()
     }
 
     /// Hands over leadership if it can, makes everything durable and ends all tasks. When it returns, the data
     /// directory may be opened again.
-    pub async fn stop(&self) {
-        if self.core.is_leader() {
-            let handed_over = timeout(HANDOVER, self.core.transfer_leadership(None)).await;
-            tracing::debug!(?handed_over, "leadership before the stop");
-        }
-        self.end_tasks().await;
-        self.core.store.close().await;
+    pub fn stop(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if self.core.is_leader() {
+                let handed_over = timeout(HANDOVER, self.core.transfer_leadership(None)).await;
+                tracing::debug!(?handed_over, "leadership before the stop");
+            }
+            self.end_tasks().await;
+            self.core.store.close().await;
+        })
     }
 
     /// Ends all tasks except the store.

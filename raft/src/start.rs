@@ -110,11 +110,16 @@ pub enum StartError {
     Generation(#[from] plan::Error),
 }
 
-/// Starts the node in `config.data_dir`.
+/// Starts the node in `config.data_dir`. Its tasks and connections stay on the caller's runtime, which may have a single thread.
 ///
 /// # Errors
 /// If its data on disk cannot be trusted, or its address is not available.
-pub async fn start(config: Config) -> Result<Handle, StartError> {
+pub fn start(config: Config) -> BoxFuture<'static, Result<Handle, StartError>> {
+    // Boxed, so that openraft is compiled in this crate only, and not in each caller's too.
+    start_member(config).boxed()
+}
+
+async fn start_member(config: Config) -> Result<Handle, StartError> {
     let raft_config = Arc::new(raft_config(&config.timing)?);
     plan::carry_out(&config.data_dir).await?;
     let stopping = Arc::new(AtomicBool::new(false));

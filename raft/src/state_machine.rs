@@ -10,7 +10,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
@@ -31,6 +31,8 @@ use crate::{planted, simulated, snapshot};
 
 /// Entries applied before the state is published and their proposers are answered.
 const BATCH: usize = 256;
+/// After applying for this long, other tasks get their turn: heartbeats may share this thread.
+const TURN: Duration = Duration::from_millis(5);
 /// Pause before writing a snapshot is tried again.
 const RETRY: Duration = Duration::from_secs(10);
 
@@ -48,6 +50,8 @@ pub struct StateMachine {
     published: watch::Sender<Arc<Published>>,
     waiting: Arc<Waiting>,
     builder: Builder,
+    /// Time spent on entries since other tasks last got their turn.
+    busy: Duration,
     log_clock: Arc<LogClock>,
 }
 
@@ -85,7 +89,7 @@ impl StateMachine {
         let builder = Builder { file, problem: Arc::default(), stopping, source: None };
         let (published, _) = watch::channel(Arc::new(publication(last, &state)));
         let (waiting, log_clock) = (Arc::default(), Arc::default());
-        Ok(Self { state, last, membership, published, waiting, builder, log_clock })
+        Ok(Self { state, last, membership, published, waiting, builder, busy: Duration::ZERO, log_clock })
     }
 
     pub(crate) fn watch(&self) -> watch::Receiver<Arc<Published>> {
@@ -183,11 +187,17 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut applied = 0;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
+            let begun = Instant::now();
             let reply = self.apply_one(&entry);
+            self.busy += begun.elapsed();
             replies.extend(responder.map(|responder| (responder, reply)));
             applied += 1;
             if applied % BATCH == 0 {
                 self.publish_and_answer(&mut replies);
+            }
+            if self.busy >= TURN {
+                self.busy = Duration::ZERO;
+                tokio::task::yield_now().await;
             }
         }
         self.publish_and_answer(&mut replies);

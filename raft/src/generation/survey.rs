@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use futures::future::join_all;
 use holm_model::{ClusterId, NodeId, Revision, Timestamp};
 use holm_trust::Trust;
@@ -112,18 +113,20 @@ impl Survey {
 ///
 /// # Errors
 /// If the node's data cannot be read.
-pub async fn survey(data_dir: &Path, addr: &str) -> Result<Option<Findings>, Error> {
-    let identity = Identity::load(data_dir)?;
-    let trust = Credentials::open(data_dir)?.trust(&identity, addr)?;
-    let Some(own) = ask(&trust, &identity, identity.node, addr, WAIT).await else { return Ok(None) };
-    if own.node != identity.node || own.cluster != identity.cluster {
-        return Ok(None);
-    }
-    let others = own.members.iter().filter(|member| member.node != identity.node).map(|member| async {
-        (member.clone(), ask(&trust, &identity, member.node, &member.addr, WAIT).await)
-    });
-    let others = join_all(others).await;
-    Ok(Some(Findings { own, others }))
+pub fn survey<'a>(data_dir: &'a Path, addr: &'a str) -> BoxFuture<'a, Result<Option<Findings>, Error>> {
+    Box::pin(async move {
+        let identity = Identity::load(data_dir)?;
+        let trust = Credentials::open(data_dir)?.trust(&identity, addr)?;
+        let Some(own) = ask(&trust, &identity, identity.node, addr, WAIT).await else { return Ok(None) };
+        if own.node != identity.node || own.cluster != identity.cluster {
+            return Ok(None);
+        }
+        let others = own.members.iter().filter(|member| member.node != identity.node).map(|member| async {
+            (member.clone(), ask(&trust, &identity, member.node, &member.addr, WAIT).await)
+        });
+        let others = join_all(others).await;
+        Ok(Some(Findings { own, others }))
+    })
 }
 
 /// The generation of the cluster at `addr`, of which the node in `data_dir` may not have heard: one that was restored from a backup
@@ -131,14 +134,23 @@ pub async fn survey(data_dir: &Path, addr: &str) -> Result<Option<Findings>, Err
 ///
 /// # Errors
 /// If the node's data cannot be read.
-pub async fn generation_at(data_dir: &Path, own_addr: &str, addr: &str) -> Result<Option<Generation>, Error> {
-    let identity = Identity::load(data_dir)?;
-    let trust = Credentials::open(data_dir)?.trust(&identity, own_addr)?;
-    let Ok(client) = open(addr, WAIT, |stream| trust.connect_to_any(stream)).await else { return Ok(None) };
-    let caller = Caller::new(identity.group(), identity.node, NodeId(0));
-    let answer = within(WAIT, client.survey(context(WAIT), caller)).await;
-    let survey = answer.ok().and_then(Result::ok).and_then(|it| rmp_serde::from_slice::<Survey>(&it).ok());
-    Ok(survey.filter(|survey| survey.cluster == identity.cluster).map(|survey| survey.generation))
+pub fn generation_at<'a>(
+    data_dir: &'a Path,
+    own_addr: &'a str,
+    addr: &'a str,
+) -> BoxFuture<'a, Result<Option<Generation>, Error>> {
+    Box::pin(async move {
+        let identity = Identity::load(data_dir)?;
+        let trust = Credentials::open(data_dir)?.trust(&identity, own_addr)?;
+        let Ok(client) = open(addr, WAIT, |stream| trust.connect_to_any(stream)).await else {
+            return Ok(None);
+        };
+        let caller = Caller::new(identity.group(), identity.node, NodeId(0));
+        let answer = within(WAIT, client.survey(context(WAIT), caller)).await;
+        let survey =
+            answer.ok().and_then(Result::ok).and_then(|it| rmp_serde::from_slice::<Survey>(&it).ok());
+        Ok(survey.filter(|survey| survey.cluster == identity.cluster).map(|survey| survey.generation))
+    })
 }
 
 /// What the node at `addr` has, if it is of the same cluster.

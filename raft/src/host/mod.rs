@@ -7,4 +7,5 @@ pub mod fatal;
 pub(crate) mod files;
 pub(crate) mod real_files;
 pub(crate) mod reserve;
+pub(crate) mod runtime;
 pub(crate) mod wire;

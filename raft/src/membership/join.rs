@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use holm_model::command::{AddNode, InitCluster};
 use holm_model::{Actor, ClusterId, Command, Entry, NodeId, Proposal, Reply, Revision, State, limits};
 use holm_trust::token::Invitation;
@@ -135,41 +136,43 @@ pub enum Members<'a> {
 ///
 /// # Errors
 /// As [`join_cluster`].
-pub async fn join_wishing(
-    node: NewNode<'_>,
-    members: &Members<'_>,
+pub fn join_wishing<'a>(
+    node: NewNode<'a>,
+    members: &'a Members<'a>,
     wishes: Wishes,
     timeout: Duration,
-) -> Result<Identity, Error> {
-    node.check()?;
-    let unfinished = node.unfinished_request()?;
-    if unfinished.is_some() && Identity::exists(node.data_dir) {
-        // An earlier attempt was ended after its last change.
-        let identity = Identity::load(node.data_dir)?;
-        node.forget_request();
-        return Ok(identity);
-    }
-    prepare(node.data_dir)?;
-    let invitation = match members {
-        Members::Seeds(seeds) => {
-            let request = unfinished.map_or_else(|| node.new_request(), Ok)?;
-            let asked = ask(seeds, &Way::Open, &request, wishes, timeout).await;
-            return node.join(asked.map(|(admitted, _, generation)| (admitted, generation)));
+) -> BoxFuture<'a, Result<Identity, Error>> {
+    Box::pin(async move {
+        node.check()?;
+        let unfinished = node.unfinished_request()?;
+        if unfinished.is_some() && Identity::exists(node.data_dir) {
+            // An earlier attempt was ended after its last change.
+            let identity = Identity::load(node.data_dir)?;
+            node.forget_request();
+            return Ok(identity);
         }
-        Members::Invitation(invitation) => invitation,
-    };
-    let (credentials, request) = match unfinished {
-        Some(request) => (Credentials::open(node.data_dir)?, request),
-        None => (Credentials::make(node.data_dir)?, node.new_request()?),
-    };
-    credentials.save_key()?;
-    let key = credentials.key().expect("only simulated nodes have no key, and they join without tokens");
-    let way = Way::Token { invitation, key };
-    let asked = ask(&invitation.addresses, &way, &request, wishes, timeout).await;
-    if let Ok((_, Some(members), _)) = &asked {
-        credentials.save_members(members)?;
-    }
-    node.join(asked.map(|(admitted, _, generation)| (admitted, generation)))
+        prepare(node.data_dir)?;
+        let invitation = match members {
+            Members::Seeds(seeds) => {
+                let request = unfinished.map_or_else(|| node.new_request(), Ok)?;
+                let asked = ask(seeds, &Way::Open, &request, wishes, timeout).await;
+                return node.join(asked.map(|(admitted, _, generation)| (admitted, generation)));
+            }
+            Members::Invitation(invitation) => invitation,
+        };
+        let (credentials, request) = match unfinished {
+            Some(request) => (Credentials::open(node.data_dir)?, request),
+            None => (Credentials::make(node.data_dir)?, node.new_request()?),
+        };
+        credentials.save_key()?;
+        let key = credentials.key().expect("only simulated nodes have no key, and they join without tokens");
+        let way = Way::Token { invitation, key };
+        let asked = ask(&invitation.addresses, &way, &request, wishes, timeout).await;
+        if let Ok((_, Some(members), _)) = &asked {
+            credentials.save_members(members)?;
+        }
+        node.join(asked.map(|(admitted, _, generation)| (admitted, generation)))
+    })
 }
 
 /// Whether a join to make `data_dir` a node has begun, and has not ended yet.

@@ -93,6 +93,7 @@ async fn record_voters(core: &Arc<Core>, published: &Published, metrics: &Metric
 pub(crate) async fn follow(core: Arc<Core>) {
     let mut published = core.published.clone();
     let (mut required, mut next_try) = (1, Instant::now());
+    let mut nodes = holm_model::State::default().nodes;
     let mut told = ToldAddresses::open(&core.data_dir);
     loop {
         planted::in_a_task();
@@ -106,10 +107,11 @@ pub(crate) async fn follow(core: Arc<Core>) {
                 }
             }
         }
-        for node in core.state().state.nodes.values() {
-            core.peers.learn_from_state(node.id, &node.peer_addr);
+        let before = std::mem::replace(&mut nodes, core.state().state.nodes.clone());
+        if !before.ptr_eq(&nodes) {
+            nodes.values().for_each(|node| core.peers.learn_from_state(node.id, &node.peer_addr));
         }
-        told.follow(&core.state().state, &core.peers);
+        told.follow(&core.state().state, &core.peers).await;
         core.follow_members();
         if let Ok(Err(_)) = timeout(4 * PERIOD, published.changed()).await {
             return core.await_the_end().await;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use holm_model::State;
 
-use crate::host::{durable, files};
+use crate::host::{blocking, durable, files};
 use crate::identity::Error;
 use crate::membership::join::check_addr;
 use crate::peers::Peers;
@@ -59,7 +59,7 @@ impl ToldAddresses {
     }
 
     /// Passes on to `peers` what the state does not have yet.
-    pub(crate) fn follow(&mut self, state: &State, peers: &Peers) {
+    pub(crate) async fn follow(&mut self, state: &State, peers: &Peers) {
         if self.addresses.is_empty() || state.cluster.is_none() {
             return;
         }
@@ -76,8 +76,9 @@ impl ToldAddresses {
             }
             is_new
         });
+        let file = self.data_dir.join(FILE);
         if self.addresses.is_empty()
-            && let Err(error) = files::remove_file(self.data_dir.join(FILE))
+            && let Err(error) = blocking::run(|| files::remove_file(file)).await.flatten()
         {
             tracing::info!(%error, "cannot remove {FILE} yet");
         }

@@ -6,6 +6,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use holm_model::secret::Digest;
 use holm_model::{ClusterId, NodeId};
 use holm_trust::Trust;
@@ -15,6 +17,7 @@ use tarpc::client::RpcError;
 use tarpc::context::Context;
 use tokio::sync::{self, Semaphore};
 
+use crate::host::runtime::Runtime;
 use crate::host::wire::{Stream, tcp};
 use crate::peers::rpc::{Caller, PeerClient, REQUESTS, Refused, transport};
 
@@ -73,6 +76,7 @@ pub(crate) struct Peers {
     cluster: ClusterId,
     node: NodeId,
     trust: Arc<Trust>,
+    runtime: Runtime,
     peers: Mutex<BTreeMap<NodeId, Arc<Peer>>>,
     removed: Mutex<bool>,
     pub(crate) snapshots: Semaphore,
@@ -153,7 +157,15 @@ struct Connected {
 impl Peers {
     pub(crate) fn new(cluster: ClusterId, node: NodeId, trust: Arc<Trust>) -> Self {
         let snapshots = Semaphore::new(SNAPSHOTS);
-        Self { cluster, node, trust, peers: Mutex::default(), removed: Mutex::default(), snapshots }
+        Self {
+            cluster,
+            node,
+            trust,
+            runtime: Runtime::current(),
+            peers: Mutex::default(),
+            removed: Mutex::default(),
+            snapshots,
+        }
     }
 
     fn peer(&self, node: NodeId) -> Arc<Peer> {
@@ -216,6 +228,12 @@ impl Peers {
         *self.removed.lock() = true;
     }
 
+    /// Connects on the member's own runtime, since a connection stays on the runtime that opened it.
+    fn connect(&self, node: NodeId, addr: &str, timeout: Duration) -> BoxFuture<'_, io::Result<PeerClient>> {
+        let (trust, addr) = (Arc::clone(&self.trust), addr.to_owned());
+        self.runtime.run(async move { connect(&trust, node, &addr, timeout).await }.boxed())
+    }
+
     /// Calls `node` on `lane`; `call` gets the client, the context and the envelope.
     pub(crate) async fn call<T, F>(
         &self,
@@ -232,7 +250,7 @@ impl Peers {
         let addr = self.addr(node).ok_or(CallError::NoAddress(node))?;
         let connected = tokio::time::timeout(timeout, peer.lanes[lane as usize].lock()).await;
         let client = match connected {
-            Ok(mut connection) => connection.client(&self.trust, node, &addr, timeout).await,
+            Ok(mut connection) => connection.client(self, node, &addr, timeout).await,
             Err(_) => Err(io::Error::from(io::ErrorKind::TimedOut)),
         };
         let connected = client.map_err(|source| {
@@ -288,11 +306,12 @@ impl Peers {
 impl Connection {
     async fn client(
         &mut self,
-        trust: &Trust,
+        peers: &Peers,
         node: NodeId,
         addr: &str,
         timeout: Duration,
     ) -> io::Result<Connected> {
+        let trust = &peers.trust;
         // A plain connection ends when the cluster is no longer open: the key of its authority must not go over it.
         let is_good =
             |connected: &&Connected| connected.addr == addr && (connected.is_encrypted || !trust.encrypts());
@@ -304,7 +323,7 @@ impl Connection {
             return Err(io::Error::new(io::ErrorKind::NotConnected, "it could not be reached a moment ago"));
         }
         let (is_encrypted, key) = (trust.encrypts(), trust.key_for(node));
-        match connect(trust, node, addr, timeout.min(CONNECT_TIMEOUT)).await {
+        match peers.connect(node, addr, timeout.min(CONNECT_TIMEOUT)).await {
             Ok(client) => {
                 self.pause = Duration::ZERO;
                 self.not_before = None;
@@ -368,12 +387,13 @@ pub(crate) fn prepare(stream: &Stream) -> io::Result<()> {
 
 /// The reply to a call, if it comes within `timeout` of the call. The deadline in its [`context`] counts from the
 /// moment the call is written, which a peer that reads nothing delays for ever.
-pub(crate) async fn within<T>(
+pub(crate) fn within<T>(
     timeout: Duration,
     call: impl Future<Output = Result<T, RpcError>>,
-) -> Result<T, RpcError> {
-    // Boxed, since the future is large, and every caller's future contains it.
-    tokio::time::timeout(timeout, Box::pin(call)).await.unwrap_or(Err(RpcError::DeadlineExceeded))
+) -> impl Future<Output = Result<T, RpcError>> {
+    // Boxed, since the future is large, and every caller's future contains it. An `async fn` would keep room for its argument too.
+    tokio::time::timeout(timeout, Box::pin(call))
+        .map(|reply| reply.unwrap_or(Err(RpcError::DeadlineExceeded)))
 }
 
 /// The context of a call that ends after `timeout`, for the caller and the peer.

@@ -101,8 +101,10 @@ async fn serve(core: Arc<Core>, stream: Stream, from: SocketAddr, place: Place) 
     let server = Server { core, peer: stream.peer(), from };
     let is_stranger = server.who() == Standing::Stranger;
     let channel = BaseChannel::with_defaults(calls::transport(stream)).max_concurrent_requests(REQUESTS);
-    let answers =
-        channel.execute(Known(server.serve())).for_each(|request| async { drop(tokio::spawn(request)) });
+    let answers = channel.execute(Known(server.serve())).for_each(|request| {
+        tokio::spawn(Box::pin(request));
+        std::future::ready(())
+    });
     if is_stranger {
         tokio::select! {
             _ = timeout(STRANGER, answers) => {}
@@ -190,6 +192,7 @@ fn failed(error: impl std::fmt::Display) -> Refused {
     Refused::Failed(error.to_string())
 }
 
+// The future of every call is as large as that of the largest, so rare calls box their work.
 impl rpc::Peer for Server {
     async fn append(
         self,
@@ -227,7 +230,7 @@ impl rpc::Peer for Server {
         caller: Caller,
         request: TransferLeaderRequest<TypeConfig>,
     ) -> Answer<TransferLeaderResponse<TypeConfig>> {
-        self.admit(caller)?.raft.handle_transfer_leader(request).await.map_err(failed)
+        Box::pin(self.admit(caller)?.raft.handle_transfer_leader(request)).await.map_err(failed)
     }
 
     async fn snapshot(self, _: Context, caller: Caller, chunk: Chunk) -> Answer<Option<Vote>> {
@@ -242,7 +245,7 @@ impl rpc::Peer for Server {
         }
         let meta = SnapshotMeta { last_log_id: header.last_log_id, last_membership: header.membership };
         let snapshot = Snapshot { meta, snapshot: bytes };
-        let response = core.raft.install_full_snapshot(vote, snapshot).await.map_err(failed)?;
+        let response = Box::pin(core.raft.install_full_snapshot(vote, snapshot)).await.map_err(failed)?;
         Ok(Some(response.vote))
     }
 
@@ -251,7 +254,7 @@ impl rpc::Peer for Server {
         let proposal: Proposal = rmp_serde::from_slice(&proposal).map_err(failed)?;
         let deadline = deadline_after(Duration::from_millis(timeout_ms).min(PROPOSAL));
         // In a task of its own, since tarpc drops this call at its deadline.
-        let task = tokio::spawn(async move { core.propose_as_leader(proposal, deadline).await });
+        let task = tokio::spawn(Box::pin(async move { core.propose_as_leader(proposal, deadline).await }));
         Ok(task.await.unwrap_or_else(|error| Proposed::Unknown(error.to_string())))
     }
 
@@ -267,11 +270,11 @@ impl rpc::Peer for Server {
     }
 
     async fn heartbeat(self, _: Context, caller: Caller, beat: Heartbeat) -> Answer<HeartbeatAnswer> {
-        self.admit_member(caller)?.grant(caller.from, beat).await
+        Box::pin(self.admit_member(caller)?.grant(caller.from, beat)).await
     }
 
     async fn hosts(self, _: Context, caller: Caller) -> Answer<Hosts> {
-        self.admit_member(caller)?.hosts(caller.from).await
+        Box::pin(self.admit_member(caller)?.hosts(caller.from)).await
     }
 
     async fn moved(self, _: Context, caller: Caller, addr: String) -> Answer<()> {
@@ -291,7 +294,7 @@ impl rpc::Peer for Server {
     }
 
     async fn join(self, context: Context, request: JoinRequest) -> Result<Joined, JoinRefused> {
-        self.join_knowing(context, request, 1).await.map(|admitted| admitted.joined)
+        Box::pin(self.join_knowing(context, request, 1)).await.map(|admitted| admitted.joined)
     }
 
     async fn join_knowing(
@@ -300,11 +303,11 @@ impl rpc::Peer for Server {
         request: JoinRequest,
         version: u32,
     ) -> Result<Admitted, JoinRefused> {
-        self.join_wishing(context, request, version, Wishes::default().encode()).await
+        Box::pin(self.join_wishing(context, request, version, Wishes::default().encode())).await
     }
 
     async fn join_invited(self, context: Context, invited: InvitedRequest) -> Result<Welcome, JoinRefused> {
-        self.join_invited_wishing(context, invited, Wishes::default().encode()).await
+        Box::pin(self.join_invited_wishing(context, invited, Wishes::default().encode())).await
     }
 
     async fn join_wishing(

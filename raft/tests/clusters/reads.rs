@@ -106,3 +106,17 @@ async fn no_read_is_older_than_an_acknowledged_write_across_restarts_of_the_lead
     assert_eq!(state.state.flavors.len(), acknowledged.load(Ordering::SeqCst), "every write once");
     cluster.stop_all().await;
 }
+
+#[tokio::test]
+async fn watcher_of_a_part_has_the_latest_state_and_is_woken_only_by_its_part() {
+    let mut cluster = Cluster::one(steady()).await;
+    let node = cluster.node(0);
+    let mut flavors = node.watch_part(|before, now| before.flavors.ptr_eq(&now.flavors));
+    let images = node.watch_part(|before, now| before.images.ptr_eq(&now.images));
+    node.propose(keyed(node, flavor("small", 0)), PATIENCE).await.unwrap();
+    tokio::time::timeout(PATIENCE, flavors.changed()).await.unwrap().unwrap();
+    assert_eq!(flavors.borrow().state.flavors.len(), 1);
+    support::eventually("the other watcher has it too", || images.borrow().state.flavors.len() == 1).await;
+    assert!(!images.has_changed().unwrap());
+    cluster.stop_all().await;
+}
