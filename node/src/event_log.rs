@@ -1,10 +1,15 @@
 //! Logs the cluster's events on this node as they are applied here: an operator who has only one machine's journal
 //! still has the timeline. Nodes and faults at `info`, the rest at `debug`.
 
+use std::time::Duration;
+
 use holm_model::event::Since;
 use holm_model::{Event, Kind};
 use holm_raft::Handle;
 use tokio_util::sync::CancellationToken;
+
+/// Pause after each look, so that a burst of writes does not wake this task for each of them.
+const GATHER: Duration = Duration::from_millis(20);
 
 /// Logs the events that happen from now on, until cancelled.
 pub async fn run(raft: Handle, stop: CancellationToken) {
@@ -12,14 +17,23 @@ pub async fn run(raft: Handle, stop: CancellationToken) {
     let mut logged = raft.state().state.revision;
     loop {
         tokio::select! {
-            () = stop.cancelled() => return,
+            () = stop.cancelled() => {}
             changed = states.changed() => if changed.is_err() { return },
         }
         let published = states.borrow_and_update().clone();
+        let oldest = published.state.events.oldest();
+        if logged < oldest {
+            tracing::info!(after = %logged, until = %oldest, "the events of these revisions are not in this log");
+            logged = oldest;
+        }
         if let Since::Events(events) = published.state.events.since(logged) {
             events.iter().for_each(|event| log(event));
         }
         logged = published.state.revision;
+        if stop.is_cancelled() {
+            return;
+        }
+        tokio::time::sleep(GATHER).await;
     }
 }
 

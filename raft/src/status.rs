@@ -29,6 +29,7 @@ const SLOW: Duration = Duration::from_secs(10);
 /// Keeps [`RaftStatus`] up to date.
 pub(crate) async fn publish(core: Arc<Core>) {
     let mut metrics = core.raft.metrics();
+    let mut role = core.raft.server_metrics();
     let mut published = core.published.clone();
     loop {
         let (told, at) = (standing(&core), Instant::now());
@@ -37,7 +38,9 @@ pub(crate) async fn publish(core: Arc<Core>) {
         let mut due = at + REFRESH;
         while standing(&core) == told && Instant::now() < due {
             tokio::select! {
-                changed = metrics.changed() => if changed.is_err() { return core.await_the_end().await },
+                // After one change a publication is due anyway.
+                changed = metrics.changed(), if due > at + PACE => if changed.is_err() { return core.await_the_end().await },
+                changed = role.changed() => if changed.is_err() { return core.await_the_end().await },
                 changed = published.changed() => if changed.is_err() { return core.await_the_end().await },
                 () = sleep_until(due) => continue,
             }

@@ -24,7 +24,7 @@ const REFUSED: Duration = Duration::from_secs(10);
 
 /// Ends each fence of this node, until cancelled.
 pub async fn run(app: Shared, boot_id: BootId, stop: CancellationToken) {
-    let mut states = app.raft.watch();
+    let mut states = app.raft.watch_part(|before, now| before.nodes.ptr_eq(&now.nodes));
     loop {
         let fenced = states.wait_for(|published| app.is_fenced(&published.state));
         tokio::select! {

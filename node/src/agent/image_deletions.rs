@@ -69,7 +69,7 @@ pub fn remove(app: &App, image: &Image) {
 /// Removes the bytes of images that are deleted from now on, until cancelled. Images that were deleted while this node
 /// was away are removed with the other bytes that no record names (`images`).
 pub async fn run(app: Shared, stop: CancellationToken) {
-    let mut states = app.raft.watch();
+    let mut states = app.raft.watch_part(|before, now| before.images.ptr_eq(&now.images));
     let mut before = states.borrow_and_update().state.images.clone();
     loop {
         tokio::select! {
@@ -77,9 +77,6 @@ pub async fn run(app: Shared, stop: CancellationToken) {
             changed = states.changed() => if changed.is_err() { return },
         }
         let images = states.borrow_and_update().state.images.clone();
-        if images.ptr_eq(&before) {
-            continue;
-        }
         let named: BTreeSet<&str> = images.values().map(|image| image.sha256.as_str()).collect();
         let deleted = before.values().filter(|image| !named.contains(image.sha256.as_str()));
         deleted.for_each(|image| remove(&app, image));

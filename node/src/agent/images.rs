@@ -206,7 +206,7 @@ fn holders(state: &State, image: &Image, me: NodeId) -> Vec<(NodeId, String)> {
 
 /// Compares the store with the records, until cancelled.
 pub async fn run(images: Images, stop: CancellationToken) {
-    let mut state = images.app.raft.watch();
+    let mut state = images.app.raft.watch_part(|before, now| before.images.ptr_eq(&now.images));
     let mut seen: BTreeSet<ImageId> = BTreeSet::new();
     let mut period = tokio::time::interval(PERIOD);
     loop {

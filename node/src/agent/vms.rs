@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use holm_model::{BootId, Revision, VmId};
+use holm_model::{BootId, NodeId, State, VmId};
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -25,8 +25,6 @@ const PARALLEL_STARTS: usize = 8;
 struct Worker {
     task: tokio::task::Id,
     wake: Arc<Notify>,
-    /// Revision of the record when the worker was last woken.
-    woken_at: Option<Revision>,
 }
 
 /// Supervises the workers, until cancelled. Running VMs are left alone when it ends.
@@ -35,9 +33,15 @@ pub async fn run(app: Shared, images: Images, boot: BootId, stop: CancellationTo
     let starts = Arc::new(Semaphore::new(PARALLEL_STARTS));
     let executor = Executor { app: app.clone(), reporter, images, starts };
     let context = Arc::new(WorkerContext::new(executor, boot));
-    let mut supervisor =
-        Supervisor { context, workers: HashMap::new(), tasks: JoinSet::new(), may_start: false };
-    let mut state = app.raft.watch();
+    let mut supervisor = Supervisor {
+        context,
+        workers: HashMap::new(),
+        tasks: JoinSet::new(),
+        may_start: false,
+        seen: State::default(),
+    };
+    let mut state =
+        app.raft.watch_part(|before, now| before.vms.ptr_eq(&now.vms) && before.nodes.ptr_eq(&now.nodes));
     let mut changes = app.hypervisor.changes();
     let mut caught_up = app.watch_caught_up();
     let mut lease = app.lease.watch();
@@ -68,6 +72,8 @@ struct Supervisor {
     tasks: JoinSet<()>,
     /// Whether failover VMs could start here at the last check.
     may_start: bool,
+    /// The state for whose records the workers were last woken.
+    seen: State,
 }
 
 impl Supervisor {
@@ -78,16 +84,10 @@ impl Supervisor {
     fn state_changed(&mut self) {
         let published = self.app().raft.state();
         let me = self.app().raft.node_id();
-        for vm in published.state.vms_on(me) {
-            if !self.workers.contains_key(&vm.id) {
+        let before = std::mem::replace(&mut self.seen, published.state.clone());
+        for vm in published.state.vms.changes_since(&before.vms).filter_map(|(before, now)| now.or(before)) {
+            if self.workers.contains_key(&vm.id) || is_claimed(&published.state, me, vm.id) {
                 self.wake(vm.id);
-            }
-        }
-        for (id, worker) in &mut self.workers {
-            let revision = published.state.vms.get(id).map(|vm| vm.revision);
-            if worker.woken_at != revision {
-                worker.woken_at = revision;
-                worker.wake.notify_one();
             }
         }
         let lease = self.app().lease.standing(published.log_index);
@@ -108,6 +108,8 @@ impl Supervisor {
                 tracing::error!(error = %crate::app::chain(&error), "cannot list the VMs of this host")
             }
         }
+        let published = self.app().raft.state();
+        published.state.vms_on(self.app().raft.node_id()).for_each(|vm| self.wake(vm.id));
         self.workers.values().for_each(|worker| worker.wake.notify_one());
         self.state_changed();
     }
@@ -116,7 +118,7 @@ impl Supervisor {
         let worker = self.workers.entry(vm).or_insert_with(|| {
             let wake = Arc::new(Notify::new());
             let task = self.tasks.spawn(work(self.context.clone(), vm, wake.clone())).id();
-            Worker { task, wake, woken_at: None }
+            Worker { task, wake }
         });
         worker.wake.notify_one();
     }
@@ -130,12 +132,16 @@ impl Supervisor {
                 (error.id(), true)
             }
         };
-        self.workers.retain(|_, worker| worker.task != task);
-        if !panicked {
-            // The state may have changed between the worker's last look and now.
-            self.state_changed();
+        let Some((vm, _)) = self.workers.extract_if(|_, worker| worker.task == task).next() else { return };
+        // The state may have changed between the worker's last look and now.
+        if !panicked && is_claimed(&self.app().raft.state().state, self.app().raft.node_id(), vm) {
+            self.wake(vm);
         }
     }
+}
+
+fn is_claimed(state: &State, node: NodeId, vm: VmId) -> bool {
+    state.vms_by_node.get(&node).is_some_and(|vms| vms.contains(&vm))
 }
 
 /// Finds out, once, when the replica has caught up with the cluster since this process started. The cluster must first

@@ -13,7 +13,7 @@ use super::execute::{Executor, Failure, RetryState};
 use super::orphans::stray;
 use super::plan::{NOT_ITS_TURN, Standing, Step, alive, plan};
 use super::start_order::StartOrder;
-use crate::clock;
+use crate::{clock, lease};
 
 /// Pause after a step that failed or repeats, doubled up to the maximum.
 const BACKOFF: Duration = Duration::from_millis(250);
@@ -43,6 +43,16 @@ impl WorkerContext {
     /// Wakes all workers that wait for a lease or a turn.
     pub fn ask_again(&self) {
         self.again.send_replace(());
+    }
+
+    /// Waits until the replica has the entries that the lease requires, which may be about anything. False if Raft has stopped.
+    async fn until_lease_is_ready(&self) -> bool {
+        let app = &self.executor.app;
+        app.raft
+            .watch()
+            .wait_for(|published| app.lease.standing(published.log_index).is_ready())
+            .await
+            .is_ok()
     }
 
     fn standing(&self, published: &Published, vm: VmId, observed: &Observation) -> Standing {
@@ -165,6 +175,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
                 tokio::select! {
                     () = wake.notified() => {}
                     _ = again.changed() => {}
+                    true = context.until_lease_is_ready(), if matches!(on.lease, lease::Standing::Behind(_)) => {}
                     () = tokio::time::sleep(pause) => {}
                 }
                 continue;

@@ -38,7 +38,8 @@ const MOVES_AT_ONCE: usize = 2;
 
 /// Attends to the cells while this process leads their top, until cancelled.
 pub async fn run(app: Shared, stop: CancellationToken) {
-    let (mut states, mut status) = (app.raft.watch(), app.raft.status());
+    let mut states = app.raft.watch_part(|before, now| before.cells.cells.ptr_eq(&now.cells.cells));
+    let mut status = app.raft.status();
     let mut tasks: BTreeMap<ClusterId, tokio::task::JoinHandle<()>> = BTreeMap::new();
     loop {
         let cells: BTreeSet<ClusterId> = match status.borrow_and_update().leading {

@@ -46,7 +46,9 @@ const REMOVED_AFTER: Duration = Duration::from_secs(20);
 
 /// Keeps connections to the top while this process leads a cell, until cancelled.
 pub async fn run(app: Shared, router: Router, stop: CancellationToken) {
-    let (mut states, mut status) = (app.raft.watch(), app.raft.status());
+    let mut states =
+        app.raft.watch_part(|before, now| way_to(before.top.as_ref()) == way_to(now.top.as_ref()));
+    let mut status = app.raft.status();
     loop {
         let top = states.borrow_and_update().state.top.clone();
         let leads = status.borrow_and_update().leading;

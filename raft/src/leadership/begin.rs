@@ -26,12 +26,13 @@ const COMPARE: Duration = Duration::from_secs(60);
 
 /// Begins the leadership each time this process becomes leader.
 pub(crate) async fn run(core: Arc<Core>) {
-    let mut metrics = core.raft.metrics();
+    // Unlike Raft's other metrics, these do not change with every entry.
+    let mut metrics = core.raft.server_metrics();
     let mut compared = None;
     loop {
         let (leads, term) = {
             let metrics = metrics.borrow_watched();
-            (metrics.state.is_leader(), metrics.current_term)
+            (metrics.state.is_leader(), metrics.vote.leader_id.term)
         };
         if leads && !core.has_begun(term) {
             begin(&core, term).await;
