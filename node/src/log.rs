@@ -4,7 +4,6 @@
 //!
 //! Own code, since `tracing-appender` prints when its queue is full at the end, and waits for that.
 
-use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -17,6 +16,8 @@ use crate::config::{LogConfig, LogFormat};
 
 /// Number of lines that may wait to be written.
 const LINES: usize = 4096;
+/// Pause after a write. Lines that come meanwhile wake no thread, and share the next write.
+const GATHER: Duration = Duration::from_millis(5);
 /// Longest wait for the last lines of a process that ends.
 pub const LAST_WORDS: Duration = Duration::from_millis(500);
 /// Names of the threads that run tasks. A panic ends the task there, which [`holm_raft::essential`] judges; on any other
@@ -76,7 +77,7 @@ struct Queue {
 
 #[derive(Default)]
 struct Lines {
-    waiting: VecDeque<Vec<u8>>,
+    waiting: Vec<Vec<u8>>,
     is_writing: bool,
     lost: u64,
 }
@@ -117,7 +118,7 @@ impl Log {
     fn take(&self, line: Vec<u8>) {
         let mut lines = self.lines();
         if lines.waiting.len() < LINES {
-            lines.waiting.push_back(line);
+            lines.waiting.push(line);
         } else {
             lines.lost += 1;
         }
@@ -129,15 +130,17 @@ impl Log {
             let is_idle = |lines: &mut Lines| lines.waiting.is_empty();
             let mut lines = self.lines();
             self.0.changed.wait_while(&mut lines, is_idle);
-            let Some(line) = lines.waiting.pop_front() else { continue };
+            let batch = std::mem::take(&mut lines.waiting);
             let lost = std::mem::take(&mut lines.lost);
             lines.is_writing = true;
             drop(lines);
-            let unwritten = write(&mut out, lost, &say_lost, &line);
+            let unwritten = write(&mut out, lost, &say_lost, &batch);
             let mut lines = self.lines();
             lines.lost += unwritten;
             lines.is_writing = false;
             self.0.changed.notify_all();
+            drop(lines);
+            std::thread::sleep(GATHER);
         }
     }
 
@@ -146,12 +149,13 @@ impl Log {
     }
 }
 
-/// Writes a line, after a note about `lost` ones. Returns how many lines are lost afterwards.
-fn write(out: &mut impl Write, lost: u64, say_lost: impl Fn(u64) -> String, line: &[u8]) -> u64 {
+/// Writes lines, after a note about `lost` ones. Returns how many lines are lost afterwards; all of a write that failed count.
+fn write(out: &mut impl Write, lost: u64, say_lost: impl Fn(u64) -> String, lines: &[Vec<u8>]) -> u64 {
+    let count = lines.len() as u64;
     if lost > 0 && out.write_all(format!("{}\n", say_lost(lost)).as_bytes()).is_err() {
-        return lost + 1;
+        return lost + count;
     }
-    out.write_all(line).map_or(1, |()| 0)
+    out.write_all(&lines.concat()).map_or(count, |()| 0)
 }
 
 impl Write for Log {
@@ -187,7 +191,8 @@ mod tests {
         let log = Log::default();
         log.start(writer).expect("a thread");
         let line = "x".repeat(1000);
-        for _ in 0..2 * LINES {
+        // More than the thread has taken and the queue holds.
+        for _ in 0..3 * LINES {
             log.say(&line);
         }
         log.flush(Duration::from_millis(10));
