@@ -14,10 +14,12 @@ mod volumes;
 
 use std::sync::Arc;
 
-use axum::extract::DefaultBodyLimit;
+use axum::Router;
+use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{HeaderValue, Uri, header};
+use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Router, middleware};
+use futures::FutureExt;
 use holm_api::Code;
 use utoipa_axum::router::OpenApiRouter;
 use uuid::Uuid;
@@ -47,12 +49,24 @@ pub fn router(app: Shared) -> Router {
     router
         .merge(openapi::route(document))
         .fallback(|uri: Uri| async move { problem::no_such_route(uri.path()) })
-        .layer(Extension(Arc::clone(&traffic)))
-        .layer(DefaultBodyLimit::disable())
-        .layer(middleware::from_fn_with_state(app.clone(), cells::to_cells))
-        .layer(middleware::from_fn_with_state(app.clone(), gate::gate))
-        .layer(middleware::from_fn_with_state(traffic, edge::edge))
+        .layer(middleware::from_fn_with_state((app.clone(), traffic), around))
         .with_state(app)
+}
+
+/// The steps round every handler, from the outside in. They are one layer, since each layer clones all layers within it for each
+/// request.
+async fn around(
+    State((app, traffic)): State<(Shared, Arc<Traffic>)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    request.extensions_mut().insert(Arc::clone(&traffic));
+    DefaultBodyLimit::disable().apply(&mut request);
+    let handle = |request| match app.raft.state().state.cells.is_empty() {
+        true => next.run(request).left_future(),
+        false => Box::pin(cells::to_cells(app.clone(), request, next)).right_future(),
+    };
+    edge::edge(&traffic, request, |request| Box::pin(gate::gate(&app, request, handle))).await
 }
 
 /// The OpenAPI document of [`router`].

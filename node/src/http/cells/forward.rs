@@ -2,7 +2,7 @@
 //! knows itself it answers itself: a VM that waits for a cell, and one whose cell does not answer.
 
 use axum::body::{Body, Bytes};
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -31,11 +31,8 @@ const UPLOAD_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Largest record of a VM, in bytes.
 const RECORD_MAX: usize = 4 << 20;
 
-/// Passes a request on if it is about a VM of a cell. Costs a look at an empty map in a cluster without cells.
-pub async fn to_cells(State(app): State<Shared>, request: Request, next: Next) -> Response {
-    if app.raft.state().state.cells.is_empty() {
-        return next.run(request).await;
-    }
+/// Passes a request on if it is about a VM of a cell.
+pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
     let route = request.extensions().get::<MatchedPath>().map(|route| route.as_str().to_owned());
     let rest = route.as_deref().and_then(|route| route.strip_prefix(VM)).map(str::to_owned);
     // The route of moves looks the VM up itself.

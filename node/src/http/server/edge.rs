@@ -3,12 +3,10 @@
 
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 use std::time::Instant;
 
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::http::HeaderValue;
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures::FutureExt;
 use holm_api::{Code, header as holm};
@@ -22,14 +20,18 @@ use super::traffic::Traffic;
 pub struct RequestId(pub String);
 
 /// Wraps one request.
-pub async fn edge(State(traffic): State<Arc<Traffic>>, mut request: Request, next: Next) -> Response {
+pub async fn edge<F: Future<Output = Response>>(
+    traffic: &Traffic,
+    mut request: Request,
+    next: impl FnOnce(Request) -> F,
+) -> Response {
     let started = Instant::now();
     let request_id = Uuid::now_v7().to_string();
     request.extensions_mut().insert(RequestId(request_id.clone()));
     let method = request.method().clone();
     let path = request.uri().path().to_owned();
-    let route = request.extensions().get::<MatchedPath>().map(|route| route.as_str().to_owned());
-    let response = AssertUnwindSafe(next.run(request))
+    let route = request.extensions().get::<MatchedPath>().cloned();
+    let response = AssertUnwindSafe(next(request))
         .catch_unwind()
         .await
         .unwrap_or_else(|panic| panicked(panic.as_ref()).into_response());
@@ -41,7 +43,12 @@ pub async fn edge(State(traffic): State<Arc<Traffic>>, mut request: Request, nex
     response.headers_mut().entry(holm::REQUEST_ID).or_insert(id);
 
     let status = response.status();
-    traffic.count(&method, route.as_deref().unwrap_or("none"), status.as_u16(), started.elapsed());
+    traffic.count(
+        &method,
+        route.as_ref().map_or("none", MatchedPath::as_str),
+        status.as_u16(),
+        started.elapsed(),
+    );
     let elapsed_ms = started.elapsed().as_millis() as u64;
     if status.is_server_error() && !is_up_to_guest {
         tracing::warn!(%request_id, %method, path, %status, elapsed_ms, "request failed");
@@ -75,10 +82,11 @@ mod tests {
     /// Sends `requests` over one connection, which the last of them closes, and gives back all answers.
     async fn served(requests: &str) -> String {
         let boom = get(async || -> &'static str { panic!("a defect") });
-        let router = Router::new()
-            .route("/boom", boom)
-            .route("/fine", get(async || "fine"))
-            .layer(middleware::from_fn_with_state(Arc::new(Traffic::default()), edge));
+        let router = Router::new().route("/boom", boom).route("/fine", get(async || "fine")).layer(
+            middleware::from_fn(async |request: Request, next: middleware::Next| {
+                edge(&Traffic::default(), request, |request| next.run(request)).await
+            }),
+        );
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let server = tokio::spawn(async move { axum::serve(listener, router).await });

@@ -3,9 +3,8 @@
 
 use std::time::Instant;
 
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use holm_api::{Code, header as holm};
 use holm_model::access::AccessRole;
@@ -19,24 +18,28 @@ use super::problem::{Failure, Result};
 use super::read::READ_TIMEOUT;
 use super::rights;
 use super::session::Session;
-use crate::app::{App, REQUESTS_A_SECOND, Shared};
+use crate::app::{App, REQUESTS_A_SECOND};
 use crate::audit::{Audit, Record};
 use crate::listen::Origin;
 
 /// Wraps one request.
-pub async fn gate(State(app): State<Shared>, mut request: Request, next: Next) -> Response {
+pub async fn gate<F: Future<Output = Response>>(
+    app: &App,
+    mut request: Request,
+    next: impl FnOnce(Request) -> F,
+) -> Response {
     let Some(origin) = request.extensions().get::<Origin>().copied() else {
         return Failure::new(Code::Internal, "the request came in without its origin").into_response();
     };
     let route = request.extensions().get::<MatchedPath>().map(|route| route.as_str().to_owned());
     let credential = Credential::of(&origin, request.headers());
     let caller = match route.as_deref() {
-        _ if is_too_fast(&app, &origin) => {
+        _ if is_too_fast(app, &origin) => {
             let detail = format!("this node takes {REQUESTS_A_SECOND} requests a second from one address");
             Err(Failure::new(Code::TooManyRequests, detail).hint("wait a second"))
         }
         Some(route) if rights::is_public(route) => Ok(Caller::anybody()),
-        _ => identify(&app, credential, &origin, request.headers()).await,
+        _ => identify(app, credential, &origin, request.headers()).await,
     };
     let (known, allowed) = match caller {
         Ok(caller) => {
@@ -51,13 +54,13 @@ pub async fn gate(State(app): State<Shared>, mut request: Request, next: Next) -
     let was_forwarded =
         matches!(credential, Credential::Node(_)) && request.headers().contains_key(holm::CALLER);
     let is_write = route.is_some_and(|route| changes_something(request.method(), &route));
-    let entry = (!was_forwarded).then(|| Entry::new(&app, &origin, &request, known, is_write));
+    let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write));
     let response = match allowed {
         Ok(caller) => {
-            let session = Session::new(&app, credential, &origin);
+            let session = Session::new(app, credential, &origin);
             request.extensions_mut().insert(caller);
             request.extensions_mut().insert(session.clone());
-            session.bind(next.run(request).await)
+            session.bind(next(request).await)
         }
         Err(failure) => {
             // Reading the body lets the sender get the answer instead of a connection reset.
