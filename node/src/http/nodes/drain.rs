@@ -23,7 +23,7 @@ use crate::app::Shared;
 use crate::http::placement::dry_run::state_after;
 use crate::http::server::{
     Answer, Basis, Change, Failure, MatchHeader, Named, NoBody, Query, Record, Result, Snapshot,
-    WriteHeaders, change, perform, run_blocking, vm_name,
+    WriteHeaders, change, changed, perform, run_blocking, vm_name,
 };
 
 /// Number of VMs that a refusal names; more would hide the rest of the sentence.
@@ -61,7 +61,7 @@ async fn drain(
         let forecast = DrainProgress { since: None, dry_run: true, ..forecast };
         return Ok(Answer::read(&snapshot, forecast).into_response());
     }
-    let accepted = perform(&app.raft, &intent, Basis::of(Kind::Node, &name), build).await?;
+    let accepted = perform(&app.raft, &intent, Basis::Fresh, build).await?;
     let published = Arc::clone(&accepted.published);
     let (id, gone) = (Node::changed(&accepted.done.outcome), Failure::gone(Kind::Node, &accepted));
     let left = run_blocking(move || {
@@ -119,16 +119,18 @@ async fn begin_maintenance(
         limits::text("reason", reason, limits::MESSAGE_MAX)?;
     }
     let drain = DrainNode { timeout_s: body.timeout_s, pinned: body.pinned };
-    let command = |state: &Model, node| {
+    let command = |state: &Model| {
+        let node = find(state, &name.0)?;
         Ok(Command::SetNodeMaintenance(SetNodeMaintenance {
-            node,
+            node: node.id,
             on: true,
             reason: body.reason.clone(),
-            drain: Some(request(state, find(state, &name.0)?, &drain)?),
+            drain: Some(request(state, node, &drain)?),
             expected: intent.expected,
         }))
     };
-    change(&app, &intent, &name, StatusCode::ACCEPTED, command).await
+    let accepted = perform(&app.raft, &intent, Basis::Fresh, command).await?;
+    changed(&app, &intent, StatusCode::ACCEPTED, &accepted)
 }
 
 /// End maintenance: the node takes VMs again, and the VMs that its drain stopped are started.
@@ -164,7 +166,8 @@ fn check_timeout(timeout_s: Option<u32>) -> Result<()> {
 }
 
 /// Builds the request. Fields that are left out stay as the present drain has them. Stopping pinned VMs is never a
-/// default, and neither is leaving them on a machine that somebody wants to switch off.
+/// default, and neither is leaving them on a machine that somebody wants to switch off. Apply cannot tell that a copied field is
+/// outdated, so `state` must be [`Basis::Fresh`].
 fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRequest> {
     let stop_timeout_s = body.timeout_s.or(node.drain.map(|drain| drain.stop_timeout_s));
     let pinned = body.pinned.or(node.drain.map(|drain| drain.pinned));

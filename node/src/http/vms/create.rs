@@ -145,6 +145,8 @@ async fn create_here(
     let basis = match Basis::of_all(named(&body)) {
         // A batch whose names are outdated is not refused as a whole: each of its VMs is.
         Basis::Names if body.count.is_some() => Basis::Fresh,
+        // The project may have got an image or a network with the name of a shared one, which apply would still find.
+        _ if intent.project.name() != holm_model::project::DEFAULT => Basis::Fresh,
         basis => basis,
     };
     let (accepted, mut warnings) = n_plus_one::perform_admitted(app, &intent, basis, build).await?;
