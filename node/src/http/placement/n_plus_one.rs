@@ -92,7 +92,7 @@ pub async fn perform_admitted(
     app: &Shared,
     intent: &Intent,
     basis: Basis,
-    build: impl Fn(&Model) -> Result<Command>,
+    build: impl Fn(&Model) -> Result<Command> + Sync,
 ) -> Result<(Accepted, Vec<String>)> {
     let mut turn = None;
     let mut tries = TRIES;

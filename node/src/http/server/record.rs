@@ -182,7 +182,7 @@ impl<T: Record> DeleteRequest<T> {
     /// Proposes the command made of the record's id and the revision it must have.
     pub async fn perform(
         self,
-        command: impl Fn(T::Id, Option<Revision>) -> Command,
+        command: impl Fn(T::Id, Option<Revision>) -> Command + Sync,
     ) -> Result<Answer<Deleted>> {
         let Self { app, name, intent, .. } = self;
         let before = app.raft.state();
@@ -209,7 +209,7 @@ pub async fn change<T: Record>(
     intent: &Intent,
     name: &Named,
     status: StatusCode,
-    command: impl Fn(&State, T::Id) -> Result<Command>,
+    command: impl Fn(&State, T::Id) -> Result<Command> + Sync,
 ) -> Result<Answer<T>> {
     let build = |state: &State| command(state, find::<T>(state, &intent.project, &name.0)?);
     let accepted = perform(&app.raft, intent, Basis::of(T::KIND, name), build).await?;

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
+use futures::future::BoxFuture;
 use holm_api::{Code, header as holm};
 use holm_model::reply::{Done, Kind};
 use holm_model::{Actor, Command, IdempotencyKey, Proposal, Reason, Reply, Revision, State, secret};
@@ -47,7 +48,8 @@ impl Intent {
     pub fn new(request: &Parts, canonical: &[u8]) -> Result<Self> {
         let Parts { method, uri, headers, extensions, .. } = request;
         let key = match headers.get(holm::IDEMPOTENCY_KEY) {
-            None => uuid::Uuid::new_v4().to_string(),
+            // Keys in the order of time are neighbours in the window, so a batch of them copies one path of its tree.
+            None => uuid::Uuid::now_v7().to_string(),
             Some(key) => key
                 .to_str()
                 .ok()
@@ -201,12 +203,15 @@ impl Basis {
     }
 }
 
+/// Builds the command of a write from a state. A trait object, so that all handlers share the code of a write.
+type Build<'a> = dyn Fn(&State) -> Result<Command> + Sync + 'a;
+
 /// Builds a command, proposes it and waits for its outcome.
 pub async fn perform(
     raft: &Handle,
     intent: &Intent,
     basis: Basis,
-    build: impl Fn(&State) -> Result<Command>,
+    build: impl Fn(&State) -> Result<Command> + Sync,
 ) -> Result<Accepted> {
     Ok(attempt(raft, intent, basis, build).await??)
 }
@@ -216,14 +221,33 @@ pub async fn attempt(
     raft: &Handle,
     intent: &Intent,
     basis: Basis,
-    build: impl Fn(&State) -> Result<Command>,
+    build: impl Fn(&State) -> Result<Command> + Sync,
 ) -> Result<std::result::Result<Accepted, Reason>> {
     let build = |state: &State| {
         intent.project.known(state)?;
         build(state)
     };
+    attempt_boxed(raft, intent, basis, &build).await
+}
+
+/// Keeps the futures of handlers small, which are copied several times on their way.
+fn attempt_boxed<'a>(
+    raft: &'a Handle,
+    intent: &'a Intent,
+    basis: Basis,
+    build: &'a Build<'a>,
+) -> BoxFuture<'a, Result<std::result::Result<Accepted, Reason>>> {
+    Box::pin(attempt_by_names(raft, intent, basis, build))
+}
+
+async fn attempt_by_names(
+    raft: &Handle,
+    intent: &Intent,
+    basis: Basis,
+    build: &Build<'_>,
+) -> Result<std::result::Result<Accepted, Reason>> {
     let start = Instant::now();
-    let attempted = attempt_once(raft, intent, basis, &build, start).await;
+    let attempted = attempt_once(raft, intent, basis, build, start).await;
     let is_gone = match &attempted {
         Ok(Err(reason)) => matches!(reason, Reason::NotFound { .. }),
         // An earlier request with this key may have found the record after that.
@@ -231,7 +255,7 @@ pub async fn attempt(
         Ok(Ok(_)) => false,
     };
     if basis == Basis::Names && is_gone {
-        return attempt_once(raft, &intent.once_more("name looked up again"), Basis::Fresh, &build, start)
+        return attempt_once(raft, &intent.once_more("name looked up again"), Basis::Fresh, build, start)
             .await;
     }
     attempted
@@ -241,12 +265,12 @@ async fn attempt_once(
     raft: &Handle,
     intent: &Intent,
     basis: Basis,
-    build: &impl Fn(&State) -> Result<Command>,
+    build: &Build<'_>,
     start: Instant,
 ) -> Result<std::result::Result<Accepted, Reason>> {
     let uncertain = match basis {
-        Basis::Local => None,
-        Basis::Names | Basis::Fresh => match attempt_as_leader(raft, intent, build).await {
+        Basis::Local | Basis::Names => None,
+        Basis::Fresh => match attempt_as_leader(raft, intent, build).await {
             Ok(Some(committed)) => return outcome(raft, committed),
             Ok(None) => None,
             Err(error) => Some(error),
@@ -264,7 +288,7 @@ async fn attempt_once(
 async fn attempt_as_leader(
     raft: &Handle,
     intent: &Intent,
-    build: &impl Fn(&State) -> Result<Command>,
+    build: &Build<'_>,
 ) -> std::result::Result<Option<Committed>, ProposeError> {
     let Some(read) = raft.read_as_leader().await else { return Ok(None) };
     let state = &read.published.state;
@@ -280,7 +304,7 @@ async fn attempt_anywhere(
     raft: &Handle,
     intent: &Intent,
     basis: Basis,
-    build: &impl Fn(&State) -> Result<Command>,
+    build: &Build<'_>,
     start: Instant,
 ) -> Result<std::result::Result<Accepted, Reason>> {
     let here = raft.state();

@@ -88,7 +88,7 @@ async fn change_vm(
     name: &Named,
     intent: &Intent,
     status: StatusCode,
-    command: impl Fn(VmId) -> Command,
+    command: impl Fn(VmId) -> Command + Sync,
 ) -> Result<Answer<Vm>> {
     let before = app.raft.state();
     let build = |state: &Model| Ok(command(find::<Vm>(state, &intent.project, &name.0)?));
