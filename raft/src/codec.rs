@@ -5,8 +5,13 @@ use std::io;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+/// Most entries fit into this, so their buffer is not grown and copied six times.
+const USUAL_BYTES: usize = 512;
+
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
-    rmp_serde::to_vec_named(value).expect("plain data always encodes into memory")
+    let mut bytes = Vec::with_capacity(USUAL_BYTES);
+    rmp_serde::encode::write_named(&mut bytes, value).expect("plain data always encodes into memory");
+    bytes
 }
 
 /// The value in `bytes`; an error names `what` it should have been.

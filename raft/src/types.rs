@@ -65,7 +65,7 @@ pub enum UnknownEntry {
 impl Data {
     /// Encodes an entry as it is stored and sent.
     pub fn encode(entry: &holm_model::Entry) -> Self {
-        let body = rmp_serde::to_vec_named(entry).expect("plain data always encodes into memory");
+        let body = crate::codec::encode(entry);
         Self { version: version_of(entry.rules), body: body.into() }
     }
 

@@ -29,10 +29,10 @@ const PLANS: &[Plan] = &[
         folder: "raft/src",
         module: &[],
         floors: &[
+            &["codec"],
             &[
                 "advice",
                 "applied",
-                "codec",
                 "planted",
                 "types",
                 "log_clock",
