@@ -27,7 +27,8 @@ struct SmallDisk {
 impl SmallDisk {
     fn new() -> Result<Self, String> {
         let dir = tempfile::tempdir().unwrap();
-        let mut disk = Self::over(dir.path(), "112m")?;
+        // A node keeps a reserve only where 64 MiB are free.
+        let mut disk = Self::over(dir.path(), "72m")?;
         disk._temporary = Some(dir);
         Ok(disk)
     }
