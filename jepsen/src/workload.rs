@@ -83,6 +83,6 @@ fn patience(rng: &mut StdRng) -> Duration {
 }
 
 /// Pauses like a user between two requests.
-async fn think(rng: &mut StdRng, at_most_ms: u64) {
+async fn pause_up_to(rng: &mut StdRng, at_most_ms: u64) {
     tokio::time::sleep(Duration::from_millis(rng.random_range(0..=at_most_ms))).await;
 }

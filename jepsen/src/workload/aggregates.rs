@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use super::{Nodes, Target, think};
+use super::{Nodes, Target, pause_up_to};
 use crate::harness::client::Call as Request;
 
 const PAUSE_MS: u64 = 100;
@@ -64,7 +64,7 @@ pub async fn make(
     while !stop.is_cancelled() {
         let number = pool.made();
         if number >= (pool.group() + 3) * pool.at_once {
-            think(&mut rng, PAUSE_MS).await;
+            pause_up_to(&mut rng, PAUSE_MS).await;
             continue;
         }
         let body = CreateAggregate {
@@ -76,7 +76,7 @@ pub async fn make(
         let (_, node) = nodes.pick(&mut rng);
         match node.call::<Aggregate>(request).await {
             Ok(made) => pool.ids.lock().push(made.body.id),
-            Err(_) => think(&mut rng, PAUSE_MS).await,
+            Err(_) => pause_up_to(&mut rng, PAUSE_MS).await,
         }
     }
 }

@@ -8,7 +8,7 @@ use tokio::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::vm_lifecycle::{Answer, Call, IMAGE, Log};
-use super::{Attempts, Nodes, Target, patience, think};
+use super::{Attempts, Nodes, Target, patience, pause_up_to};
 use crate::harness::client::Call as Request;
 use crate::harness::vms::tiny_vm;
 use crate::history::Outcome;
@@ -83,7 +83,7 @@ pub async fn crowd(targets: Vec<Target>, mut rng: StdRng, stop: CancellationToke
         let (_, client) = nodes.pick(&mut rng);
         // If such a crowd were ever created, the event stream would show it.
         let _ = client.raw(Request::post("/v1/vms", &body).key(&name).limit(patience(&mut rng))).await;
-        think(&mut rng, CROWD_THINK_MS).await;
+        pause_up_to(&mut rng, CROWD_THINK_MS).await;
     }
 }
 
@@ -132,7 +132,7 @@ async fn insist(
         if !attempts.add(outcome) {
             break;
         }
-        think(rng, THINK_MS).await;
+        pause_up_to(rng, THINK_MS).await;
     }
     attempts.outcome()
 }

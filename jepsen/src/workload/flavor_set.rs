@@ -11,7 +11,7 @@ use rand::rngs::StdRng;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
-use super::{Nodes, Target, patience, think};
+use super::{Nodes, Target, patience, pause_up_to};
 use crate::harness::Client;
 use crate::harness::client::{Call as Request, Error};
 use crate::history::{self, Outcome, Recorder};
@@ -66,7 +66,7 @@ pub async fn writer(
 ) {
     let mut nodes = Nodes::new(&targets);
     while !stop.is_cancelled() {
-        think(&mut rng, WRITE_THINK_MS).await;
+        pause_up_to(&mut rng, WRITE_THINK_MS).await;
         let number = shared.next.fetch_add(1, Ordering::SeqCst);
         for _ in 0..ATTEMPTS {
             let limit = patience(&mut rng);
@@ -83,7 +83,7 @@ pub async fn writer(
                 log.journal.acknowledge();
                 break;
             }
-            think(&mut rng, WRITE_THINK_MS).await;
+            pause_up_to(&mut rng, WRITE_THINK_MS).await;
         }
     }
 }
@@ -99,7 +99,7 @@ pub async fn reader(
 ) {
     let mut client = Client::new(target.address);
     while !stop.is_cancelled() {
-        think(&mut rng, READ_THINK_MS).await;
+        pause_up_to(&mut rng, READ_THINK_MS).await;
         let newest = shared.acknowledged.load(Ordering::SeqCst);
         let call = match newest {
             0 => Call::List,

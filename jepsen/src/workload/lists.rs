@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::aggregates::Pool;
-use super::{Attempts, Nodes, Target, patience, think};
+use super::{Attempts, Nodes, Target, patience, pause_up_to};
 use crate::harness::client::Call as Request;
 use crate::history::{self, Outcome, Recorder};
 
@@ -85,7 +85,7 @@ pub async fn client(
     let mut nodes = Nodes::new(&targets);
     let (mut process, mut appended) = (index, 0);
     while !stop.is_cancelled() {
-        think(&mut rng, THINK_MS).await;
+        pause_up_to(&mut rng, THINK_MS).await;
         let Some((table, id)) = pool.pick(&mut rng) else { continue };
         let mut unique = || {
             appended += 1;
@@ -181,7 +181,7 @@ async fn write(
         if !again || rng.random_bool(GIVES_UP) {
             break;
         }
-        think(rng, THINK_MS).await;
+        pause_up_to(rng, THINK_MS).await;
     }
     attempts.outcome()
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::vm_lifecycle::IMAGE;
-use super::{Nodes, Target, patience, think};
+use super::{Nodes, Target, patience, pause_up_to};
 use crate::harness::client::{Call as Request, Error};
 use crate::harness::vms::tiny_vm;
 
@@ -40,10 +40,10 @@ pub async fn client(index: u64, targets: Vec<Target>, mut rng: StdRng, stop: Can
         if stop.is_cancelled() {
             return asked;
         }
-        think(rng, THINK_MS).await;
+        pause_up_to(rng, THINK_MS).await;
     }
     while !stop.is_cancelled() {
-        think(rng, THINK_MS).await;
+        pause_up_to(rng, THINK_MS).await;
         let (of, request) = match rng.random_range(0..4) {
             0 | 1 => {
                 let timeout_s = rng.random_bool(0.2).then_some(1);
@@ -76,7 +76,7 @@ pub async fn client(index: u64, targets: Vec<Target>, mut rng: StdRng, stop: Can
         if asked.on {
             break;
         }
-        think(rng, THINK_MS).await;
+        pause_up_to(rng, THINK_MS).await;
     }
     asked
 }

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::aggregates::Pool;
-use super::{Attempts, Nodes, Target, patience, think};
+use super::{Attempts, Nodes, Target, patience, pause_up_to};
 use crate::harness::client::Call as Request;
 use crate::history::{self, Outcome, Recorder};
 
@@ -67,7 +67,7 @@ pub async fn client(
 ) {
     let mut client = Client { index, process: index, clients, written: 0, nodes: Nodes::new(&targets), log };
     while !stop.is_cancelled() {
-        think(&mut rng, THINK_MS).await;
+        pause_up_to(&mut rng, THINK_MS).await;
         let Some((key, id)) = pool.pick(&mut rng) else { continue };
         match rng.random_range(0..10) {
             0..=3 => drop(client.read(key, id, &mut rng).await),
@@ -139,7 +139,7 @@ impl Client {
             if !again || rng.random_bool(GIVES_UP) {
                 break;
             }
-            think(rng, THINK_MS).await;
+            pause_up_to(rng, THINK_MS).await;
         }
         self.complete(op, attempts.outcome(), true);
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use super::{Nodes, Target, patience, think};
+use super::{Nodes, Target, patience, pause_up_to};
 use crate::harness::client::{Call as Request, Error};
 use crate::harness::vms::tiny_vm;
 use crate::history::{self, Outcome, Recorder};
@@ -99,7 +99,7 @@ pub async fn client(
         gone: Vec::new(),
     };
     while !stop.is_cancelled() {
-        think(&mut rng, THINK_MS).await;
+        pause_up_to(&mut rng, THINK_MS).await;
         // Even a short run repeats the first create.
         let is_due = !client.replayed && client.live.iter().any(|owned| owned.id.is_some());
         match if is_due { 0 } else { rng.random_range(0..10) } {
@@ -190,7 +190,7 @@ impl Client {
                 }
                 Outcome::Fail(refusal) if matches!(refusal.code.as_str(), "not_sent" | "unavailable") => {
                     worst = worst.or(Some(outcome));
-                    think(rng, THINK_MS).await;
+                    pause_up_to(rng, THINK_MS).await;
                 }
                 // Once an attempt may have taken effect, a later refusal does not settle it.
                 Outcome::Fail(_) => return worst.filter(Outcome::is_info).unwrap_or(outcome),

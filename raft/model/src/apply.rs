@@ -100,7 +100,7 @@ pub fn apply(state: &mut State, entry: &Entry) -> Applied {
 
 /// The reply that `proposal` would get now. Changes `state`, which must be a copy, as the log would. The cluster's
 /// version is raised first if the command needs it, as the leader does when it proposes.
-pub fn imagine(state: &mut State, at: Timestamp, proposal: Proposal) -> Reply {
+pub fn apply_hypothetically(state: &mut State, at: Timestamp, proposal: Proposal) -> Reply {
     let to = proposal.command.needs_version();
     if to > state.version() {
         let command = Command::RaiseVersion(RaiseVersion { to });

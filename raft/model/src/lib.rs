@@ -12,7 +12,7 @@ mod rules;
 pub mod state;
 mod values;
 
-pub use apply::{Applied, apply, begin_generation, imagine, restore};
+pub use apply::{Applied, apply, apply_hypothetically, begin_generation, restore};
 pub use command::{Actor, Command, Entry, IdempotencyKey, Proposal};
 pub use records::{
     access, aggregate, cell, cell_vm, cluster_policy, condition, device_request, flavor, free_capacity,

@@ -13,7 +13,7 @@ mod proof;
 use holm_model::command::Command;
 use holm_model::reply::Reason;
 use holm_model::vm::Vm;
-use holm_model::{Actor, NodeId, Proposal, Reply, Resources, State, Timestamp, VmId, imagine};
+use holm_model::{Actor, NodeId, Proposal, Reply, Resources, State, Timestamp, VmId, apply_hypothetically};
 use serde::{Deserialize, Serialize};
 
 use self::demands::Demands;
@@ -149,7 +149,7 @@ impl Judge {
         let mut after = state.clone();
         let proposal =
             Proposal { key: None, seen: state.revision, actor: actor.clone(), command: command.clone() };
-        match imagine(&mut after, at, proposal) {
+        match apply_hypothetically(&mut after, at, proposal) {
             Reply::Rejected(reason) => Err(reason),
             Reply::Done(_) | Reply::Duplicate(_) => Ok(After { verdict: self.judge(&after), state: after }),
         }

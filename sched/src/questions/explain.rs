@@ -9,7 +9,7 @@ use holm_model::command::{Command, CreateVm};
 use holm_model::feasible::Refusal;
 use holm_model::reply::Reason;
 use holm_model::vm::Vm;
-use holm_model::{Actor, NodeId, Proposal, Reply, State, Timestamp, VmId, imagine};
+use holm_model::{Actor, NodeId, Proposal, Reply, State, Timestamp, VmId, apply_hypothetically};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::hypothetical_state::place;
@@ -182,7 +182,7 @@ pub fn explain_request(
     let mut after = state.clone();
     let command = Command::CreateVm(request.clone());
     let proposal = Proposal { key: None, seen: state.revision, actor: actor.clone(), command };
-    match imagine(&mut after, at, proposal) {
+    match apply_hypothetically(&mut after, at, proposal) {
         Reply::Rejected(reason) => Err(reason),
         Reply::Done(_) | Reply::Duplicate(_) => {
             let after = at_its_turn(&after, request.id);

@@ -62,7 +62,7 @@ pub fn explain(
 pub fn state_after(state: &State, actor: Actor, command: Command) -> Result<(State, Outcome)> {
     let mut after = state.clone();
     let proposal = Proposal { key: None, seen: state.revision, actor, command };
-    match holm_model::imagine(&mut after, clock::now(), proposal) {
+    match holm_model::apply_hypothetically(&mut after, clock::now(), proposal) {
         Reply::Done(done) => Ok((after, done.outcome)),
         Reply::Rejected(reason) => Err(reason.into()),
         Reply::Duplicate(_) => Err(Failure::new(holm_api::Code::Internal, "what has no key was made before")),
