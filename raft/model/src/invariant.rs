@@ -25,8 +25,14 @@ pub fn check(state: &State) -> Result<(), String> {
             on_node.entry(claim.node).or_default().insert(vm.id);
         }
     }
+    if state.flavor_names != state.index_flavor_names() {
+        return Err(format!("{:?} are not the names of the flavors", state.flavor_names));
+    }
     if state.vm_names.len() != state.vms.len() {
         return Err(format!("{} names for {} VMs", state.vm_names.len(), state.vms.len()));
+    }
+    if state.odd_host_names != state.index_host_names() {
+        return Err(format!("{:?} are not the odd host names of the VMs", state.odd_host_names));
     }
     for (id, summary, node) in state.nodes.summaries() {
         if (id, *summary) != (node.id, NodeSummary::of(node)) {

@@ -3,10 +3,12 @@
 mod accept;
 pub mod cells;
 pub mod event;
+mod flavors;
 mod free_capacity;
 mod freeze;
 pub mod generation;
 mod group_hosts;
+pub(crate) mod host_names;
 mod lookup;
 pub mod node_summary;
 pub mod nodes;

@@ -278,3 +278,19 @@ fn a_request_that_must_be_judged_again_keeps_its_idempotency_key() {
     assert!(matches!(ask(true), Reply::Done(_)));
     assert!(matches!(ask(false), Reply::Duplicate(_)));
 }
+
+#[test]
+fn equal_host_names_are_reported_within_a_project_until_one_vm_is_deleted() {
+    let mut cluster = Cluster::new();
+    cluster.done("default", project(4, "shop"));
+    for (project, n, name) in [("default", 10, "web-1"), ("default", 11, "Web_1"), ("shop", 12, "web-1")] {
+        cluster.done(project, Command::CreateVm(vm(n, name)));
+    }
+    cluster.state = snapshot::decode(&snapshot::encode(&cluster.state)).unwrap();
+    let warning = |state: &State, n| names::odd_host_name(state, &state.vms[&VmId(id(n))]);
+    assert!(warning(&cluster.state, 10).unwrap().ends_with("which that of VM `Web_1` has too"));
+    assert!(warning(&cluster.state, 11).unwrap().ends_with("which that of VM `web-1` has too"));
+    assert_eq!(warning(&cluster.state, 12), None);
+    cluster.done("default", Command::DeleteVm(DeleteVm { vm: VmId(id(11)), expected: None }));
+    assert_eq!(warning(&cluster.state, 10), None);
+}

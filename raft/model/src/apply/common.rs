@@ -120,13 +120,13 @@ impl Cx<'_> {
                     continue;
                 }
                 if let Some(id) = here.get(&flavor.name) {
-                    self.state.flavors.remove(id);
+                    self.state.remove_flavor(*id);
                 }
-                self.state.flavors.insert(flavor.id, Flavor { revision: self.revision, ..flavor.clone() });
+                self.state.put_flavor(Flavor { revision: self.revision, ..flavor.clone() });
             }
         }
         for id in before.difference(&copied).filter_map(|gone| here.get(gone)) {
-            self.state.flavors.remove(id);
+            self.state.remove_flavor(*id);
         }
         copied
     }

@@ -50,7 +50,7 @@ impl Cx<'_> {
         c.extra_specs.iter().try_for_each(|(key, value)| check_extra_spec(key, value))?;
         check_what_is_asked(c)?;
         c.extra_specs.iter().try_for_each(|(key, value)| extra_specs::check(key, value))?;
-        if self.state.flavors.values().any(|flavor| flavor.name == c.name) {
+        if self.state.flavor_named(&c.name).is_some() {
             return Err(Reason::NameTaken { kind: Kind::Flavor, name: c.name.clone() });
         }
         if self.state.flavors.contains_key(&c.id) {
@@ -59,17 +59,14 @@ impl Cx<'_> {
         if self.state.flavors.len() >= limits::CATALOG_MAX {
             return Err(Reason::Limit { message: format!("at most {} flavors", limits::CATALOG_MAX) });
         }
-        self.state.flavors.insert(
-            c.id,
-            Flavor {
-                id: c.id,
-                name: c.name.clone(),
-                size: c.size,
-                extra_specs: c.extra_specs.clone(),
-                created_at: self.at,
-                revision: self.revision,
-            },
-        );
+        self.state.put_flavor(Flavor {
+            id: c.id,
+            name: c.name.clone(),
+            size: c.size,
+            extra_specs: c.extra_specs.clone(),
+            created_at: self.at,
+            revision: self.revision,
+        });
         self.event(Kind::Flavor, c.id, &c.name, "created", "");
         Ok(Outcome::Flavor(c.id))
     }
@@ -79,7 +76,7 @@ impl Cx<'_> {
         check_expected(c.expected, flavor.revision)?;
         let name = flavor.name.clone();
         self.check_own(&format!("flavor `{name}`"), |common| common.flavors.contains(&name))?;
-        self.state.flavors.remove(&c.id);
+        self.state.remove_flavor(c.id);
         self.event(Kind::Flavor, c.id, &name, "deleted", "");
         Ok(Outcome::Flavor(c.id))
     }

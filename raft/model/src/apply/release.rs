@@ -5,6 +5,7 @@ use crate::apply::policy::subtract;
 use crate::command::{ReleaseCause, Released};
 use crate::records::vm::{Fault, HostReason, MAX_BUILD_HOSTS, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::quota::usage_of;
+use crate::state::host_names;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 
@@ -109,6 +110,9 @@ impl Cx<'_> {
         }
         self.state.move_seat(before.as_deref().and_then(Vm::seat), None);
         self.state.vm_names.remove(&(vm.project.clone(), vm.name.clone()));
+        if let Some(entry) = host_names::entry(vm) {
+            self.state.odd_host_names.remove(&entry);
+        }
         self.state.waiting.remove(&vm.id);
         self.leave_group(vm);
         self.state.put_ports(vm.id, Vec::new());

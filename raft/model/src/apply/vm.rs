@@ -11,6 +11,7 @@ use crate::records::vm::{
     WantPower,
 };
 use crate::rules::quota::usage_of;
+use crate::state::host_names;
 use crate::values::id::{FlavorId, Revision};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -76,6 +77,7 @@ impl Cx<'_> {
             revision: self.revision,
         };
         self.state.vm_names.insert(name, c.id);
+        self.state.odd_host_names.extend(host_names::entry(&vm));
         self.state.waiting.insert(c.id);
         self.join_group(&vm);
         self.give_ports(c.id, ports);

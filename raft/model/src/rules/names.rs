@@ -2,42 +2,15 @@
 //! Neither is replicated, so both may change from release to release.
 
 use crate::records::vm::Vm;
+pub use crate::state::host_names::host_name;
 use crate::state::replicated::State;
 use crate::values::limits;
-
-/// Longest host name that Linux accepts, and longest part of one between dots (RFC 1035).
-const HOST_NAME_MAX: usize = 64;
-const LABEL_MAX: usize = 63;
-
-/// The host name that a guest gets from its VM's name: small letters, digits and hyphens, in parts between dots that
-/// neither begin nor end with a hyphen (RFC 1123). Two VMs' names may give the same host name.
-pub fn host_name(vm: &str) -> String {
-    let allowed = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
-    let label = |part: &str| {
-        let part: String = part.chars().map(allowed).take(LABEL_MAX).collect();
-        part.trim_matches('-').to_owned()
-    };
-    let mut host = String::new();
-    for part in vm.split('.').map(label).filter(|part| !part.is_empty()) {
-        let dot = usize::from(!host.is_empty());
-        if host.len() + dot + part.len() > HOST_NAME_MAX {
-            break;
-        }
-        host.extend((dot > 0).then_some('.'));
-        host.push_str(&part);
-    }
-    if host.is_empty() { "vm".to_owned() } else { host }
-}
 
 /// A warning about the host name that the guest of `vm` gets: it differs from the VM's name, or another VM's guest has
 /// it too.
 pub fn odd_host_name(state: &State, vm: &Vm) -> Option<String> {
     let host = host_name(&vm.name);
-    // Names that give equal host names have the same letters and digits, which are compared without building a name.
-    let others = state.vms.values().filter(|other| other.project == vm.project && other.id != vm.id);
-    let twin = others
-        .filter(|other| letters(&other.name).eq(letters(&vm.name)))
-        .find(|other| host_name(&other.name) == host);
+    let twin = state.vms_with_host_name(&vm.project, &host).find(|other| other.id != vm.id);
     match (twin, host.eq_ignore_ascii_case(&vm.name)) {
         (Some(twin), _) => Some(format!(
             "the guest of VM `{}` gets the host name `{host}`, which that of VM `{}` has too",
@@ -48,10 +21,6 @@ pub fn odd_host_name(state: &State, vm: &Vm) -> Option<String> {
         }
         (None, true) => None,
     }
-}
-
-fn letters(name: &str) -> impl Iterator<Item = u8> + '_ {
-    name.bytes().filter(u8::is_ascii_alphanumeric).map(|byte| byte.to_ascii_lowercase())
 }
 
 /// The nearest allowed name to `refused`: `Kasse-2` for `Kasse 2`, `buero` for `büro`.
@@ -105,23 +74,6 @@ fn latin(c: char) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_guest_gets_a_host_name_whatever_its_vm_is_called() {
-        let cases = [
-            ("web", "web"),
-            ("Web_1", "web-1"),
-            ("drucker-", "drucker"),
-            ("a..b", "a.b"),
-            ("web.", "web"),
-            ("a-.-b_", "a.b"),
-            ("web.shop", "web.shop"),
-            ("_._", "vm"),
-        ];
-        for (vm, host) in cases {
-            assert_eq!(host_name(vm), host, "{vm}");
-        }
-    }
 
     #[test]
     fn a_refused_name_comes_with_an_allowed_one() {

@@ -48,7 +48,7 @@ impl State {
     pub fn find_flavor(&self, name_or_id: &str) -> Option<&Flavor> {
         match name_or_id.parse::<FlavorId>() {
             Ok(id) => self.flavors.get(&id),
-            Err(_) => self.flavors.values().find(|flavor| flavor.name == name_or_id),
+            Err(_) => self.flavor_named(name_or_id),
         }
     }
 

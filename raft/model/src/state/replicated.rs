@@ -1,6 +1,8 @@
 //! The replicated state: maps of records and the counters beside them. The maps are persistent data structures, so a
 //! clone is cheap and readers never delay apply.
 
+use std::sync::Arc;
+
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
@@ -51,6 +53,9 @@ pub struct State {
     #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
     pub voters: OrdSet<NodeId>,
     pub flavors: Table<FlavorId, Flavor>,
+    /// Derived from `flavors`, so snapshots leave it out.
+    #[serde(skip)]
+    pub flavor_names: OrdSet<(Arc<str>, FlavorId)>,
     pub images: Table<ImageId, Image>,
     pub vms: Table<VmId, Vm>,
     /// VMs without a claim in BUILD: the scheduler's queue.
@@ -63,6 +68,10 @@ pub struct State {
     pub building: OrdSet<(NodeId, VmId)>,
     /// VM ids by (project, name).
     pub vm_names: OrdMap<Scoped, VmId>,
+    /// VMs whose guest has another host name than the VM's name, by (project, host name). Derived from `vms`, so snapshots leave
+    /// it out.
+    #[serde(skip)]
+    pub odd_host_names: OrdSet<(Scoped, VmId)>,
     #[serde(default)]
     pub aggregates: OrdMap<AggregateId, Aggregate>,
     #[serde(default)]

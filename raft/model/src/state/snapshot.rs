@@ -67,8 +67,10 @@ pub fn decode(bytes: &[u8]) -> Result<State, Error> {
     state.group_hosts = state.seats();
     state.port_index = PortIndex::of(&state.ports);
     state.seed_bytes = state.seeds.values().map(GuestSeed::bytes).sum();
+    state.odd_host_names = state.index_host_names();
     state.cells.rebuild();
     state.count_free_capacity();
+    state.flavor_names = state.index_flavor_names();
     Ok(state)
 }
 
