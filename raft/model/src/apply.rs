@@ -49,12 +49,13 @@ use crate::state::window::Verdict;
 use crate::values::id::Timestamp;
 use crate::values::limits;
 use crate::values::reply::{Done, Outcome, Reason, Reply};
+use crate::values::shared::Shared;
 
 /// The reply to one applied entry, and the events that it made.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
     pub reply: Reply,
-    pub events: Vec<Event>,
+    pub events: Vec<Shared<Event>>,
 }
 
 /// Applies one entry: the only way the state ever changes.
@@ -75,7 +76,7 @@ pub fn apply(state: &mut State, entry: &Entry) -> Applied {
     let common = Tables::of(state);
     let mut cx = Cx { state, at, actor, seen, revision, rules, events: Vec::new() };
     let result = cx.dispatch(&proposal.command);
-    let events = cx.events;
+    let events: Vec<_> = cx.events.into_iter().map(Shared::new).collect();
     if common.is_some_and(|before| !before.are_those_of(state)) {
         state.cells.common_changed = revision;
     }

@@ -53,7 +53,7 @@ pub enum Since {
 }
 
 impl Ring {
-    pub(crate) fn push(&mut self, event: Event) {
+    pub(crate) fn push(&mut self, event: impl Into<Shared<Event>>) {
         self.events.push_back(event.into());
         while self.events.len() > RING {
             if let Some(dropped) = self.events.pop_front() {
