@@ -22,6 +22,8 @@ use crate::types::{Metrics, is_settled, node_id};
 
 /// Longest wait for one change of membership.
 const CHANGE: Duration = Duration::from_secs(10);
+/// Shortest pause between two checks. Each looks at every member, and under load the state is published all the time.
+const PACE: Duration = Duration::from_millis(20);
 /// Pause between two checks if no change wakes the task.
 const PERIOD: Duration = Duration::from_millis(500);
 /// Pause before the data of this node is prepared again for the cluster's version: the disk may be full.
@@ -37,6 +39,7 @@ pub(crate) async fn run(core: Arc<Core>, patience: Duration) {
     let mut published = core.published.clone();
     let mut contacts = Contacts::new(patience);
     loop {
+        sleep(PACE).await;
         if let Ok(Err(_)) = timeout(PERIOD, published.changed()).await {
             return core.await_the_end().await;
         }
