@@ -23,6 +23,7 @@ use crate::membership::credentials::Credentials;
 use crate::peers::Peers;
 use crate::peers::audited::Audited;
 use crate::peers::incoming::Incoming;
+use crate::peers::outbox::Outbox;
 use crate::published::{Published, RaftStatus, Removed};
 use crate::snapshot;
 use crate::state_machine::Raft;
@@ -39,6 +40,7 @@ pub(crate) struct Core {
     pub(crate) raft: Raft,
     pub(crate) store: LogStore,
     pub(crate) peers: Arc<Peers>,
+    pub(crate) outbox: Outbox,
     pub(crate) trust: Arc<Trust>,
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) published: watch::Receiver<Arc<Published>>,

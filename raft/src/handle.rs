@@ -108,7 +108,7 @@ impl Handle {
             let seen = self.core.state().state.revision;
             let actor = Actor { name: actor.to_owned(), project: String::new() };
             let proposal = Proposal { key: None, seen, actor, command };
-            match self.core.propose_as_leader(proposal, Instant::now() + PROPOSE_HERE).await {
+            match self.core.propose_as_leader(&proposal, Instant::now() + PROPOSE_HERE).await {
                 Proposed::Committed { log_index, reply } => Ok(Committed { log_index, reply }),
                 Proposed::NotLeader(_) => Err(ProposeError::NotLeader),
                 Proposed::Unavailable(why) => Err(ProposeError::Unavailable(why)),

@@ -9,6 +9,7 @@ pub mod data_dir;
 mod exchange;
 #[cfg(feature = "planted-faults")]
 pub mod faults;
+mod forward;
 pub mod generation;
 #[cfg(test)]
 mod golden;

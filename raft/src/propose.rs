@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use holm_model::{Entry, NodeId, Proposal, Reason};
+use holm_model::{Entry, NodeId, Proposal};
 use openraft::alias::CommittedLeaderIdOf;
 use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
 use tokio::time::{Instant, timeout_at};
 
 use crate::core::{Core, deadline_after};
-use crate::peers::rpc::{PROPOSAL_BYTES, Proposed, Refused};
+use crate::peers::rpc::{PROPOSAL_BYTES, Proposed};
 use crate::peers::{CallError, Lane};
 use crate::published::{Committed, ProposeError};
 use crate::types::{Data, TypeConfig};
@@ -23,8 +23,6 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// No attempt is repeated later than this before the deadline: it could be cut off before it is refused, and an attempt
 /// that certainly did nothing would be reported as unknown.
 const LAST_TRY: Duration = Duration::from_millis(300);
-/// The leader gives up this much before the node that forwarded the proposal, so that its reply still arrives.
-const HEAD_START: Duration = Duration::from_millis(50);
 
 impl Core {
     /// Proposes from any node.
@@ -74,7 +72,7 @@ impl Core {
 
     async fn try_once(self: &Arc<Self>, proposal: &Proposal, bytes: &Bytes, deadline: Instant) -> Proposed {
         if self.is_leader() {
-            return self.propose_as_leader(proposal.clone(), deadline).await;
+            return self.propose_as_leader(proposal, deadline).await;
         }
         match self.find_leader(deadline).await {
             Ok(leader) if leader == self.node() => Proposed::NotLeader(None),
@@ -86,32 +84,10 @@ impl Core {
         }
     }
 
-    /// Forwards a proposal. An older leader would skip fields that it does not know, so the call names the version that
-    /// it `needs`.
-    async fn forward(&self, leader: NodeId, needs: u32, bytes: Bytes, deadline: Instant) -> Proposed {
-        let left = deadline.saturating_duration_since(Instant::now());
-        let timeout_ms = u64::try_from(left.saturating_sub(HEAD_START).as_millis()).unwrap_or(u64::MAX);
-        let answer = self.peers.call(leader, Lane::Calls, left, |client, context, caller| async move {
-            client.propose(context, caller.needing(needs), bytes, timeout_ms).await
-        });
-        match self.while_leader(leader, answer).await {
-            Some(Ok(proposed)) => proposed,
-            Some(Err(CallError::Refused(_, Refused::Protocol(_)))) => {
-                let published = self.state();
-                let name = published.state.nodes.get(&leader).map_or("the leader", |node| &node.name);
-                let message = format!("{name} runs an older release: upgrade it, then try again");
-                Proposed::Refused(Reason::WrongState { message })
-            }
-            Some(Err(error)) if error.is_certain() => Proposed::Unavailable(error.to_string()),
-            Some(Err(error)) => Proposed::Unknown(error.to_string()),
-            None => Proposed::Unknown(format!("node {leader} was replaced as leader before it answered")),
-        }
-    }
-
     /// Proposes on this node, as the leader, and waits until the entry is applied here; never forwards.
     pub(crate) async fn propose_as_leader(
         self: &Arc<Self>,
-        proposal: Proposal,
+        proposal: &Proposal,
         deadline: Instant,
     ) -> Proposed {
         loop {
@@ -184,6 +160,11 @@ impl Core {
         if let Some(leader) = self.leader() {
             return Ok(leader);
         }
+        // Boxed, since it is rare and large, and the future of every proposal and read would contain it.
+        Box::pin(self.ask_for_leader(deadline)).await
+    }
+
+    async fn ask_for_leader(&self, deadline: Instant) -> Result<NodeId, String> {
         let mut why = "no leader is known".to_owned();
         for node in self.peers.known() {
             let left = deadline.saturating_duration_since(Instant::now()).min(Duration::from_secs(1));

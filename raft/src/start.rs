@@ -11,11 +11,12 @@ use futures::future::BoxFuture;
 use holm_model::{BootId, Incarnation, State};
 use openraft::SnapshotPolicy;
 use parking_lot::Mutex;
-use tokio::sync::{RwLock, watch};
+use tokio::sync::{RwLock, mpsc, watch};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use crate::core::Core;
+use crate::forward;
 use crate::generation::{Superseded, plan, superseded};
 use crate::handle::Handle;
 use crate::host::fatal::essential;
@@ -32,7 +33,7 @@ use crate::membership::{keys, members};
 use crate::peers::Peers;
 use crate::peers::audited::Audited;
 use crate::peers::network::{Factory, SNAPSHOT_TIMEOUT};
-use crate::peers::server;
+use crate::peers::{outbox, server};
 use crate::published::RaftStatus;
 use crate::state_machine::{Raft, StateMachine};
 use crate::store::LogStore;
@@ -161,6 +162,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
     }
 
     let (read_barrier, queue) = read_barrier::new();
+    let (outbox, outgoing) = mpsc::unbounded_channel();
     let core = Arc::new(Core {
         data_dir: config.data_dir,
         advertise,
@@ -169,6 +171,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         raft,
         store,
         peers,
+        outbox,
         trust,
         credentials: Arc::new(credentials),
         published,
@@ -187,7 +190,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         stopping,
         yielding: AtomicBool::new(false),
     });
-    let tasks = tasks(&core, listener, queue, config.timing.replace_voter_after);
+    let tasks = tasks(&core, listener, queue, outgoing, config.timing.replace_voter_after);
     Ok(Handle::new(core, tasks, peer_addr))
 }
 
@@ -217,6 +220,7 @@ fn tasks(
     core: &Arc<Core>,
     listener: Listener,
     queue: read_barrier::Queue,
+    outgoing: outbox::Queue,
     replace_voter_after: Duration,
 ) -> JoinSet<()> {
     let share = || Arc::clone(core);
@@ -234,6 +238,7 @@ fn tasks(
     spawn("membership", members::run(share(), replace_voter_after).boxed());
     spawn("addresses of members", members::follow(share()).boxed());
     spawn("generation", superseded::watch(share()).boxed());
+    spawn("forwarding", forward::run(share(), outgoing).boxed());
     spawn("keys", keys::run(share(), members).boxed());
     spawn("status", status::publish(share()).boxed());
     spawn("watch over Raft", status::watch(share()).boxed());

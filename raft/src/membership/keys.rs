@@ -113,7 +113,7 @@ async fn make_authority(core: &Arc<Core>, members: &Members) -> bool {
         let command = authority_for(members);
         let actor = Actor { name: "controller/keys".to_owned(), project: String::new() };
         let proposal = Proposal { key: None, seen: core.state().state.revision, actor, command };
-        core.propose_as_leader(proposal, Instant::now() + TRY).await;
+        core.propose_as_leader(&proposal, Instant::now() + TRY).await;
     }
     false
 }

@@ -87,7 +87,7 @@ async fn record_voters(core: &Arc<Core>, published: &Published, metrics: &Metric
     let command = Command::RecordVoters(RecordVoters { leadership: leadership.revision, voters });
     let actor = Actor { name: format!("node/{}", core.node()), project: String::new() };
     let proposal = Proposal { key: None, seen: state.revision, actor, command };
-    let outcome = core.propose_as_leader(proposal, Instant::now() + CHANGE).await;
+    let outcome = core.propose_as_leader(&proposal, Instant::now() + CHANGE).await;
     tracing::debug!(?outcome, "recorded the voters");
 }
 

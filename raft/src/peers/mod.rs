@@ -6,6 +6,7 @@ mod connections;
 pub(crate) mod hosts;
 pub(crate) mod incoming;
 pub(crate) mod network;
+pub(crate) mod outbox;
 pub(crate) mod rpc;
 pub(crate) mod server;
 

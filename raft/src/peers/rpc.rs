@@ -27,7 +27,7 @@ use crate::leadership::leases::heartbeat::{Heartbeat, HeartbeatAnswer};
 use crate::leadership::loads::Load;
 use crate::peers::hosts::Hosts;
 use crate::planted;
-use crate::types::{TypeConfig, Vote};
+use crate::types::{LogId, TypeConfig, Vote};
 
 /// Longest frame. Entries of 1 MiB and ranges of 256 KiB fit with room to spare; snapshots go in chunks.
 pub(crate) const FRAME_BYTES: usize = 8 << 20;
@@ -149,6 +149,21 @@ pub(crate) enum Proposed {
     /// The proposal was certainly not made, since the cluster does not support it yet. Sent only for proposals that
     /// need a later version than the first: older members do not know this reply.
     Refused(Reason),
+}
+
+/// Results of proposals that were forwarded together, in their order.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ProposedMany {
+    pub(crate) outcomes: Vec<Proposed>,
+    /// None if the receiver does not lead.
+    pub(crate) commit: Option<Commit>,
+}
+
+/// The leader with `vote` has committed its log up to `log_id`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Commit {
+    pub(crate) vote: Vote,
+    pub(crate) log_id: LogId,
 }
 
 /// A member's view of Raft, for a member that lost contact.
@@ -281,6 +296,8 @@ pub(crate) trait Peer {
     -> Result<Admitted, JoinRefused>;
     /// [`join_invited`](Self::join_invited) with encoded [`Wishes`]. Known since cluster version 4.
     async fn join_invited_wishing(invited: InvitedRequest, wishes: Bytes) -> Result<Welcome, JoinRefused>;
+    /// [`propose`](Self::propose) for several proposals. Unknown to some binaries of cluster version 5, and to all before.
+    async fn propose_many(caller: Caller, proposals: Vec<Bytes>, timeout_ms: u64) -> Answer<ProposedMany>;
 }
 
 /// A connection to a peer, as tarpc's client uses it.

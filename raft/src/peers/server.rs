@@ -9,8 +9,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
+use futures::future::join_all;
 use holm_model::{NodeId, Proposal, limits};
 use holm_trust::{Peer, Place, Places, Standing};
+use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
     VoteResponse,
@@ -33,8 +35,8 @@ use crate::peers::incoming::receive;
 use crate::peers::prepare;
 use crate::peers::rpc::Peer as _;
 use crate::peers::rpc::{
-    self, Admitted, Answer, Caller, Chunk, InvitedRequest, JoinRefused, JoinRequest, Joined, Proposed,
-    REQUESTS, Refused, Welcome, Wishes,
+    self, Admitted, Answer, Caller, Chunk, Commit, InvitedRequest, JoinRefused, JoinRequest, Joined,
+    Proposed, ProposedMany, REQUESTS, Refused, Welcome, Wishes,
 };
 use crate::snapshot;
 use crate::types::{TypeConfig, Vote};
@@ -188,6 +190,15 @@ impl Server {
     }
 }
 
+/// How far this node has committed its own entries, if it leads.
+fn commit(core: &Core) -> Option<Commit> {
+    let metrics = core.raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let (vote, log_id) = (metrics.vote, metrics.local_committed?);
+    (metrics.state.is_leader() && vote.committed && log_id.leader_id == vote.leader_id)
+        .then_some(Commit { vote, log_id })
+}
+
 fn failed(error: impl std::fmt::Display) -> Refused {
     Refused::Failed(error.to_string())
 }
@@ -249,13 +260,37 @@ impl rpc::Peer for Server {
         Ok(Some(response.vote))
     }
 
-    async fn propose(self, _: Context, caller: Caller, proposal: Bytes, timeout_ms: u64) -> Answer<Proposed> {
+    async fn propose(
+        self,
+        context: Context,
+        caller: Caller,
+        proposal: Bytes,
+        timeout_ms: u64,
+    ) -> Answer<Proposed> {
+        let mut proposed = self.propose_many(context, caller, vec![proposal], timeout_ms).await?;
+        Ok(proposed.outcomes.pop().expect("each proposal has an outcome"))
+    }
+
+    async fn propose_many(
+        self,
+        _: Context,
+        caller: Caller,
+        proposals: Vec<Bytes>,
+        timeout_ms: u64,
+    ) -> Answer<ProposedMany> {
         let core = Arc::clone(self.admit_member(caller)?);
-        let proposal: Proposal = rmp_serde::from_slice(&proposal).map_err(failed)?;
+        // All are decoded first: a refusal means that none was proposed.
+        let decoded = proposals.iter().map(|proposal| rmp_serde::from_slice(proposal).map_err(failed));
+        let decoded: Vec<Proposal> = decoded.collect::<Answer<_>>()?;
         let deadline = deadline_after(Duration::from_millis(timeout_ms).min(PROPOSAL));
         // In a task of its own, since tarpc drops this call at its deadline.
-        let task = tokio::spawn(Box::pin(async move { core.propose_as_leader(proposal, deadline).await }));
-        Ok(task.await.unwrap_or_else(|error| Proposed::Unknown(error.to_string())))
+        let task = tokio::spawn(async move {
+            join_all(decoded.iter().map(|proposal| Box::pin(core.propose_as_leader(proposal, deadline))))
+                .await
+        });
+        let outcomes =
+            task.await.unwrap_or_else(|error| vec![Proposed::Unknown(error.to_string()); proposals.len()]);
+        Ok(ProposedMany { outcomes, commit: commit(&self.core) })
     }
 
     async fn read_index(self, _: Context, caller: Caller) -> Answer<u64> {

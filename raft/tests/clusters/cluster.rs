@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use holm_model::reply::{Outcome, Reply};
+
 use crate::support::{self, Cluster, PATIENCE, done, eventually, flavor, has_flavor, keyed, quick, steady};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -119,5 +121,29 @@ async fn every_duration_is_accepted_as_a_timeout() {
         node.propose(keyed(node, flavor(&format!("by-{}", node.node_id()), 0)), Duration::MAX).await.unwrap();
         node.read(Duration::MAX).await.unwrap();
     }
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn proposals_that_are_forwarded_together_each_get_their_own_answer() {
+    let mut cluster = Cluster::new(3, steady()).await;
+    let follower = cluster.node((cluster.leader().await + 1) % 3);
+    let proposals = (0..150).map(|n| async move {
+        let name = if n % 3 == 0 { format!("no name {n}") } else { format!("f{n}") };
+        // Some are too large to share a call.
+        let proposal = keyed(follower, flavor(&name, if n % 50 == 1 { 8_000 } else { 0 }));
+        let reply = follower.propose(proposal, PATIENCE).await.unwrap().reply;
+        match reply {
+            Reply::Done(done) => {
+                assert_eq!(
+                    done.outcome,
+                    Outcome::Flavor(follower.state().state.find_flavor(&name).unwrap().id)
+                );
+            }
+            refusal => assert_eq!(n % 3, 0, "{refusal:?}"),
+        }
+    });
+    futures::future::join_all(proposals).await;
+    assert_eq!(follower.state().state.flavors.len(), 100);
     cluster.stop_all().await;
 }

@@ -50,7 +50,7 @@ const PLANS: &[Plan] = &[
             &["store", "state_machine"],
             &["membership/credentials", "golden"],
             &["data_dir", "core"],
-            &["peers/server", "leader_write", "propose", "read", "upgrade", "leadership/transfer"],
+            &["peers/server", "forward", "leader_write", "propose", "read", "upgrade", "leadership/transfer"],
             &["leadership", "handle"],
             &["history", "status", "exchange", "leadership/leases", "faults"],
             &["generation"],
