@@ -2,6 +2,7 @@
 
 pub(crate) mod audited;
 pub(crate) mod calls;
+mod commit_notices;
 mod connections;
 pub(crate) mod hosts;
 pub(crate) mod incoming;

@@ -3,20 +3,24 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
-use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::peers::rpc::{CHUNK_BYTES, Chunk};
-use crate::peers::{CallError, Lane, Peers};
+use crate::peers::{CallError, Lane, Peers, commit_notices};
 use crate::types::{Node, TypeConfig, Vote, node_id};
 
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, Bytes>;
+type Answers<'a> = BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
 /// Longest transfer and installation of one snapshot.
 pub(crate) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -117,6 +121,20 @@ impl RaftNetworkV2<TypeConfig> for Client {
             })
             .await
             .map_err(|error| self.error(RPCTypes::AppendEntries, timeout, error))
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        appends: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<Answers<'s>, RPCError<TypeConfig>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    {
+        match self.append_lane {
+            Lane::Log => stream_append_sequential(self, commit_notices::merged(appends).boxed(), option),
+            _ => stream_append_sequential(self, appends, option),
+        }
     }
 
     async fn vote(
