@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt;
 use holm_model::{BootId, NodeId, State, VmId};
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
@@ -61,7 +62,7 @@ pub async fn run(app: Shared, images: Images, boot: BootId, stop: CancellationTo
             // VMs that a rebooted host had before wait for exactly this.
             Ok(()) = caught_up.changed() => supervisor.look_at_all().await,
             Ok(()) = lease.changed() => supervisor.look_at_all().await,
-            Some(ended) = supervisor.tasks.join_next_with_id() => supervisor.ended(ended),
+            Some(ended) = supervisor.tasks.join_next() => supervisor.ended(ended),
         }
     }
 }
@@ -69,7 +70,7 @@ pub async fn run(app: Shared, images: Images, boot: BootId, stop: CancellationTo
 struct Supervisor {
     context: Arc<WorkerContext>,
     workers: HashMap<VmId, Worker>,
-    tasks: JoinSet<()>,
+    tasks: JoinSet<VmId>,
     /// Whether failover VMs could start here at the last check.
     may_start: bool,
     /// The state for whose records the workers were last woken.
@@ -117,25 +118,26 @@ impl Supervisor {
     fn wake(&mut self, vm: VmId) {
         let worker = self.workers.entry(vm).or_insert_with(|| {
             let wake = Arc::new(Notify::new());
-            let task = self.tasks.spawn(work(self.context.clone(), vm, wake.clone())).id();
+            let task = self.tasks.spawn(work(self.context.clone(), vm, wake.clone()).map(move |()| vm)).id();
             Worker { task, wake }
         });
         worker.wake.notify_one();
     }
 
     /// Removes an ended worker. If it panicked, its VM may still need one: the next period starts a new worker.
-    fn ended(&mut self, ended: Result<(tokio::task::Id, ()), tokio::task::JoinError>) {
-        let (task, panicked) = match ended {
-            Ok((task, ())) => (task, false),
+    fn ended(&mut self, ended: Result<VmId, tokio::task::JoinError>) {
+        match ended {
+            Ok(vm) => {
+                self.workers.remove(&vm);
+                // The state may have changed between the worker's last look and now.
+                if is_claimed(&self.app().raft.state().state, self.app().raft.node_id(), vm) {
+                    self.wake(vm);
+                }
+            }
             Err(error) => {
                 tracing::error!(%error, "a VM worker panicked");
-                (error.id(), true)
+                self.workers.retain(|_, worker| worker.task != error.id());
             }
-        };
-        let Some((vm, _)) = self.workers.extract_if(|_, worker| worker.task == task).next() else { return };
-        // The state may have changed between the worker's last look and now.
-        if !panicked && is_claimed(&self.app().raft.state().state, self.app().raft.node_id(), vm) {
-            self.wake(vm);
         }
     }
 }
