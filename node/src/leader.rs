@@ -60,10 +60,10 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
         }
         let asked = controllers.iter().zip(&mut rests).filter(|(of, _)| is_due || !of.is_timed());
         for (controller, rest) in asked {
-            let state = raft.state().state.clone();
-            let facts = facts(&state, raft, began);
-            let actor = format!("controller/{}", controller.name());
-            for command in controller.decide_unless_at_rest(rest, &state, &facts) {
+            let published = raft.state();
+            let facts = facts(&published.state, raft, began);
+            for command in controller.decide_unless_at_rest(rest, &published.state, &facts) {
+                let actor = format!("controller/{}", controller.name());
                 let name = command.name();
                 let proposed = match command {
                     Command::FenceNode(fence) => raft.propose_fence(fence, &actor).await,
