@@ -1,7 +1,8 @@
 //! Places for connections of which the other end has not asked for anything yet. A crowd of silent connections fills the
 //! places and nothing else: each new connection takes the place of an idle one, first of the address that holds most.
 
-use std::collections::{BTreeMap, HashMap};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
@@ -24,15 +25,21 @@ struct Shared {
 struct Taken {
     next: u64,
     connections: BTreeMap<u64, Connection>,
-    /// Number of connections by address.
-    by_address: HashMap<IpAddr, usize>,
+    by_address: BTreeMap<IpAddr, Held>,
+}
+
+/// The places that one address holds.
+#[derive(Debug, Default)]
+struct Held {
+    places: usize,
+    /// Its idle connections, by their `idle_since`.
+    idle: BTreeMap<u64, u64>,
 }
 
 #[derive(Debug)]
 struct Connection {
     from: IpAddr,
-    is_busy: bool,
-    /// Grows with the time at which the connection became idle.
+    /// Grows with the time at which the connection last became idle.
     idle_since: u64,
     lost: CancellationToken,
 }
@@ -65,9 +72,11 @@ impl Places {
         }
         taken.next += 1;
         let (id, lost) = (taken.next, CancellationToken::new());
-        let connection = Connection { from, is_busy: false, idle_since: id, lost: lost.clone() };
+        let connection = Connection { from, idle_since: id, lost: lost.clone() };
         taken.connections.insert(id, connection);
-        *taken.by_address.entry(from).or_default() += 1;
+        let held = taken.by_address.entry(from).or_default();
+        held.places += 1;
+        held.idle.insert(id, id);
         Some(Place { shared: Arc::clone(&self.0), id, lost })
     }
 }
@@ -75,19 +84,31 @@ impl Places {
 impl Taken {
     /// The connection that loses its place next: of the address that holds most places, the one that has been idle longest.
     fn longest_idle(&self) -> Option<u64> {
-        let idle = self.connections.iter().filter(|(_, connection)| !connection.is_busy);
-        let rank = |connection: &Connection| {
-            let places = self.by_address.get(&connection.from).copied().unwrap_or_default();
-            (usize::MAX - places, connection.idle_since)
-        };
-        idle.min_by_key(|(_, connection)| rank(connection)).map(|(id, _)| *id)
+        let each = self
+            .by_address
+            .values()
+            .filter_map(|held| Some((Reverse(held.places), held.idle.first_key_value()?)));
+        each.min().map(|(_, (_, id))| *id)
+    }
+
+    fn set_busy(&mut self, id: u64, is_busy: bool) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        let held =
+            self.by_address.get_mut(&connection.from).expect("each connection is counted for its address");
+        held.idle.remove(&connection.idle_since);
+        if !is_busy {
+            self.next += 1;
+            connection.idle_since = self.next;
+            held.idle.insert(self.next, id);
+        }
     }
 
     fn remove(&mut self, id: u64) -> Option<Connection> {
         let connection = self.connections.remove(&id)?;
-        if let Some(places) = self.by_address.get_mut(&connection.from) {
-            *places -= 1;
-            if *places == 0 {
+        if let Some(held) = self.by_address.get_mut(&connection.from) {
+            held.idle.remove(&connection.idle_since);
+            held.places -= 1;
+            if held.places == 0 {
                 self.by_address.remove(&connection.from);
             }
         }
@@ -124,14 +145,7 @@ impl Place {
     }
 
     fn set_busy(&self, is_busy: bool) {
-        let mut taken = self.shared.taken.lock();
-        taken.next += 1;
-        let now = taken.next;
-        if let Some(connection) = taken.connections.get_mut(&self.id) {
-            connection.is_busy = is_busy;
-            connection.idle_since = now;
-        }
-        drop(taken);
+        self.shared.taken.lock().set_busy(self.id, is_busy);
         if !is_busy {
             self.shared.freed.notify_waiters();
         }
@@ -198,5 +212,15 @@ mod tests {
         assert_eq!(site_of("2001:db8::1"), site_of("2001:db8::ffff:1"));
         assert_ne!(site_of("2001:db8::1"), site_of("2001:db8:0:1::1"));
         assert_eq!(site_of("::ffff:192.0.2.1"), address(1));
+    }
+
+    #[tokio::test]
+    async fn connection_counts_as_idle_from_the_end_of_its_last_request() {
+        let places = Places::new(2);
+        let first = Arc::new(places.enter(address(1)).await);
+        let second = places.enter(address(1)).await;
+        drop(first.keep());
+        let third = places.enter(address(1)).await;
+        assert_eq!([&*first, &second, &third].map(is_lost), [false, true, false]);
     }
 }
