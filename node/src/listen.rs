@@ -19,7 +19,7 @@ use hyper::server::conn::http1;
 use hyper_util::rt::TokioTimer;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream, UnixListener};
+use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -62,6 +62,8 @@ impl Limits {
 /// Largest head of a request, in bytes: its first line and its headers. `hyper` accepts up to twice as much if it arrives at once.
 const HEAD_BYTES: usize = 64 << 10;
 
+/// Most connections that wait to be accepted, if `net.core.somaxconn` allows as many.
+const BACKLOG: u32 = 2048;
 /// Longest wait for requests under way when the service stops.
 const GRACE: Duration = Duration::from_secs(4);
 /// Pause after an accept that failed, mostly for want of file descriptors.
@@ -143,6 +145,14 @@ impl Accept for UnixListener {
         let (stream, _) = UnixListener::accept(self).await?;
         Ok((None, Box::pin(ready(Ok((stream, Client::Local))))))
     }
+}
+
+/// Listens on `address`. Tokio's own backlog is 128: of more clients that come at once, Linux lets the rest try again after a second.
+pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 /// The error of a service that cannot listen: names the line of the settings with the address, and the remedy.
@@ -350,5 +360,14 @@ mod tests {
         stop.cancel();
         task.await.unwrap();
         assert_eq!(idle.read(&mut [0; 512]).await.unwrap(), 0);
+    }
+
+    #[tokio::test]
+    async fn three_hundred_clients_connect_before_the_first_is_accepted() {
+        let listener = bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let clients = (0..300).map(|_| TcpStream::connect(listener.local_addr().unwrap()));
+        let connected =
+            tokio::time::timeout(Duration::from_secs(30), futures::future::try_join_all(clients)).await;
+        assert_eq!(connected.unwrap().unwrap().len(), 300);
     }
 }

@@ -130,7 +130,7 @@ async fn serve(
     let hypervisor = hypervisor(&config, data_dir).await?;
     let images = Arc::new(ImageStore::open(data_dir.join("images"))?);
     let settings = data_dir.join(FILE);
-    let api = TcpListener::bind(config.api.listen).await;
+    let api = listen::bind(config.api.listen);
     let api = api.map_err(|error| listen::refusal("api", config.api.listen, &settings, error))?;
     let raft = holm_raft::start(holm_raft::Config {
         data_dir: data_dir.to_owned(),
