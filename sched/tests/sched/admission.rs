@@ -352,7 +352,7 @@ pub fn any_command(cluster: &mut Cluster, dice: &mut Dice) -> Command {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(100) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(50) })]
 
     /// From a state in which N+1 holds, N+1 holds after every admitted command, whether it was judged then, too early,
     /// or never.

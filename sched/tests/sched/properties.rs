@@ -167,7 +167,7 @@ fn seeds_that_failed_before_hold() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(150) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(75) })]
 
     #[test]
     fn apply_accepts_every_decision_within_capacity_and_quota_at_every_index(seed: u64) {

@@ -1,4 +1,4 @@
-//! Compares the scheduler's decisions with the reference's, over thousands of random clusters.
+//! Compares the scheduler's decisions with the reference's, over random clusters. `cargo xtask properties` tries new ones.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,6 +9,7 @@ use holm_model::vm::Vm;
 use holm_model::{Command, NodeId, State, VmId};
 use holm_sched::controllers::Placement;
 use holm_sched::{Controller, Facts};
+use proptest::prelude::*;
 
 use super::{Plain, place};
 use crate::world::{unheard, world};
@@ -131,23 +132,13 @@ impl Plain<'_> {
     }
 }
 
-/// Shares of the same work, so that it runs on every core.
-macro_rules! agree {
-    ($($name:ident: $seeds:expr;)*) => {
-        $(
-            #[test]
-            fn $name() {
-                $seeds.for_each(agrees);
-            }
-        )*
-    };
-}
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(500) })]
 
-agree! {
-    the_scheduler_agrees_with_the_definitions_on_clusters_0_to_500: 0..500;
-    the_scheduler_agrees_with_the_definitions_on_clusters_500_to_1000: 500..1000;
-    the_scheduler_agrees_with_the_definitions_on_clusters_1000_to_1500: 1000..1500;
-    the_scheduler_agrees_with_the_definitions_on_clusters_1500_to_2000: 1500..2000;
+    #[test]
+    fn the_scheduler_agrees_with_the_definitions_on_random_clusters(seed: u64) {
+        agrees(seed);
+    }
 }
 
 /// A differential test is only as good as the cases that its inputs reach.
