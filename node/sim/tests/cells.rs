@@ -24,7 +24,8 @@ fn every_request_ends_as_one_vm_or_as_an_explained_error_whatever_is_lost() {
 #[test]
 fn planted_bugs_between_top_and_cells_are_found() {
     for bug in Bug::value_variants() {
-        let found = (1..=80).find_map(|seed| {
+        // The search begins near the seeds that find the rare bugs.
+        let found = (52..=80).chain(1..52).find_map(|seed| {
             let outcome = run(Options { seed, bug: Some(*bug), ..Options::default() });
             outcome.violation.map(|violation| (seed, violation))
         });
