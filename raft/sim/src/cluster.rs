@@ -313,11 +313,13 @@ impl Cluster {
         }
     }
 
-    /// Handles a node that does not start: correct if it has lost its store, and a violation otherwise.
+    /// Handles a node that does not start: correct if it has lost its store or its disk failed during this start, and a violation
+    /// otherwise.
     fn refused(&mut self, host: usize, why: &str) {
         self.note(format_args!("node {} does not start: {why}", host + 1));
+        let has_disk_failed = lock(&self.world.disks[host]).has_failed;
         self.end(host, End::Process);
-        if !self.nodes[host].is_lost {
+        if !self.nodes[host].is_lost && !has_disk_failed {
             self.violated(format!("node {} does not start: {why}", host + 1));
         }
     }

@@ -139,6 +139,8 @@ pub(crate) struct Disk {
     pub(crate) fails_fsync: bool,
     /// Whether the next write to a store finds no space.
     pub(crate) is_full: bool,
+    /// Whether one of those faults has hit the present process.
+    pub(crate) has_failed: bool,
 }
 
 impl Disk {
@@ -152,6 +154,7 @@ impl Disk {
             stores: BTreeMap::new(),
             fails_fsync: false,
             is_full: false,
+            has_failed: false,
         }
     }
 
@@ -185,6 +188,7 @@ impl Disk {
     pub(crate) fn write_at(&mut self, path: &Path, bytes: &[u8], offset: u64) -> io::Result<()> {
         let offset = usize::try_from(offset).map_err(io::Error::other)?;
         if std::mem::take(&mut self.is_full) {
+            self.has_failed = true;
             let written = self.rng.index(bytes.len() + 1);
             self.inode(path)?.write(&bytes[..written], offset);
             return Err(io::ErrorKind::StorageFull.into());
@@ -194,6 +198,7 @@ impl Disk {
 
     pub(crate) fn sync_log(&mut self, path: &Path) -> io::Result<()> {
         if std::mem::take(&mut self.fails_fsync) {
+            self.has_failed = true;
             self.inode(path)?.dirty.clear();
             return Err(io::Error::other("the simulated disk took nothing"));
         }
@@ -272,6 +277,7 @@ impl Disk {
 
     fn write(&mut self, dir: &Path, write: Write) -> io::Result<()> {
         if std::mem::take(&mut self.is_full) {
+            self.has_failed = true;
             return Err(io::ErrorKind::StorageFull.into());
         }
         let trees = self.store(dir)?;
@@ -282,6 +288,7 @@ impl Disk {
 
     pub(crate) fn fsync(&mut self, dir: &Path) -> io::Result<()> {
         if std::mem::take(&mut self.fails_fsync) {
+            self.has_failed = true;
             return Err(io::Error::other("the simulated disk took nothing"));
         }
         let trees = self.store(dir)?;
@@ -323,6 +330,7 @@ impl Disk {
         }
         self.fails_fsync = false;
         self.is_full = false;
+        self.has_failed = false;
     }
 
     fn lose_files(&mut self) {
