@@ -52,11 +52,13 @@ async fn a_kernel_with_a_disk_gets_a_blank_one_that_stays_through_its_epoch() {
     let meta = std::fs::metadata(&disk).expect("disk");
     assert_eq!(meta.len(), 1 << 30);
     assert!(meta.blocks() * 512 < 1 << 20, "it is sparse, not {} blocks", meta.blocks());
-    std::fs::write(&disk, b"what the guest wrote").expect("written");
+    // Cloud Hypervisor 53 refuses a disk that is shorter than a block.
+    let written = b"the guest wrote ".repeat(256);
+    std::fs::write(&disk, &written).expect("written");
 
     spec.run = 2;
     boots(&rig, &spec).await;
-    assert_eq!(std::fs::read(&disk).expect("disk"), b"what the guest wrote");
+    assert_eq!(std::fs::read(&disk).expect("disk"), written);
 
     rig.driver.release(spec.vm, spec.epoch).await.expect("released");
     rig.driver.delete_disks(spec.vm).await.expect("deleted");
