@@ -130,6 +130,7 @@ impl Core {
         deadline: Instant,
     ) -> Proposed {
         let name = proposal.command.name();
+        self.peers.urgency.note(&proposal.command, deadline);
         let mut entry = Entry::accepted(&self.state().state, self.log_clock.now(), proposal);
         planted::before_encoding(&mut entry);
         let data = Data::encode(&entry);

@@ -22,7 +22,8 @@ use crate::types::{Metrics, is_settled, node_id};
 
 /// Longest wait for one change of membership.
 const CHANGE: Duration = Duration::from_secs(10);
-/// Shortest pause between two checks. Each looks at every member, and under load the state is published all the time.
+/// Pause before a check. Each looks at every member, and under load the state is published all the time. Meanwhile a removed
+/// member is sent the commit of its removal.
 const PACE: Duration = Duration::from_millis(20);
 /// Pause between two checks if no change wakes the task.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -39,10 +40,11 @@ pub(crate) async fn run(core: Arc<Core>, patience: Duration) {
     let mut published = core.published.clone();
     let mut contacts = Contacts::new(patience);
     loop {
-        sleep(PACE).await;
         if let Ok(Err(_)) = timeout(PERIOD, published.changed()).await {
             return core.await_the_end().await;
         }
+        sleep(PACE).await;
+        published.mark_unchanged();
         if !core.is_leading() {
             continue;
         }

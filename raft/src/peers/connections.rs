@@ -19,6 +19,7 @@ use tokio::sync::{self, Semaphore};
 
 use crate::host::runtime::Runtime;
 use crate::host::wire::{Stream, tcp};
+use crate::peers::commit_notices::Urgency;
 use crate::peers::rpc::{Caller, PeerClient, REQUESTS, Refused, transport};
 
 /// Longest wait for a connection.
@@ -80,6 +81,7 @@ pub(crate) struct Peers {
     peers: Mutex<BTreeMap<NodeId, Arc<Peer>>>,
     removed: Mutex<bool>,
     pub(crate) snapshots: Semaphore,
+    pub(crate) urgency: Urgency,
 }
 
 #[derive(Default)]
@@ -165,6 +167,7 @@ impl Peers {
             peers: Mutex::default(),
             removed: Mutex::default(),
             snapshots,
+            urgency: Urgency::default(),
         }
     }
 

@@ -132,7 +132,10 @@ impl RaftNetworkV2<TypeConfig> for Client {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
         match self.append_lane {
-            Lane::Log => stream_append_sequential(self, commit_notices::merged(appends).boxed(), option),
+            Lane::Log => {
+                let appends = commit_notices::merged(appends, self.peers.urgency.clone());
+                stream_append_sequential(self, appends.boxed(), option)
+            }
             _ => stream_append_sequential(self, appends, option),
         }
     }
