@@ -28,7 +28,7 @@ use crate::published::{Published, RaftStatus, Removed};
 use crate::snapshot;
 use crate::state_machine::Raft;
 use crate::store::LogStore;
-use crate::types::{Metrics, node_id};
+use crate::types::{Metrics, Vote, node_id};
 
 /// One running member.
 pub(crate) struct Core {
@@ -41,6 +41,8 @@ pub(crate) struct Core {
     pub(crate) store: LogStore,
     pub(crate) peers: Arc<Peers>,
     pub(crate) outbox: Outbox,
+    /// The vote of a leader whose binary takes only one proposal a call.
+    pub(crate) older_leader: Mutex<Option<Vote>>,
     pub(crate) trust: Arc<Trust>,
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) published: watch::Receiver<Arc<Published>>,

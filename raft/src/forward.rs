@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 use crate::core::Core;
+use crate::peers::calls::UNKNOWN_CALL;
 use crate::peers::outbox::{Outgoing, Queue};
 use crate::peers::rpc::{Commit, Proposed, ProposedMany, Refused};
 use crate::peers::{CallError, Lane};
@@ -23,6 +24,8 @@ const CALL_HEAD_START: Duration = Duration::from_millis(10);
 /// Most proposals in one call, and the largest that shares one: call and answer stay far below the longest frame.
 const SHARING: usize = 64;
 const SHARING_BYTES: usize = 4 << 10;
+/// Least time that a proposal must have left to share a call, which may cost it a second of that time.
+const SHARING_TIME: Duration = Duration::from_secs(2);
 /// From this cluster version on, a leader that does not know the shared call refuses it; the first release ends the connection.
 const REFUSES_UNKNOWN_CALLS: u32 = 3;
 
@@ -35,9 +38,7 @@ impl Core {
         proposal: Bytes,
         deadline: Instant,
     ) -> Proposed {
-        // A proposal that raises the cluster's version would keep the others waiting.
-        if proposal.len() <= SHARING_BYTES && self.state().state.version() >= needs.max(REFUSES_UNKNOWN_CALLS)
-        {
+        if self.may_share_call(needs, &proposal, deadline) {
             let (outcome, answered) = oneshot::channel();
             if self
                 .outbox
@@ -53,6 +54,14 @@ impl Core {
             }
         }
         Box::pin(self.forward_alone(leader, needs, proposal, deadline)).await
+    }
+
+    fn may_share_call(&self, needs: u32, proposal: &[u8], deadline: Instant) -> bool {
+        // A proposal that raises the cluster's version would keep the others waiting.
+        self.state().state.version() >= needs.max(REFUSES_UNKNOWN_CALLS)
+            && proposal.len() <= SHARING_BYTES
+            && left(deadline) >= SHARING_TIME
+            && self.older_leader.lock().is_none_or(|vote| Some(vote) != self.store.vote())
     }
 
     async fn forward_alone(
@@ -86,7 +95,7 @@ pub(crate) async fn run(core: Arc<Core>, mut queue: Queue) {
     while queue.recv_many(&mut waiting, SHARING).await > 0 {
         let now = Instant::now();
         let mut calls = BTreeMap::<_, Vec<Outgoing>>::new();
-        for outgoing in waiting.drain(..) {
+        for outgoing in waiting.drain(..).filter(|outgoing| !outgoing.outcome.is_closed()) {
             // A call is answered as a whole, so its proposals have about the same time left.
             let left_s = outgoing.deadline.saturating_duration_since(now).as_secs();
             calls.entry((outgoing.leader, left_s)).or_default().push(outgoing);
@@ -103,13 +112,19 @@ async fn forward_together(core: Arc<Core>, leader: NodeId, all: Vec<Outgoing>) {
     let needs = all.iter().map(|outgoing| outgoing.needs).max().unwrap_or_default();
     let (proposals, proposers): (Vec<_>, Vec<_>) =
         all.into_iter().map(|outgoing| (outgoing.proposal, outgoing.outcome)).unzip();
+    let vote = core.store.vote();
     let limit = left(deadline).saturating_sub(CALL_HEAD_START);
     let answer = core.peers.call(leader, Lane::Calls, limit, |client, context, caller| async move {
         client.propose_many(context, caller.needing(needs), proposals, leader_timeout_ms(deadline)).await
     });
     let (outcomes, commit) = match core.while_leader(leader, answer).await {
         Some(Ok(ProposedMany { outcomes, commit })) => (outcomes.into_iter().map(Some).collect(), commit),
-        Some(Err(CallError::Refused(..))) => (vec![None; proposers.len()], None),
+        Some(Err(CallError::Refused(_, refused))) => {
+            if matches!(refused, Refused::Failed(why) if why == UNKNOWN_CALL) {
+                *core.older_leader.lock() = vote;
+            }
+            (vec![None; proposers.len()], None)
+        }
         Some(Err(error)) => (vec![Some(failed(&error)); proposers.len()], None),
         None => (vec![Some(replaced(leader)); proposers.len()], None),
     };

@@ -172,6 +172,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         store,
         peers,
         outbox,
+        older_leader: Mutex::default(),
         trust,
         credentials: Arc::new(credentials),
         published,

@@ -15,6 +15,9 @@ use tokio_serde::{Deserializer, Serializer};
 
 use crate::peers::rpc::{FRAME_BYTES, PeerRequest, PeerResponse};
 
+/// The error for an unknown call. Callers of later releases recognise it by these words.
+pub(crate) const UNKNOWN_CALL: &str = "this version does not know the call";
+
 /// A call, known to this version or not.
 pub(crate) enum Call {
     Known(Box<PeerRequest>),
@@ -93,10 +96,7 @@ impl<S: Serve<Req = PeerRequest, Resp = PeerResponse>> Serve for Known<S> {
     async fn serve(self, context: Context, call: Call) -> Result<PeerResponse, ServerError> {
         match call {
             Call::Known(request) => self.0.serve(context, *request).await,
-            Call::Unknown => {
-                let detail = "this version does not know the call".to_owned();
-                Err(ServerError::new(io::ErrorKind::InvalidInput, detail))
-            }
+            Call::Unknown => Err(ServerError::new(io::ErrorKind::InvalidInput, UNKNOWN_CALL.to_owned())),
         }
     }
 }
