@@ -72,7 +72,7 @@ impl Contexts {
         // The message of the parser quotes the line, which may contain the token.
         toml::from_str(&text).map_err(|_| Error::Failed {
             detail: format!("{} is damaged", file.display()),
-            hint: Some("mend it, or remove it and log in again with `holm login`".into()),
+            hint: Some("correct the file, or remove it and log in again with `holm login`".into()),
         })
     }
 

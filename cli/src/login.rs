@@ -101,7 +101,7 @@ pub enum Unreadable {
     JoinToken,
     #[error("this is the secret alone, which does not say where the cluster is")]
     SecretAlone,
-    #[error("this login is of a newer release of Holm: upgrade this program")]
+    #[error("this login is from a newer release of Holm: upgrade this program")]
     Newer,
     #[error("this is not a login, which begins with `{PREFIX}`")]
     Foreign,

@@ -42,7 +42,7 @@ pub fn set(args: SetAddress) -> Result<()> {
     // The addresses are written by now, so a closed output is no error.
     let _ = writeln!(
         std::io::stdout(),
-        "Node `{}` listens on {} for other nodes and on {} for clients from its next start on. VMs run on.\n\
+        "Node `{}` listens on {} for other nodes and on {} for clients from its next start on. VMs keep running.\n\
          Next: systemctl restart holmd",
         config.name,
         config.peer.listen,

@@ -46,9 +46,9 @@ pub struct Record {
     pub caller: Option<String>,
     /// Address of the client, or `local` for the Unix socket.
     pub from: String,
-    /// Empty for what is no HTTP request.
+    /// Empty for what is not an HTTP request.
     pub method: String,
-    /// Path without the query; for what is no HTTP request, its description.
+    /// Path without the query; for what is not an HTTP request, its description.
     pub path: String,
     /// The project that the request names, or the only project of its caller.
     pub project: Option<String>,
@@ -69,7 +69,7 @@ fn is_zero(number: &u64) -> bool {
 }
 
 impl Record {
-    /// The record of something that is no HTTP request, such as a connection that never made one.
+    /// The record of something that is not an HTTP request, such as a connection that never made one.
     fn of(from: SocketAddr, what: &str) -> Self {
         Self { from: from.to_string(), path: what.to_owned(), ..Self::default() }
     }

@@ -282,7 +282,7 @@ pub enum Error {
     )]
     Insecure { field: &'static str, address: SocketAddr },
     #[error(
-        "{field} would be told to other nodes as {address}, which they cannot reach: give --{field}-advertise, or set {field}.advertise in holmd.toml"
+        "{field} would be advertised to other nodes as {address}, which they cannot reach: give --{field}-advertise, or set {field}.advertise in holmd.toml"
     )]
     Unreachable { field: &'static str, address: String },
     #[error("{field}: {message}")]

@@ -94,7 +94,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, data_dir: &Path, config: &Con
 /// # Errors
 /// As [`init`], and when no member could be reached or the cluster refused the node.
 pub fn join(mut args: Join) -> Result<()> {
-    let own = carriers().context("cannot tell the addresses of this host")?;
+    let own = carriers().context("cannot list the addresses of this host")?;
     let own = own.iter().map(|carrier| carrier.address).collect();
     let invitation = args.token.take().map(read_token).transpose()?;
     let wishes = Wishes {
@@ -105,7 +105,9 @@ pub fn join(mut args: Join) -> Result<()> {
     if let Some(old) = args.replace.take()
         && let Some(name) = args.node.name.replace(old.clone()).filter(|name| *name != old)
     {
-        bail!("--name {name} does not go with --replace {old}: the new machine has the name of the old one");
+        bail!(
+            "--name {name} cannot be combined with --replace {old}: the new machine has the name of the old one"
+        );
     }
     if let Some(invitation) = &invitation {
         listen_towards(&invitation.addresses, &mut args.node, &own, address_towards);
@@ -260,7 +262,7 @@ fn prepare(data_dir: &Path, config: &Config, is_closed: bool) -> Result<()> {
     config.check(is_closed)?;
     if Identity::exists(data_dir) && !holm_raft::join::is_under_way(data_dir) {
         bail!(
-            "{} holds a node already, which `systemctl start holmd` starts; to make a new one of this host, remove it from the \
+            "{} holds a node already, which `systemctl start holmd` starts; to make this host a new node, remove it from the \
              cluster first, and then run `holmd reset`",
             data_dir.display()
         );
@@ -275,7 +277,7 @@ fn absolute(path: &Path) -> Result<PathBuf> {
 }
 
 fn host_name() -> Result<String> {
-    let name = nix::unistd::gethostname().context("cannot tell the host's name")?;
+    let name = nix::unistd::gethostname().context("cannot read the host's name")?;
     let name = name.to_string_lossy().into_owned();
     Ok(name.split('.').next().unwrap_or_default().to_owned())
 }

@@ -94,7 +94,7 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
     let plan = Plan::open(found.own.generation, *is_complete, off);
     plan.write(data_dir)?;
     say(&format!(
-        "`{}` opens generation {} of the cluster. VMs run on.",
+        "`{}` opens generation {} of the cluster. VMs keep running.",
         found.own.name, plan.generation.number
     ));
     finish(data_dir, addr, plan.generation).await?;
@@ -104,7 +104,7 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
 
 async fn follow(data_dir: &Path, addr: &str, generation: Generation) -> Result<()> {
     Plan::follow(generation).write(data_dir)?;
-    say(&format!("This node follows the cluster to generation {}. VMs run on.", generation.number));
+    say(&format!("This node follows the cluster to generation {}. VMs keep running.", generation.number));
     finish(data_dir, addr, generation).await
 }
 
@@ -303,7 +303,7 @@ fn after(found: &Findings, missing: &[Member]) -> String {
     let lost = names(missing);
     let _ = writeln!(
         text,
-        "The records of {lost} stay, with their VMs. A machine that comes back is told to run `holmd recover --follow`. For each \
+        "The records of {lost} stay, with their VMs. On a machine that comes back, run `holmd recover --follow`. For each \
          that is gone for good: `holm node remove NAME --confirm-node-off`."
     );
     text.trim_end().to_owned()

@@ -80,8 +80,8 @@ fn check_is_idle(config: Option<&Config>, args: &Reset, data_dir: &Path) -> Resu
     let Some(config) = config else {
         if count(&vm_dir(data_dir)) > 0 {
             bail!(
-                "there is no {FILE} in {}, by which it could be told whether its guests run: put it back, or, if this host was started \
-                 anew since holmd last ran, move `vms` out of that directory",
+                "there is no {FILE} in {}, so holmd cannot check whether guests run: put the file back, or, if this host has \
+                 rebooted since holmd last ran, move `vms` out of that directory",
                 data_dir.display()
             );
         }

@@ -76,7 +76,7 @@ pub fn run(mut args: Run) -> Result<()> {
     raft.end();
     match result? {
         End::Stopped => Ok(()),
-        End::Again => Err(again()).context("cannot start again by itself; start it"),
+        End::Again => Err(again()).context("holmd cannot restart itself; start it by hand"),
     }
 }
 
@@ -222,7 +222,7 @@ fn vmm_user() -> Option<VmmUser> {
 
 /// The command that starts a shim: this very binary, since daemon and shim are one program.
 fn shim_command() -> Result<ShimCommand> {
-    let exe = std::env::current_exe().context("cannot tell the path of this program")?;
+    let exe = std::env::current_exe().context("cannot find the path of this program")?;
     Ok(ShimCommand { exe, args: vec!["shim".into()] })
 }
 

@@ -226,7 +226,7 @@ impl Handle {
     pub(crate) async fn end_tasks(&self) {
         self.core.stopping.store(true, Ordering::Relaxed);
         if let Err(error) = self.core.raft.shutdown().await {
-            tracing::warn!(%error, "Raft did not end well");
+            tracing::warn!(%error, "Raft did not shut down cleanly");
         }
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         tasks.shutdown().await;

@@ -74,8 +74,8 @@ pub enum Error {
     #[error("there is already a node in {}: start it with `holmd run`, or choose another data directory", .0.display())]
     Exists(PathBuf),
     #[error(
-        "{} was last used on another machine ({found}; this is {here}). If it was copied, do not start it: two nodes of \
-         one id break what the cluster was promised. If it was moved, and runs nowhere else any more, start it once with \
+        "{} was last used on another machine ({found}; this is {here}). If it was copied, do not start it: two nodes \
+         with one id can make the cluster lose acknowledged writes. If it was moved, and runs nowhere else any more, start it once with \
          `holmd run --moved`", path.display()
     )]
     Elsewhere { path: PathBuf, found: String, here: String },
@@ -156,7 +156,7 @@ impl Identity {
         moved: bool,
     ) -> Result<bool, Error> {
         let Some(here) = here else {
-            tracing::warn!("{MACHINE_ID} has no id: whether this node's data was copied cannot be told");
+            tracing::warn!("{MACHINE_ID} has no id: holmd cannot detect whether this node's data was copied");
             return Ok(false);
         };
         match &self.machine {

@@ -148,7 +148,9 @@ impl Core {
                 None => Proposed::Unknown(format!("{name} was applied without an answer")),
             },
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => match forward.reason {
-                ForwardReason::LeaseExpired => Proposed::Unavailable("the leader has no quorum".to_owned()),
+                ForwardReason::LeaseExpired => Proposed::Unavailable(
+                    "the last leader has lost contact with a majority of the nodes".to_owned(),
+                ),
                 _ => Proposed::NotLeader(forward.leader_id.map(NodeId)),
             },
             Err(error) => Proposed::Unknown(error.to_string()),

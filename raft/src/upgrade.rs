@@ -154,7 +154,9 @@ async fn raise(core: Arc<Core>, to: u32, actor: Actor, asked: BTreeSet<NodeId>) 
             return Raised::No(Proposed::NotLeader(None));
         }
         if !caught_up && !proposed {
-            return Raised::No(Proposed::Unavailable("the leader has no quorum".to_owned()));
+            return Raised::No(Proposed::Unavailable(
+                "the last leader has lost contact with a majority of the nodes".to_owned(),
+            ));
         }
         if caught_up {
             let published = core.state();

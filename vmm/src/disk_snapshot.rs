@@ -29,7 +29,7 @@ use crate::hypervisor::{self, Hypervisor, InstanceState, Observation, Pause};
 /// Why there is no snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("the VM's state cannot be told: {0}")]
+    #[error("the VM's state is unknown: {0}")]
     Unknown(String),
     #[error("the VM was moved, and the disk here is outdated")]
     Moved,

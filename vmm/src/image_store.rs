@@ -65,7 +65,7 @@ pub struct Held {
 /// Why an image is not stored.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("{0:?} is no SHA-256: 64 lower-case hexadecimal digits are needed")]
+    #[error("{0:?} is not a SHA-256: 64 lower-case hexadecimal digits are needed")]
     NotSha256(String),
     #[error("the image has {got_bytes} bytes where {expected_bytes} were announced: send it again, whole")]
     WrongSize { expected_bytes: u64, got_bytes: u64 },

@@ -90,9 +90,9 @@ pub enum Error {
         #[source]
         source: io::Error,
     },
-    #[error("{} is no lease file: stop the VMs with availability failover on this host and remove it", path.display())]
+    #[error("{} is not a lease file: stop the VMs with availability failover on this host and remove it", path.display())]
     Foreign { path: PathBuf },
-    #[error("{} is of an earlier boot of this host and counts for nothing", path.display())]
+    #[error("{} is from an earlier boot of this host, and is no longer valid", path.display())]
     OtherBoot { path: PathBuf },
     #[error("lease {id} has lapsed: the next grant needs a new id")]
     Lapsed { id: LeaseId },

@@ -16,9 +16,9 @@ pub struct PciAddress {
     function: u8,
 }
 
-/// The text is no PCI address.
+/// The text is not a PCI address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no PCI address: write it as 0000:65:00.1 (domain:bus:device.function, in hexadecimal)")]
+#[error("{0:?} is not a PCI address: write it as 0000:65:00.1 (domain:bus:device.function, in hexadecimal)")]
 pub struct ParseError(String);
 
 impl PciAddress {

@@ -137,7 +137,7 @@ fn prepare(args: Args) -> Result<Prepared, Refusal> {
     // A daemon that started after the order saw nothing of this run, and may have told the cluster so (FENCING.md, rule
     // 12).
     if mark.bound && spec.start.lease.is_none() {
-        return Err("this VM may run under a lease only by now".to_owned().into());
+        return Err("this VM now needs a lease to run".to_owned().into());
     }
     // Checked again under the lock: the daemon may have changed its mind since it wrote the spec.
     last_run::may_begin(&dir, spec.start.epoch, spec.start.run, boot, spec.start.again)
@@ -203,7 +203,7 @@ fn fork(prepared: Prepared) -> Result<(), Refusal> {
 
 fn await_ready(mut reader: File) -> Result<(), Refusal> {
     let mut said = Vec::new();
-    reader.read_to_end(&mut said).map_err(|e| format!("the shim cannot be heard: {e}"))?;
+    reader.read_to_end(&mut said).map_err(|e| format!("cannot read from the shim: {e}"))?;
     match said.as_slice() {
         READY => Ok(()),
         [] => Err("the shim died while it started; see shim.log in the VM's directory".to_owned().into()),

@@ -150,7 +150,9 @@ impl Simulated {
         match self.running(spec.vm)? {
             Some(run) if run.epoch == spec.epoch && run.run == spec.run => return Ok(()),
             Some(_) => {
-                return Err(Error::Refused("another run of the VM goes on: stop it first".to_owned()));
+                return Err(Error::Refused(
+                    "another run of the VM is still active: stop it first".to_owned(),
+                ));
             }
             None => {}
         }

@@ -75,7 +75,7 @@ pub enum Error {
     },
     #[error("{} is {what}: `lock: persistent-reservation` needs a whole SCSI disk", path.display())]
     NotReservable { path: PathBuf, what: &'static str },
-    #[error("the lock of {} cannot be had", path.display())]
+    #[error("cannot take the lock of {}", path.display())]
     Lock {
         path: PathBuf,
         #[source]

@@ -135,7 +135,10 @@ pub fn amount(option: &str, class: &str, text: &str) -> Result<Option<u64>, Erro
         return Ok(None);
     }
     quantity::amount(class, text).map(Some).map_err(|error| {
-        Error::usage(format!("{option}: {error}"), format!("`{REPORTED}` takes back what was said"))
+        Error::usage(
+            format!("{option}: {error}"),
+            format!("`{REPORTED}` restores the value that the node reports"),
+        )
     })
 }
 

@@ -153,7 +153,7 @@ impl Trouble {
                 detail: format!(
                     "the outcome is unknown: the request may or may not have taken effect ({listed})"
                 ),
-                hint: Some(format!("look with `{look}` before you repeat the command")),
+                hint: Some(format!("check with `{look}` before you repeat the command")),
             };
         }
         let any = |wanted: fn(&Failure) -> bool| self.failures.iter().any(|(_, failure)| wanted(failure));
@@ -175,7 +175,7 @@ impl Trouble {
             return Error::Unreachable {
                 detail: format!("this is not a node of the cluster that the login is for ({listed})"),
                 hint: Some(
-                    "`holm context list` shows your logins, and --context chooses one; if the cluster was made anew, log \
+                    "`holm context list` shows your logins, and --context chooses one; if the cluster was set up again, log \
                      in again"
                         .into(),
                 ),

@@ -237,7 +237,7 @@ async fn while_it_moves<T>(
                 if sent != moved.0 {
                     moved = (sent, Instant::now());
                 } else if moved.1.elapsed() > limit {
-                    return Err(Failure::NoAnswer(format!("nothing moved for {} s", limit.as_secs())));
+                    return Err(Failure::NoAnswer(format!("no bytes were sent for {} s", limit.as_secs())));
                 }
             }
         }

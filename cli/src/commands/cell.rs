@@ -36,10 +36,10 @@ async fn set(cx: &Context, typed: &Target, body: PatchCell) -> Result<(), Error>
     let cell: Cell = cx.client.write(Method::PATCH, &target, &body, &look).await?;
     let now = match body {
         PatchCell { enabled: true, .. } => "gets new VMs".to_owned(),
-        PatchCell { drain: false, .. } => "gets no new VMs; those it has run on".to_owned(),
+        PatchCell { drain: false, .. } => "gets no new VMs; its VMs keep running".to_owned(),
         PatchCell { drain: true, .. } => match &cell.drain_waits_for {
-            Some(why) => format!("gets no new VMs; those it has ({}) wait: {why}", cell.vms),
-            None => format!("gets no new VMs; those it has ({}) move to other cells", cell.vms),
+            Some(why) => format!("gets no new VMs; its VMs ({}) wait: {why}", cell.vms),
+            None => format!("gets no new VMs; its VMs ({}) move to other cells", cell.vms),
         },
     };
     cx.output.done(&cell, &format!("cell {} {now}", cell.name))
@@ -63,5 +63,5 @@ async fn leave(cx: &Context, typed: &Leave) -> Result<(), Error> {
     let target = path::with_query("/v1/top", &query, &[]);
     let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), "holm cell top").await?;
     let top = deleted.name.clone().unwrap_or_default();
-    cx.output.done(&deleted, &format!("this cluster is no cell of {top} any more; its VMs run on"))
+    cx.output.done(&deleted, &format!("this cluster is no longer a cell of {top}; its VMs keep running"))
 }

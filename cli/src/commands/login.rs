@@ -26,10 +26,7 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
         _ => read_input().await?,
     };
     let login: Login = text.parse().map_err(|error: Unreadable| {
-        Error::usage(
-            error.to_string(),
-            "`holm access token create NAME --role ROLE` prints the string for this",
-        )
+        Error::usage(error.to_string(), "`holm access token create NAME --role ROLE` prints a login string")
     })?;
     let credentials = Credentials::of(&login);
     let endpoints = login.endpoints.iter().map(|text| Endpoint::parse_with(text, Some(&credentials)));

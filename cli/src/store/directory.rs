@@ -21,10 +21,10 @@ pub struct Directory(PathBuf);
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Error> {
         let shown = path.display();
-        let hint = "is its disk mounted? Look at the name, too: a directory for backups must be there";
+        let hint = "the directory for backups must exist: check its name, and that its disk is mounted";
         match fs::canonicalize(path).and_then(|path| Ok((fs::metadata(&path)?.is_dir(), path))) {
             Ok((true, path)) => Ok(Self(path)),
-            Ok((false, _)) => Err(Error::usage(format!("{shown} is no directory"), hint)),
+            Ok((false, _)) => Err(Error::usage(format!("{shown} is not a directory"), hint)),
             Err(error) => Err(Error::usage(format!("{shown} cannot be used: {error}"), hint)),
         }
     }

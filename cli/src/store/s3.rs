@@ -67,7 +67,7 @@ impl Bucket {
             Err(error) => return bad(format!("AWS_ENDPOINT_URL: {error}")),
         };
         let Some(credentials) = Credentials::from_env() else {
-            let hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; Holm keeps them nowhere";
+            let hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; Holm does not store them";
             return Err(Error::usage("there are no credentials for the store", hint));
         };
         // The host's own certificate authorities: a site's store may have a certificate of the site.

@@ -129,7 +129,7 @@ async fn drain_stops_waiting_with_the_reasons_when_a_vm_fits_nowhere() {
         stderr.contains("web fits on no other node and keeps running\n    n2: Capacity: MEMORY_MB"),
         "{stderr}"
     );
-    assert!(stderr.contains("`holm node drain n1 --cancel` calls it off"), "{stderr}");
+    assert!(stderr.contains("`holm node drain n1 --cancel` cancels it"), "{stderr}");
     drop(server);
 }
 

@@ -289,7 +289,7 @@ fn backup_of_the_cluster_replaces_no_other_file_and_makes_none_for_a_directory()
     };
     fs::write(path("letter.doc"), "dear").expect("a file can be written");
     let (done, said) = save(&path("letter.doc"));
-    assert!(!done && said.contains("is no backup, and would be lost"), "{said}");
+    assert!(!done && said.contains("is not a backup, and would be overwritten"), "{said}");
     let (done, said) = save(&path("usb/"));
     assert!(!done && said.contains("is its disk mounted?"), "{said}");
     for _ in 0..2 {

@@ -104,8 +104,8 @@ async fn ctrl_c_ends_the_wait_and_describes_the_vm() {
     assert_eq!(code(&output), 3);
     assert_eq!(
         stderr(&output),
-        "error: VM `web`: no longer waiting; its present state: scheduling\n  \
-         hint: the cluster goes on with it; look with `holm vm explain web`\n"
+        "error: VM `web`: you interrupted the wait; its present state: scheduling\n  \
+         hint: the cluster still carries out the request; check with `holm vm explain web`\n"
     );
 }
 

@@ -26,7 +26,7 @@ pub fn holmd() -> Result<PathBuf> {
 }
 
 fn find() -> Result<PathBuf> {
-    let exe = std::env::current_exe().context("cannot tell the path of this program")?;
+    let exe = std::env::current_exe().context("cannot find the path of this program")?;
     let folder = exe.parent().context("a program lies in a folder")?;
     let profile = if folder.ends_with("deps") { folder.parent().unwrap_or(folder) } else { folder };
     let path = profile.join(NAME);

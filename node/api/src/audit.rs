@@ -30,7 +30,7 @@ pub struct AuditRecord {
     pub project: Option<String>,
     /// Address of the client; `local` for root on the node.
     pub from: String,
-    /// Method and path of the request, such as `POST /v1/vms`; `join NAME`, `call` and `connect` for what is no HTTP request.
+    /// Method and path of the request, such as `POST /v1/vms`; `join NAME`, `call` and `connect` for what is not an HTTP request.
     pub what: String,
     /// HTTP status of the answer; `null` if the client disconnected before it, after which a write may have taken effect.
     pub status: Option<u16>,

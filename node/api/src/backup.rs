@@ -119,7 +119,7 @@ impl BackupParts {
         };
         let length = u32::from_be_bytes(length) as usize;
         if kind > 1 || length > PART_MAX {
-            return Err("the answer holds something else than a backup".to_owned());
+            return Err("the answer is not a backup".to_owned());
         }
         if self.received.len() < 5 + length {
             return Ok(None);

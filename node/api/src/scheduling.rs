@@ -131,7 +131,7 @@ pub(crate) fn unreadable(text: &str, message: &str) -> Unreadable {
     Unreadable { text: text.to_owned(), message: message.to_owned() }
 }
 
-const SELECTORS: &str = "is no selector; write `gpu`, `!slow`, `disk = nvme`, `disk != hdd`, \
+const SELECTORS: &str = "is not a selector; write `gpu`, `!slow`, `disk = nvme`, `disk != hdd`, \
     `disk in (nvme,ssd)`, `disk notin (hdd)`, `cores > 8` or `cores < 64`";
 
 /// Splits `text` into its leading key and the rest.
@@ -225,7 +225,7 @@ impl FromStr for Taint {
             }
             _ => Err(unreadable(
                 text,
-                "is no taint; write KEY=VALUE:EFFECT or KEY:EFFECT, the effect `NoSchedule` or `PreferNoSchedule`",
+                "is not a taint; write KEY=VALUE:EFFECT or KEY:EFFECT, the effect `NoSchedule` or `PreferNoSchedule`",
             )),
         }
     }
@@ -245,7 +245,7 @@ impl FromStr for Toleration {
         let wrong = || {
             unreadable(
                 text,
-                "is no toleration; write KEY, KEY=VALUE, KEY=VALUE:EFFECT, KEY:EFFECT, :EFFECT or `*` for every taint",
+                "is not a toleration; write KEY, KEY=VALUE, KEY=VALUE:EFFECT, KEY:EFFECT, :EFFECT or `*` for every taint",
             )
         };
         let (key, value, effect) = parts(text).ok_or_else(wrong)?;
@@ -291,7 +291,7 @@ mod tests {
             ["", "!", "disk in nvme", "disk in ()", "disk in (a", "= a", "disk =", "a b", "a >= 3", "!a = b"]
         {
             let refusal = read(text).expect_err(text).to_string();
-            assert!(refusal.contains("is no selector; write `gpu`"), "{refusal}");
+            assert!(refusal.contains("is not a selector; write `gpu`"), "{refusal}");
         }
     }
 

@@ -177,7 +177,7 @@ impl fmt::Display for Refusal {
             }
             Self::UnknownBeginning { first_line } => write!(
                 f,
-                "cloud-init does not know what begins with {first_line:?}: begin with the line `{CLOUD_CONFIG}` for \
+                "cloud-init does not accept user data that begins with {first_line:?}: begin with the line `{CLOUD_CONFIG}` for \
                  YAML, or with `#!/bin/sh` for a script"
             ),
             Self::Tab { line } => {
@@ -277,7 +277,7 @@ fn check_cloud_config(text: &str) -> Result<Vec<String>, Refusal> {
         Err(error) => return Ok(vec![format!("cloud-init uses only the last of two equal keys: {error}")]),
     };
     let unknown = config.keys().filter_map(Value::as_str).filter(|key| !KEYS.contains(key));
-    Ok(unknown.map(|key| format!("cloud-init knows no key `{key}`, and passes over it")).collect())
+    Ok(unknown.map(|key| format!("cloud-init knows no key `{key}`, and ignores it")).collect())
 }
 
 fn not_yaml(text: &str, error: &serde_yaml_ng::Error) -> Refusal {
@@ -352,7 +352,7 @@ mod tests {
     #[test]
     fn keys_that_cloud_init_does_not_know_are_warned_of() {
         let taken = check("#cloud-config\npackage: [htop]\nhostname: a\n").expect("taken");
-        assert_eq!(taken.warnings, ["cloud-init knows no key `package`, and passes over it"]);
+        assert_eq!(taken.warnings, ["cloud-init knows no key `package`, and ignores it"]);
         let taken = check("#cloud-config\nruncmd: [a]\nruncmd: [b]\n").expect("taken");
         assert!(taken.warnings[0].contains("the last of two equal keys"), "{:?}", taken.warnings);
     }

@@ -29,9 +29,9 @@ pub struct Executor {
 /// Why a step must be tried again later.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    #[error("the cluster did not take it; it is tried again")]
+    #[error("the cluster did not accept the agent's report; the agent retries")]
     NotTaken,
-    #[error("its image cannot be had at present")]
+    #[error("its image is not available at present")]
     Image(#[source] images::Error),
     #[error(transparent)]
     Hypervisor(#[from] Error),

@@ -61,7 +61,7 @@ async fn come_back(app: &Shared, boot_id: BootId) {
         let here = match look(app).await {
             Ok(here) => here,
             Err(error) => {
-                tracing::error!(error, "cannot tell what is left on this host, so it stays fenced");
+                tracing::error!(error, "cannot list the VMs on this host, so the node stays fenced");
                 tokio::time::sleep(RETRY).await;
                 continue;
             }
@@ -72,7 +72,7 @@ async fn come_back(app: &Shared, boot_id: BootId) {
             left if left.is_empty() => unfence(app, boot_id, &fence, &found).await,
             left => {
                 let left = left.join("; ");
-                tracing::info!(left, "still fenced: what this node lost is being stopped");
+                tracing::info!(left, "still fenced: stopping the VMs that this node lost");
                 PERIOD
             }
         };
@@ -129,7 +129,7 @@ async fn unfence(app: &Shared, boot_id: BootId, fence: &Fence, found: &BTreeSet<
             tracing::info!(
                 lost = fence.lost.len(),
                 ?found,
-                "let back: nothing of what this node lost runs here"
+                "no longer fenced: none of the VMs that this node lost runs here"
             );
             Duration::ZERO
         }

@@ -37,7 +37,7 @@ pub enum Error {
     NoHolder(String),
     #[error("image `{0}` was deleted")]
     Deleted(String),
-    #[error("image `{name}` could not be brought from {from}")]
+    #[error("image `{name}` could not be fetched from {from}")]
     Transfer {
         name: String,
         from: String,
@@ -142,7 +142,7 @@ impl Images {
         let made = tokio::task::spawn_blocking(move || store.make_bootable(&sha256, digest.as_deref())).await;
         made.unwrap_or_else(|_| Err(Refusal::Defect.into())).map_err(|source| {
             let error = Error::Disk { name: image.name.clone(), source };
-            tracing::warn!(image = %image.name, error = %crate::app::chain(&error), "no disk made of an image");
+            tracing::warn!(image = %image.name, error = %crate::app::chain(&error), "cannot convert an image to a disk");
             error
         })
     }

@@ -151,7 +151,7 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
         });
         keeper = looked.await.unwrap_or_else(|error| {
             // A failed check does not stop the daemon, which has other work than networks.
-            tracing::error!(%error, "a look at the networks of this host failed");
+            tracing::error!(%error, "cannot inspect the networks of this host");
             Keeper::new(settings.clone())
         });
         app.networks.seen.send_replace(Arc::clone(&keeper.seen));

@@ -97,12 +97,12 @@ pub struct Standing {
 }
 
 /// Other VMs start first; the worker asks again soon.
-pub const NOT_ITS_TURN: &str = "others of this host start first";
+pub const NOT_ITS_TURN: &str = "other VMs of this host start first";
 
 /// Decides the next step for one VM; `vm` is its record, if there is one.
 pub fn plan(on: Standing, vm: Option<&Vm>, observed: &Observation) -> Step {
     let here = match observed {
-        Observation::Unknown { .. } => return Step::Wait("what is here cannot be told"),
+        Observation::Unknown { .. } => return Step::Wait("the VM's state on this host is unknown"),
         Observation::Absent => None,
         Observation::Known(instance) => Some(instance),
     };
@@ -110,14 +110,14 @@ pub fn plan(on: Standing, vm: Option<&Vm>, observed: &Observation) -> Step {
     // The epochs of another cluster's VM mean nothing to this one.
     if here.is_some_and(|instance| is_foreign(on.cluster, instance)) {
         return match ours {
-            Some(_) => Step::Wait("a VM of another cluster is where this one belongs"),
+            Some(_) => Step::Wait("a VM of another cluster occupies this VM's directory"),
             None => Step::Nothing,
         };
     }
     // Nothing is known of this placement: it may hold the only copy of the VM's disks.
     if on.is_stray {
         return match ours {
-            Some(_) => Step::Wait("a placement of which the cluster knows nothing is where this one belongs"),
+            Some(_) => Step::Wait("a placement that the cluster does not know occupies this VM's directory"),
             None => Step::Nothing,
         };
     }
@@ -178,7 +178,7 @@ fn converge(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Ste
     if on.is_uncertain {
         let run = vm.power.run;
         match here {
-            None if !on.caught_up => return Step::Wait("a quorum is waited for: it may have been moved"),
+            None if !on.caught_up => return Step::Wait("waiting for a quorum: the VM may have been moved"),
             // A lost entry began this run, since the replica has all that the cluster knows.
             Some(instance) if instance.run > run && on.caught_up => {
                 let step = "its run is newer than its record".to_owned();

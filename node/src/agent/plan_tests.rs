@@ -191,7 +191,12 @@ fn the_next_step_follows_from_record_and_host() {
     };
     let lags = Step::Wait("the replica lags");
     let table: Vec<(&str, Option<Vm>, Observation, Step)> = vec![
-        ("unknown is never absent", Some(record(ME)), unknown, Step::Wait("what is here cannot be told")),
+        (
+            "unknown is never absent",
+            Some(record(ME)),
+            unknown,
+            Step::Wait("the VM's state on this host is unknown"),
+        ),
         ("placed here, nothing here", Some(record(ME)), Observation::Absent, start(true)),
         ("prepared before", Some(record(ME)), here(10, 0, Prepared), start(false)),
         ("runs, to be told", Some(record(ME)), here(10, 1, Running), report(ObservedState::Running)),

@@ -84,7 +84,7 @@ pub async fn post<T: DeserializeOwned>(way: Way<'_>, path: &str, body: &impl Ser
         match tokio::time::timeout(TIMEOUT, exchange(way, address, path, body.clone())).await {
             Ok(Ok((StatusCode::OK, answer))) => {
                 return serde_json::from_slice(&answer).map_err(|error| {
-                    Error::Unreachable(format!("{address} answers in another way: {error}"))
+                    Error::Unreachable(format!("{address} sent an unexpected answer: {error}"))
                 });
             }
             Ok(Ok((status, answer))) => {

@@ -210,7 +210,7 @@ async fn run_errand(app: Shared, speaker: Speaker, state: State, errand: Errand)
         Ended::Progress(_) => PROGRESS,
         _ if is_recorded => Duration::ZERO,
         Ended::Again(why) => {
-            tracing::debug!(?errand, why, "an errand in a cell is tried again");
+            tracing::debug!(?errand, why, "a request to a cell failed, and is retried");
             PAUSE
         }
         _ => PAUSE,

@@ -132,7 +132,7 @@ impl Refusals {
 }
 
 async fn leave(app: &Shared, top: &Top) {
-    tracing::warn!(top = top.name, "the top has removed this cluster, which is no cell any more");
+    tracing::warn!(top = top.name, "the top has removed this cluster, which is no longer a cell");
     let actor = Actor { name: "top".to_owned(), project: String::new() };
     let (seen, command) = (app.raft.state().state.revision, Command::SetTop(SetTop { top: None }));
     let proposal = Proposal { key: None, seen, actor, command };
@@ -160,7 +160,7 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
                 served.spawn(serve(line, router.clone(), lines.clone(), open));
             }
             Err(error) => {
-                tracing::debug!(top = top.name, address, %error, "a node of the top is not reached");
+                tracing::debug!(top = top.name, address, %error, "cannot reach a node of the top");
                 if error.kind() == io::ErrorKind::PermissionDenied && refusals.are_final(&address, &top) {
                     leave(&app, &top).await;
                 }

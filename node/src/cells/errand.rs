@@ -308,7 +308,7 @@ impl Speaker {
             answered.map_err(|_| away("it does not answer in time".to_owned()))?.map_err(away)?;
         if status.is_success() {
             return serde_json::from_slice(&answer)
-                .map_err(|error| away(format!("it answers in another way: {error}")));
+                .map_err(|error| away(format!("it sent an unexpected answer: {error}")));
         }
         match serde_json::from_slice(&answer) {
             Ok(problem) => Err(Trouble::Refused(Box::new(problem))),

@@ -50,7 +50,7 @@ pub fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> 
         }
         Some(Err(why)) => Err(why),
         None => {
-            let Some(top) = state.top.clone() else { return Err("this cluster is no cell".to_owned()) };
+            let Some(top) = state.top.clone() else { return Err("this cluster is not a cell".to_owned()) };
             fetches.insert(wanted.sha256.clone(), Ok(0));
             let (app, wanted) = (app.clone(), wanted.clone());
             tokio::spawn(async move {

@@ -305,7 +305,7 @@ impl Speaker {
             there.tell(Method::POST, &format!("{path}/start"), Some(key("start", vm, moving))).await?;
         }
         let record = there.find::<Vm>(&path).await?;
-        let record = record.ok_or_else(|| Trouble::Away("the moved VM is not to be found".to_owned()))?;
+        let record = record.ok_or_else(|| Trouble::Away("cannot find the moved VM".to_owned()))?;
         Ok(MoveStep::Moved(Box::new(report(vm, &record))))
     }
 

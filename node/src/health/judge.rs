@@ -63,12 +63,13 @@ pub fn judge(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str, S
     found.links(&facts.links);
     let (vms, silent) = (facts.vmms.vms, facts.vmms.silent);
     if silent >= VMMS_SILENT || silent * 2 > vms {
-        let message = "many VMs of this node do not say how they are; `holm vm list --node` shows them. Its disks \
+        let message = "many VMs of this node do not report their state; `holm vm list --node` shows them. Its disks \
                        or CPUs are overloaded, or hang";
         found.add(VMM_SLOW, message.to_owned());
     }
     if facts.binaries.holmd {
-        let message = "holmd on disk is not the one that runs: restart the daemon to use it; VMs run on";
+        let message =
+            "holmd on disk is not the one that runs: restart the daemon to use it; VMs keep running";
         found.add(BINARY_REPLACED, message.to_owned());
     }
     if facts.binaries.vmm {
@@ -84,7 +85,7 @@ pub fn judge(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str, S
     }
     if !facts.missing_parts.is_empty() {
         let message = format!(
-            "the configuration offers what is not there, and no VM gets it: {}; mend the host, or take it out of \
+            "the configuration lists CPUs or devices that this host lacks: {}; mend the host, or take it out of \
              holmd.toml and restart holmd",
             facts.missing_parts.join("; ")
         );
@@ -178,13 +179,13 @@ impl Found<'_> {
             let (seconds, way) =
                 (jump_ms.unsigned_abs() / 1000, if jump_ms < 0 { "back" } else { "forward" });
             let message = format!(
-                "the wall clock was set {way} by {seconds} s; times shown of before do not compare with those \
-                 after. No lease and no time-out depends on it"
+                "the wall clock was set {way} by {seconds} s; timestamps from before and after the change \
+                 cannot be compared. No lease and no time-out depends on it"
             );
             self.add(CLOCK_JUMP, message);
         }
         if facts.clock.is_before_build {
-            let message = "the wall clock tells a time before this program was built: set up time synchronisation, \
+            let message = "the wall clock shows a time before this program was built: set up time synchronisation, \
                            or replace the clock's battery";
             self.add(CLOCK_WRONG, message.to_owned());
         }
@@ -194,7 +195,7 @@ impl Found<'_> {
     fn watchdog(&mut self, watchdog: Watchdog) {
         let Watchdog { timeout_s, resets, margin_ms } = watchdog;
         if !resets {
-            let message = "the device that `holmd watchdog` feeds is no watchdog, and resets nothing: name the right \
+            let message = "the device that `holmd watchdog` feeds is not a watchdog, and resets nothing: name the right \
                            one with --device";
             self.add(WATCHDOG_UNFIT, message.to_owned());
         }

@@ -209,7 +209,7 @@ fn missing_host_devices_are_a_condition_that_names_the_fix() {
     assert_eq!(
         found.get(PARTS_MISSING).map(String::as_str),
         Some(
-            "the configuration offers what is not there, and no VM gets it: CPU 7 of `[cpu] dedicated`; a device \
+            "the configuration lists CPUs or devices that this host lacks: CPU 7 of `[cpu] dedicated`; a device \
              for `gpu`; mend the host, or take it out of holmd.toml and restart holmd"
         )
     );

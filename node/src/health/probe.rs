@@ -126,9 +126,9 @@ impl HostProbe {
         let mut look = self.looking.take().unwrap_or_else(begin);
         match tokio::time::timeout(PATIENCE, &mut look).await {
             Ok(Ok(found)) => return found,
-            Ok(Err(error)) => tracing::error!(%error, "looking at the disks of this host failed"),
+            Ok(Err(error)) => tracing::error!(%error, "the probe of this host's disks failed"),
             Err(_) => {
-                tracing::warn!("looking at the disks of this host does not end");
+                tracing::warn!("the probe of this host's disks hangs");
                 self.looking = Some(look);
             }
         }
@@ -159,7 +159,7 @@ fn hypervisor_problem(facts: &HypervisorFacts) -> Option<String> {
 /// The watchdog that is fed here. Its file is on tmpfs, so reading it never waits.
 fn watchdog(run_dir: &Path, margin_ms: u64) -> Option<Watchdog> {
     let record = holm_vmm::watchdog::Record::read(run_dir).unwrap_or_else(|error| {
-        tracing::warn!(%error, "what the watchdog left in the run directory cannot be read");
+        tracing::warn!(%error, "cannot read the watchdog's record in the run directory");
         None
     })?;
     Some(Watchdog { timeout_s: record.timeout_s, resets: record.resets, margin_ms })

@@ -62,7 +62,7 @@ async fn create(State(app): State<Shared>, change: Change<CreateNetwork>) -> Res
         }
         intent = intent.next_try();
     }
-    let busy = "other networks take each subnet that is chosen for this one";
+    let busy = "networks that were created at the same time took each subnet chosen for this network";
     Err(Failure::new(Code::Unavailable, busy).hint("try again, or give a `subnet`"))
 }
 
@@ -111,7 +111,7 @@ fn kind(body: &CreateNetwork) -> Result<Option<NetworkKind>> {
     };
     let addresses = match (subnet, &body.range) {
         (None, None) if body.gateway.is_some() => {
-            return Err(Failure::invalid("gateway", "goes with `subnet` and `range`"));
+            return Err(Failure::invalid("gateway", "needs `subnet` and `range`"));
         }
         (None, None) => None,
         (None, Some(_)) => {
@@ -134,19 +134,19 @@ fn kind(body: &CreateNetwork) -> Result<Option<NetworkKind>> {
 }
 
 fn read_subnet(text: &str) -> Result<Ipv4Net> {
-    let message = || format!("{text:?} is no IPv4 subnet: write it as 10.90.0.0/16");
+    let message = || format!("{text:?} is not an IPv4 subnet: write it as 10.90.0.0/16");
     text.trim().parse().map_err(|_| Failure::invalid("subnet", message()))
 }
 
 /// An IPv4 address in `field`.
 pub fn read_ip(field: &str, text: &str) -> Result<Ipv4Addr> {
-    let message = || format!("{text:?} is no IPv4 address: write it as 10.90.0.7");
+    let message = || format!("{text:?} is not an IPv4 address: write it as 10.90.0.7");
     text.trim().parse().map_err(|_| Failure::invalid(field, message()))
 }
 
 fn read_range(text: &str) -> Result<(Ipv4Addr, Ipv4Addr)> {
     let Some((first, last)) = text.split_once(['-', '–']) else {
-        let message = format!("{text:?} is no range: write it as 192.168.1.100-192.168.1.150");
+        let message = format!("{text:?} is not a range: write it as 192.168.1.100-192.168.1.150");
         return Err(Failure::invalid("range", message));
     };
     Ok((read_ip("range", first)?, read_ip("range", last)?))

@@ -110,7 +110,7 @@ impl Connection {
         if error.is_parse_too_large() {
             self.refuse(431, &format!("the head of the request is larger than {HEAD_BYTES} bytes"));
         } else if error.is_parse() {
-            self.refuse(400, "this is no HTTP request");
+            self.refuse(400, "this is not an HTTP request");
         } else if error.is_timeout() && !has_asked.load(Ordering::Relaxed) {
             self.refuse(408, &silent(silence));
         }

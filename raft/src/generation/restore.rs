@@ -50,7 +50,9 @@ pub fn restore_cluster(node: NewNode<'_>, mut state: State, source: &str) -> Res
     let key = credentials.key().map(|key| key.digest());
     let id = holm_model::restore(&mut state, wall(), source, &add, key).map_err(|reason| {
         let hint = match reason {
-            Reason::NameTaken { .. } => ": nodes of before keep their names, so choose another with --name",
+            Reason::NameTaken { .. } => {
+                ": the nodes in the backup keep their names, so choose another with --name"
+            }
             _ => "",
         };
         Error::Invalid { field: "first node", message: format!("{reason}{hint}") }

@@ -70,7 +70,7 @@ async fn keep_clock(core: &Core, compared: &mut Option<Instant>) {
     let Some(leadership) = leadership.filter(|leadership| leadership.incarnation == core.incarnation) else {
         return;
     };
-    tracing::info!(by_ms, "the clock of the log is set: it was apart from the wall clocks");
+    tracing::info!(by_ms, "the clock of the log is set: it differed from the wall clocks");
     let set = Command::SetClock(SetClock { leadership: leadership.revision, by_ms });
     let outcome = core.stamp_and_commit(proposal(core, set), Instant::now() + TRY).await;
     if !matches!(outcome, Proposed::Committed { .. }) {

@@ -40,7 +40,7 @@ pub enum Error {
     Credentials(#[from] credentials::Error),
     #[error("the cluster refused this node: {0}")]
     Rejected(String),
-    #[error("no member let this node in within {0:?}: {1}")]
+    #[error("no member admitted this node within {0:?}: {1}")]
     Unavailable(Duration, String),
     #[error(
         "{0} is a REST service, and a node joins through a member's peer service: give the same host with that port, which \
@@ -80,7 +80,7 @@ pub(super) async fn ask(
                 Err(error) if error.kind() == io::ErrorKind::TimedOut && left < CONNECT => continue,
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                     why = format!(
-                        "{seed} is no member of the cluster that the join token names ({error}), or the cluster has replaced \
+                        "{seed} is not a member of the cluster that the join token names ({error}), or the cluster has replaced \
                          its certificate authority since: make a new token with `holm node token create`"
                     );
                     continue;

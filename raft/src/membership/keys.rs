@@ -42,7 +42,7 @@ pub(crate) async fn run(core: Arc<Core>, mut saved: Arc<Members>) {
             match written.await {
                 Ok(Ok(())) => saved = members,
                 Ok(Err(error)) => {
-                    tracing::warn!(%error, "cannot keep what is known of the members; it is tried again");
+                    tracing::warn!(%error, "cannot save the keys of the members; the node retries");
                     sleep(RETRY).await;
                     continue;
                 }
@@ -77,7 +77,7 @@ async fn renew_key(core: &Arc<Core>, members: &Members) -> bool {
             core.trust.add_key(key);
             return true;
         }
-        Ok(Err(error)) => tracing::warn!(%error, "cannot keep a new key of this node; it is tried again"),
+        Ok(Err(error)) => tracing::warn!(%error, "cannot save a new key of this node; the node retries"),
         Err(_) => core.await_the_end().await,
     }
     sleep(RETRY).await;

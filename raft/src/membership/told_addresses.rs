@@ -65,7 +65,7 @@ impl ToldAddresses {
         }
         self.addresses.retain(|name, (addr, recorded)| {
             let Some(node) = state.find_node(name) else {
-                tracing::warn!(name, addr, "an address was told for a member that this node does not know");
+                tracing::warn!(name, addr, "an address was given for a member that this node does not know");
                 return false;
             };
             let recorded = recorded.get_or_insert_with(|| node.peer_addr.clone());

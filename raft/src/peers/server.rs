@@ -86,7 +86,7 @@ async fn serve(core: Arc<Core>, stream: Stream, from: SocketAddr, place: Place) 
     };
     let accepted = tokio::select! {
         accepted = accepted => accepted,
-        () = place.lost() => Err(io::Error::new(io::ErrorKind::TimedOut, "others needed its place")),
+        () = place.lost() => Err(io::Error::new(io::ErrorKind::TimedOut, "the connection limit was reached")),
     };
     let stream = match accepted {
         Ok(stream) => stream,

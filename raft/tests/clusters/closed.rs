@@ -97,7 +97,7 @@ async fn host_does_not_join_a_cluster_with_another_authority_than_its_token_name
     let (addr, limit) = (place.addr.to_string(), Duration::from_secs(3));
     let node = NewNode { data_dir: place.data_dir(), name: "x", peer_addr: &addr, api_addr: "127.0.0.1:9" };
     let refused = join_by_token(node, &invitation, limit).await.unwrap_err().to_string();
-    assert!(refused.contains("is no member of the cluster that the join token names"), "{refused}");
+    assert!(refused.contains("is not a member of the cluster that the join token names"), "{refused}");
     assert_eq!(cluster.node(0).state().state.nodes.len(), 1);
     cluster.stop_all().await;
 }

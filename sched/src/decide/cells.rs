@@ -183,7 +183,7 @@ fn verdict(
     let free: u64 = zones.iter().filter(|room| takes(room)).map(|room| room.free.memory_mib).sum();
     let promised = promised.copied().unwrap_or_default();
     let Some(left) = free.checked_sub(promised.memory_mib + size.memory_mib) else {
-        return refuse("Room", "what it has free is for VMs on their way there".to_owned());
+        return refuse("Room", "its free capacity is reserved for VMs on their way there".to_owned());
     };
     let has_image = demands.image.is_some_and(|image| summary.images.contains(&image));
     Ok(if has_image { left + left / 4 } else { left })

@@ -149,7 +149,7 @@ fn promised_room_is_not_given_twice() {
     decide(&mut cluster);
     let chosen: Vec<_> = vms.iter().map(|vm| cell_of(&cluster, *vm)).collect();
     assert_eq!(chosen, [Some(BERLIN), Some(HAMBURG), Some(BERLIN), Some(HAMBURG), None]);
-    let full = "what it has free is for VMs on their way there";
+    let full = "its free capacity is reserved for VMs on their way there";
     assert_eq!(fault(&cluster, vms[4]), format!("no cell takes it: berlin: {full}; hamburg: {full}"));
 }
 

@@ -19,7 +19,7 @@ const HARMLESS_DRIVERS: [&str; 2] = ["pci-stub", "pcieport"];
 /// The device files that the VMM must open are given to its user.
 pub fn check(spec: &StartSpec, user: Option<VmmUser>) -> Result<(), String> {
     if !spec.cpu_affinity.is_empty() {
-        let online = host::online_cpus().map_err(|e| format!("the CPUs of this host cannot be told: {e}"))?;
+        let online = host::online_cpus().map_err(|e| format!("cannot list the CPUs of this host: {e}"))?;
         check_cpus(spec, &online)?;
     }
     for device in &spec.pci_devices {

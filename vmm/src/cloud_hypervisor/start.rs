@@ -66,7 +66,9 @@ impl CloudHypervisor {
             let this_run = |begun: &ShimRecord| begun.epoch == spec.epoch && begun.run == spec.run;
             return match begun.as_ref().is_some_and(this_run) {
                 true => Ok(true),
-                false => Err(Error::Refused("another run of the VM goes on: stop it first".to_owned())),
+                false => {
+                    Err(Error::Refused("another run of the VM is still active: stop it first".to_owned()))
+                }
             };
         }
         let may_begin = last_run::may_begin(dir, spec.epoch, spec.run, self.boot_id, spec.again);
@@ -215,7 +217,7 @@ fn ended_at_start(cause: Option<ExitCause>) -> Result<(), Error> {
             Err(Error::NoLease("it ended while the VM was being started".to_owned()))
         }
         Some(ExitCause::HostLost) => Err(Error::Unknown("the host is going down".to_owned())),
-        None => Err(Error::Unknown("the shim is gone and left no word".to_owned())),
+        None => Err(Error::Unknown("the shim exited without recording a reason".to_owned())),
     }
 }
 

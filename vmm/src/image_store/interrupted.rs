@@ -90,7 +90,7 @@ impl ImageStore {
         let entry = Entry::new(self.begin().await?);
         self.interrupted.0.lock().entry(id.to_owned()).or_insert(entry);
         let turn = self.resume(id).await;
-        turn.ok_or_else(|| Error::Transfer { at_bytes: 0, why: "the upload was given up".to_owned() })
+        turn.ok_or_else(|| Error::Transfer { at_bytes: 0, why: "the upload was abandoned".to_owned() })
     }
 
     /// Gives up the upload `id`, and removes the bytes that came.

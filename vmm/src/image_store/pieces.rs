@@ -140,7 +140,10 @@ impl<S: Stream<Item = io::Result<Bytes>> + Unpin> Decoder<S> {
                 DATA => self.left = len,
                 HOLE => return Ok(Some(Piece::Hole(len))),
                 _ => {
-                    return Err(io::Error::new(io::ErrorKind::InvalidData, "the sender sent something else"));
+                    return Err(io::Error::new(
+                        io::ErrorKind::InvalidData,
+                        "the sender sent unexpected data",
+                    ));
                 }
             }
         }

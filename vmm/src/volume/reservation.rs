@@ -99,7 +99,7 @@ pub enum Error {
          `lock: none`"
     )]
     NotKept,
-    #[error("it changes hands all the time")]
+    #[error("the holder of the reservation keeps changing")]
     Contended,
     #[error("the storage answers too slowly")]
     Slow,

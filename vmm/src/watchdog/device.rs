@@ -29,7 +29,7 @@ struct Support {
 /// Why the watchdog cannot be fed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("{} is in use: it has one user at a time; systemd is it when RuntimeWatchdogSec is set", path.display())]
+    #[error("{} is in use: only one process can open it, and systemd does when RuntimeWatchdogSec is set", path.display())]
     InUse { path: PathBuf },
     #[error("{} cannot be used", path.display())]
     Device {
@@ -42,7 +42,7 @@ pub enum Error {
          this watchdog", path.display()
     )]
     Timeout { path: PathBuf, timeout_s: u32 },
-    #[error("this process cannot be told from others")]
+    #[error("cannot read the identity of this process")]
     Process(#[source] io::Error),
     #[error("signals cannot be caught")]
     Signals(#[source] io::Error),
@@ -123,7 +123,7 @@ impl Device {
     pub fn describe(&self) -> String {
         match self.resets_after_s {
             Some(seconds) => format!("it resets this host {seconds} s after it was fed last"),
-            None => "it is no watchdog device, and resets nothing".to_owned(),
+            None => "it is not a watchdog device, and resets nothing".to_owned(),
         }
     }
 

@@ -39,9 +39,8 @@ pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
         Some((_, context)) => {
             format!("the cluster is closed; you are logged in to it as context `{context}`")
         }
-        None => {
-            "the cluster is closed; `holm access token create NAME --role ROLE` lets people in".to_owned()
-        }
+        None => "the cluster is closed; `holm access token create NAME --role ROLE` gives others access"
+            .to_owned(),
     };
     cx.output.done(&status, &sentence)?;
     if own.is_some() {

@@ -78,7 +78,10 @@ pub async fn delete(cx: &Context, typed: &DeleteJoinTokens) -> Result<(), Error>
     let (found, unknown): (Vec<_>, Vec<_>) = typed.ids.iter().partition(is_known);
     if let Some(id) = unknown.first().filter(|_| !typed.missing.if_exists) {
         let detail = format!("there is no join token `{id}`: nothing was deleted");
-        return Err(Error::Failed { detail, hint: Some(format!("`{LOOK}` lists them; used ones are gone")) });
+        return Err(Error::Failed {
+            detail,
+            hint: Some(format!("`{LOOK}` lists the join tokens that are not used up")),
+        });
     }
     for id in found {
         match delete_one(cx, id).await {

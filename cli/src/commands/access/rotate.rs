@@ -37,14 +37,14 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
     if !down.is_empty() && !typed.despite_down && left(&status, &down).is_none() {
         // Two replacements in a row end logins that were not used in between, so a stolen node must be out before the first.
         let done = match waiting(&status).next() {
-            Some(_) => "all keys are replaced but those of nodes that are down",
-            None => "nothing is replaced yet, since nodes are down",
+            Some(_) => "all keys are replaced, except the keys of nodes that are down",
+            None => "no key is replaced yet, because some nodes are down",
         };
         return Err(Error::Failed {
             detail: format!("{done}: {}", down.join(", ")),
             hint: Some(
                 "remove each machine that was stolen or is gone (`holm node remove NODE --confirm-node-off`), then repeat this with \
-                 --despite-down for those that will be back"
+                 --despite-down if the other nodes will come back"
                     .into(),
             ),
         });
@@ -57,7 +57,7 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
         if start.elapsed() >= typed.timeout {
             return Err(Error::Failed {
                 detail: format!("{left} after {}", text::span(typed.timeout)),
-                hint: Some(format!("the cluster goes on by itself; `{LOOK}` shows how far it is")),
+                hint: Some(format!("the cluster continues by itself; `{LOOK}` shows the progress")),
             });
         }
         progress.step(&left);
@@ -74,7 +74,9 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
         ),
     };
     cx.output.done(&status, &sentence)?;
-    note("Join tokens ended: make new ones. Logins go on, and take the new fingerprint when they are used.");
+    note(
+        "All join tokens are revoked: create new ones. Logins stay valid, and learn the new fingerprint at their next use.",
+    );
     Ok(())
 }
 

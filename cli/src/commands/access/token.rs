@@ -73,7 +73,8 @@ async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<
         certificate: Some(certificate.to_owned()),
     };
     let token: AccessToken = cx.client.write(Method::POST, "/v1/access-tokens", &body, LOOK).await?;
-    let sentence = format!("whoever shows this certificate is `{}` ({})", token.name, token.role.as_str());
+    let sentence =
+        format!("a client with this certificate acts as `{}` ({})", token.name, token.role.as_str());
     cx.output.done(&token, &sentence)
 }
 

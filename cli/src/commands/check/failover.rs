@@ -78,7 +78,7 @@ fn silent(seen: &Seen) -> Option<Finding> {
         return None;
     }
     let message = format!(
-        "{} silent for longer than {} s and not fenced, at most {} at once: look whether it is the network; if the \
+        "{} silent for longer than {} s and not fenced, at most {} at once: check the network; if the \
          machines are off, `holm vm evacuate NAME --confirm-node-off`",
         listed(&names),
         policy.fence_after_ms / 1000,

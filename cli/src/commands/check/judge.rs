@@ -66,7 +66,7 @@ fn nodes(seen: &Seen) -> Vec<Finding> {
                 format!("{name}: answers this command, but not the leader")
             }
             Ok(answer) if answer.health.node != *name => {
-                format!("{name}: at {} answers {} instead", node.api_addr, answer.health.node)
+                format!("{name}: the node that answers at {} is {}", node.api_addr, answer.health.node)
             }
             Ok(answer) if !answer.health.ready => {
                 let why = answer.health.reason.as_deref().unwrap_or("it gives no reason");
@@ -124,8 +124,8 @@ fn next_for_quorum(seen: &Seen, silent: &[&str]) -> String {
     match moved {
         Some((health, from)) => format!(
             "addresses have changed, and the nodes look for each other where they were ({} for {from}). On each node, \
-             `holmd set-address --member NAME=HOST:PORT` names one member with its new address, and `systemctl restart holmd` \
-             follows; VMs run on",
+             `holmd set-address --member NAME=HOST:PORT` names one member with its new address; then run `systemctl restart \
+             holmd`. VMs keep running",
             health.node
         ),
         None => format!(
@@ -138,7 +138,11 @@ fn next_for_quorum(seen: &Seen, silent: &[&str]) -> String {
 
 fn quorum(seen: &Seen) -> Finding {
     if seen.quorum.is_err() && seen.asked.iter().any(|health| health.removed) {
-        return Finding::new("quorum", Level::Note, "unknown: a removed node is not told");
+        return Finding::new(
+            "quorum",
+            Level::Note,
+            "unknown: a removed node gets no updates from the cluster",
+        );
     }
     let Some(cluster) = &seen.cluster else {
         return Finding::new("quorum", Level::Wrong, "the cluster cannot be read");
@@ -375,7 +379,7 @@ fn cells(seen: &Seen) -> Vec<Finding> {
     let away = seen.cells.iter().filter(|cell| !cell.up).map(|cell| {
         let (name, since) = (&cell.name, seen.now.age(&cell.up_changed_at));
         let message = format!(
-            "{name} has not answered for {since}: its VMs run on, and it comes back by itself. If it is gone for good: `holm cell \
+            "{name} has not answered for {since}: its VMs keep running, and it reconnects by itself. If it is gone for good: `holm cell \
              remove {name}`"
         );
         Finding::new("cells", Level::Wrong, message)
@@ -392,13 +396,14 @@ fn access(seen: &Seen) -> Option<Finding> {
     let is_here = |node: &Node| node.api_addr.starts_with("127.") || node.api_addr.starts_with("[::1]");
     let (level, message) = match access.mode {
         AccessMode::Closed => (Level::Ok, "connections are encrypted, and everybody needs a token"),
-        AccessMode::Switching => {
-            (Level::Note, "the cluster is being closed, and is still open: `holm access close` goes on")
-        }
+        AccessMode::Switching => (
+            Level::Note,
+            "the cluster is being closed, and is still open: `holm access close` finishes closing it",
+        ),
         AccessMode::Open if seen.nodes.iter().all(is_here) => (Level::Ok, "open, on this machine only"),
         AccessMode::Open => (
             Level::Note,
-            "open: anyone who reaches a node may do everything, and nothing is encrypted; `holm access close` ends that",
+            "open: anyone who reaches a node may do everything, and nothing is encrypted; `holm access close` closes the cluster",
         ),
     };
     Some(Finding::new("access", level, message))

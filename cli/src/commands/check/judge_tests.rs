@@ -278,7 +278,7 @@ fn check_names_the_way_out_when_too_many_nodes_are_silent_to_be_fenced() {
     for node in &mut seen.nodes[1..] {
         (node.up, node.up_changed_at) = (false, at("11:59:20"));
     }
-    let message = "n2, n3 silent for longer than 20 s and not fenced, at most 1 at once: look whether it is the \
+    let message = "n2, n3 silent for longer than 20 s and not fenced, at most 1 at once: check the \
                    network; if the machines are off, `holm vm evacuate NAME --confirm-node-off`";
     assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
     seen.nodes[1].up_changed_at = at("11:59:40");
@@ -290,8 +290,8 @@ fn check_names_the_way_out_when_too_many_nodes_are_silent_to_be_fenced() {
 fn check_explains_what_a_freeze_suspends() {
     let mut seen = healthy();
     seen.cluster.as_mut().unwrap().freeze = Some(freeze());
-    let message = "a freeze (new switch) is in force for 18m more: failover VMs run on without contact, and no node is \
-                   fenced, so those of a machine that dies meanwhile wait";
+    let message = "a freeze (new switch) is in force for 18m more: failover VMs keep running without contact, and no \
+                   node is fenced, so the VMs of a machine that dies meanwhile do not fail over";
     assert_eq!(of(&seen, "failover"), [(Level::Note, message.into())]);
 }
 
@@ -366,7 +366,7 @@ fn an_open_cluster_is_a_note_with_the_way_to_close_it() {
     let mut seen = healthy();
     assert_eq!(of(&seen, "access")[0].0, Level::Ok);
     seen.access = Some(access(AccessMode::Open));
-    let message = "open: anyone who reaches a node may do everything, and nothing is encrypted; `holm access close` ends that";
+    let message = "open: anyone who reaches a node may do everything, and nothing is encrypted; `holm access close` closes the cluster";
     assert_eq!(of(&seen, "access"), [(Level::Note, message.into())]);
     for node in &mut seen.nodes {
         node.api_addr = "127.0.0.1:17460".into();

@@ -28,8 +28,8 @@ pub async fn save(
 ) -> Result<(), Error> {
     let is_dir = path.is_dir();
     if keep.is_some() && !is_dir {
-        let hint = "name the directory in which the backups are";
-        return Err(Error::usage(format!("--keep: {} is no directory", path.display()), hint));
+        let hint = "name the directory that holds the backups";
+        return Err(Error::usage(format!("--keep: {} is not a directory", path.display()), hint));
     }
     if !is_dir {
         check_is_ours(path)?;
@@ -64,7 +64,7 @@ fn check_is_ours(file: &Path) -> Result<(), Error> {
         Err(error) => Err(Error::file("read", file)(error)),
         Ok(bytes) if bytes.is_empty() || holm_backup::is_backup(&bytes) => Ok(()),
         Ok(_) => Err(Error::usage(
-            format!("{} is no backup, and would be lost", file.display()),
+            format!("{} is not a backup, and would be overwritten", file.display()),
             "name another file",
         )),
     }

@@ -27,8 +27,8 @@ pub async fn begin(cx: &Context, time: Duration, reason: Option<String>) -> Resu
     let freeze: Freeze = cx.client.write(Method::PUT, TARGET, &body, LOOK).await?;
     // Computed from the arguments and the answer: this machine's clock may differ from the cluster's.
     let sentence = format!(
-        "the cluster is frozen for {}, until {}: failover VMs run on without contact, and no node is fenced, so those \
-         of a machine that dies meanwhile wait",
+        "the cluster is frozen for {}, until {}: failover VMs keep running without contact, and no node is fenced, so \
+         the VMs of a machine that dies meanwhile do not fail over",
         text::span(time),
         freeze.until
     );

@@ -187,13 +187,13 @@ async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result<(),
             outcome?;
             return cx.output.done(&last, &drained(&last, start.elapsed()));
         }
-        () = sleep(limit) => format!("not within {}", text::short(limit)),
-        _ = tokio::signal::ctrl_c() => "no longer waiting".into(),
+        () = sleep(limit) => format!("the wait timed out after {}", text::short(limit)),
+        _ = tokio::signal::ctrl_c() => "you interrupted the wait".into(),
     };
     Err(Error::OutcomeUnknown {
         detail: format!("drain of {}: {ended}; {}", last.node, left_in_words(&last)),
         hint: Some(format!(
-            "the drain goes on: `holm node drain {0}` waits for it again, `holm node drain {0} --cancel` cancels it",
+            "the drain continues: `holm node drain {0}` waits for it again, `holm node drain {0} --cancel` cancels it",
             last.node
         )),
     })
@@ -228,7 +228,7 @@ async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
                 return Err(Error::OutcomeUnknown {
                     detail: format!("drain of {}: lost contact with the cluster: {detail}", last.node),
                     hint: Some(format!(
-                        "the drain goes on; `holm node drain {}` waits for it again",
+                        "the drain continues; `holm node drain {}` waits for it again",
                         last.node
                     )),
                 });
@@ -272,8 +272,8 @@ fn nowhere_to_go(last: &DrainProgress) -> Error {
         }
     }
     let hint = format!(
-        "it goes on when there is room; make some, then `holm node drain {0}` waits for it again; \
-         `holm node drain {0} --cancel` calls it off",
+        "the drain continues when another node has room: free some capacity, then `holm node drain {0}` waits for it again; \
+         `holm node drain {0} --cancel` cancels it",
         last.node
     );
     Error::Failed { detail, hint: Some(hint) }
@@ -282,7 +282,7 @@ fn nowhere_to_go(last: &DrainProgress) -> Error {
 fn node_down(last: &DrainProgress) -> Error {
     Error::OutcomeUnknown {
         detail: format!(
-            "node {} is down: its drain goes on when it is back; {}",
+            "node {} is down: its drain continues when it is back; {}",
             last.node,
             left_in_words(last)
         ),

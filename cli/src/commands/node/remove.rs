@@ -21,7 +21,7 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let lost = match lost.as_slice() {
         [] => String::new(),
         names => format!(
-            "; lost with its disks: {}. `holm vm start` makes such a VM anew from its image, `holm vm restore` from a backup",
+            "; lost with its disks: {}. `holm vm start` rebuilds such a VM from its image, `holm vm restore` from a backup",
             names.join(", ")
         ),
     };

@@ -75,7 +75,7 @@ pub async fn run(cx: &Context, typed: &Replace) -> Result<(), Error> {
         let lost = match prepared.lost_vms.len() {
             0 => "No VM is lost.".to_owned(),
             n => format!(
-                "Lost then, with their local disks: {}: {}.",
+                "The replacement loses, with their local disks: {}: {}.",
                 text::count(n, "VM"),
                 prepared.lost_vms.join(", ")
             ),

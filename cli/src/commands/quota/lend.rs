@@ -24,7 +24,7 @@ pub async fn run(cx: &Context, typed: Lend) -> Result<(), Error> {
         lent > amount.unwrap_or(0)
     };
     let until = match body.amounts.iter().any(held) {
-        true => "; the former one counts as used until the cell has confirmed this",
+        true => "; the former share counts as used until the cell has confirmed this",
         false => "",
     };
     let (cell, project) = (&typed.cell, &quota.project);

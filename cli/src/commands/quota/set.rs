@@ -19,7 +19,7 @@ pub async fn run(cx: &Context, typed: Set) -> Result<(), Error> {
         if let Some(limit) = of.limit.filter(|limit| of.used > *limit) {
             let used = of.used;
             output::note(&format!(
-                "warning: {class}: {used} in use, {limit} allowed: VMs that exist keep theirs, new ones are refused"
+                "warning: {class}: {used} in use, {limit} allowed: existing VMs keep their resources, new VMs are refused"
             ));
         }
     }

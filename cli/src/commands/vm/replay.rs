@@ -14,7 +14,7 @@ pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
         return Ok(());
     }
     let detail = format!("the repeated decision about `{}` has a different result", typed.vm);
-    let hint = "one that another version of holmd made may differ, as the changelog says; between equal versions the states \
-                of nodes may differ: `holm check`";
+    let hint = "another version of holmd may decide differently; if the version is the same, compare the states of the nodes \
+                with `holm check`";
     Err(Error::Failed { detail, hint: Some(hint.into()) })
 }

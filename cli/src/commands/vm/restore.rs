@@ -67,7 +67,7 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
         }
         (Some(vm), true) => (vm, false),
         (None, true) => {
-            let hint = "leave out --replace-disk, to make it anew".to_owned();
+            let hint = "leave out --replace-disk to create the VM again".to_owned();
             return Err(Error::Failed { detail: format!("there is no VM `{name}`"), hint: Some(hint) });
         }
         (Some(vm), false) => return Err(taken(&vm, typed)),
@@ -123,8 +123,10 @@ fn find(place: &str) -> Result<Found, Error> {
         (false, None) => {
             let hint = match whole.first() {
                 Some(one) => format!("name the VM's folder: `holm vm restore {}`", store.show(group(one))),
-                None => "`holm vm backup NAME --to PLACE` makes one; a folder without `vm.json` is not whole"
-                    .to_owned(),
+                None => {
+                    "`holm vm backup NAME --to PLACE` makes one; a folder without `vm.json` is incomplete"
+                        .to_owned()
+                }
             };
             return Err(Error::Failed { detail: format!("there is no backup in {place}"), hint: Some(hint) });
         }
@@ -142,11 +144,11 @@ fn taken(vm: &Vm, typed: &Restore) -> Error {
     let hint = match (&typed.name, &vm.node) {
         (Some(_), _) => "choose another name".to_owned(),
         (None, None) => format!(
-            "--name gives the new VM another. `{name}` is on no node and has no disk: `holm vm delete {name}`, then this command makes \
-             it anew"
+            "--name gives the new VM another name. `{name}` is on no node and has no disk: `holm vm delete {name}`, then this command \
+             creates it again"
         ),
         (None, Some(_)) => format!(
-            "--name gives the new VM another; --replace-disk puts the disk back into `{name}`, which must be off, and whose present \
+            "--name gives the new VM another name; --replace-disk puts the disk back into `{name}`, which must be off, and whose present \
              disk is lost then"
         ),
     };

@@ -76,8 +76,8 @@ async fn bounded(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Op
     let mut last = vm;
     let ended = tokio::select! {
         outcome = watch(cx, &mut last, goal) => return outcome,
-        () = sleep(limit) => format!("not within {}", text::short(limit)),
-        _ = tokio::signal::ctrl_c() => "no longer waiting".into(),
+        () = sleep(limit) => format!("the wait timed out after {}", text::short(limit)),
+        _ = tokio::signal::ctrl_c() => "you interrupted the wait".into(),
     };
     let pending = match judge(&last, goal) {
         Verdict::Pending(what) => what,
@@ -86,7 +86,10 @@ async fn bounded(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Op
     let explain = if last.status == VmStatus::Build { "explain" } else { "show" };
     Err(Error::OutcomeUnknown {
         detail: format!("VM `{}`: {ended}; its present state: {pending}", last.name),
-        hint: Some(format!("the cluster goes on with it; look with `holm vm {explain} {}`", last.name)),
+        hint: Some(format!(
+            "the cluster still carries out the request; check with `holm vm {explain} {}`",
+            last.name
+        )),
     })
 }
 
@@ -172,7 +175,7 @@ fn node_down(vm: &Vm) -> Error {
                 "VM `{}`: its cell {cell} does not answer; the request is kept, and carried out when it is back",
                 vm.name
             ),
-            hint: Some("`holm cell list` says since when".to_owned()),
+            hint: Some("`holm cell list` shows when the cell last answered".to_owned()),
         };
     }
     let node = vm.node.as_deref().unwrap_or("?");

@@ -20,7 +20,7 @@ impl Record for AccessStatus {
     fn detail(&self, _now: Now) -> String {
         let mode = match self.mode {
             AccessMode::Open => "open: anyone who reaches a node may do everything, and nothing is encrypted",
-            AccessMode::Switching => "switching: still open; `holm access close` goes on",
+            AccessMode::Switching => "switching: still open; `holm access close` finishes closing it",
             AccessMode::Closed => "closed: connections are encrypted, and everybody needs a token",
         };
         let fields = table::fields(&[
@@ -193,7 +193,7 @@ mod tests {
             reason: None,
             left_out: 0,
         };
-        let reason = Some("this cluster asks for an access token".into());
+        let reason = Some("this cluster requires an access token".into());
         let refused = AuditRecord {
             actor: None,
             project: None,

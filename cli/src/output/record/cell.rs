@@ -51,8 +51,7 @@ impl Record for Cell {
     fn footer(cells: &[Self]) -> Vec<String> {
         match cells.iter().any(|cell| !cell.up) {
             true => vec![
-                "VMs of a cell that is away run on; lists show them as they were when it was last heard."
-                    .into(),
+                "The VMs of an unreachable cell keep running; lists show their last reported state.".into(),
             ],
             false => Vec::new(),
         }

@@ -7,7 +7,7 @@ use holm_api::Node;
 pub fn limits(node: &Node) -> Vec<String> {
     let has = |capability: &str| node.capabilities.get(capability).map(String::as_str);
     let firmware = (has("firmware") == Some("none")).then(|| {
-        "disk images do not boot for want of CLOUDHV.fd: install Debian's package cloudhv-efi-x86-64, or save \
+        "disk images do not boot without the firmware CLOUDHV.fd: install Debian's package cloudhv-efi-x86-64, or save \
          https://github.com/cloud-hypervisor/edk2/releases/latest/download/CLOUDHV.fd in \
          /usr/local/share/cloud-hypervisor/"
             .to_owned()

@@ -95,8 +95,8 @@ pub fn freeze_state(freeze: &Freeze, now: Now) -> String {
     let left = left_ms.map(|ms| text::span(Duration::from_millis(ms)));
     match (freeze.over, left) {
         (false, Some(left)) => format!(
-            "in force for {left} more: failover VMs run on without contact, and no node is fenced, so those of a \
-             machine that dies meanwhile wait"
+            "in force for {left} more: failover VMs keep running without contact, and no node is fenced, so the \
+             VMs of a machine that dies meanwhile do not fail over"
         ),
         (true, Some(left)) => {
             format!(

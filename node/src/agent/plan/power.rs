@@ -62,17 +62,19 @@ fn start(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
             return Step::Wait("this node is fenced and starts no failover VM");
         }
         if !on.lease.is_ready() {
-            return Step::Wait("a failover VM starts only under a lease, and with all the lease has seen");
+            return Step::Wait(
+                "a failover VM starts only under a lease, after the replica has caught up with that lease",
+            );
         }
     }
     let Some(here) = here else { return Step::Start { epoch, run, confirm: true } };
     if !on.caught_up {
         if !on.waited {
-            return Step::Wait("a quorum is waited for before starting what was here");
+            return Step::Wait("waiting for a quorum before restarting the VMs of this host");
         }
         if here.bound && !needs_lease(vm) {
             // The record is older than this node's last knowledge: the VM may run elsewhere by now.
-            return Step::Wait("a quorum is waited for: it may have been failed over");
+            return Step::Wait("waiting for a quorum: the VM may have been failed over");
         }
     }
     let host_was_down = here.run == run && (here.boot_id != Some(on.boot) || on.allowed_again);

@@ -56,7 +56,8 @@ fn bind(bound: bool) -> Step {
     Step::Bind { epoch: epoch(10), bound }
 }
 
-const NO_LEASE: Step = Step::Wait("a failover VM starts only under a lease, and with all the lease has seen");
+const NO_LEASE: Step =
+    Step::Wait("a failover VM starts only under a lease, after the replica has caught up with that lease");
 
 #[test]
 fn failover_vm_starts_only_when_the_replica_caught_up_with_its_lease() {
@@ -177,7 +178,7 @@ fn failed_and_told() -> Vm {
 fn a_vm_is_freed_only_by_a_replica_that_has_caught_up() {
     let cold = Standing { caught_up: false, waited: true, ..leased() };
     let ended_here = || bound(here(10, 1, ended(ExitCause::HostLost)));
-    let unsure = Step::Wait("a quorum is waited for: it may have been failed over");
+    let unsure = Step::Wait("waiting for a quorum: the VM may have been failed over");
     let table = [
         ("freed", leased(), armed(LEASE), Step::Disarm),
         ("the replica may be old", cold, armed(LEASE), Step::Nothing),
@@ -220,7 +221,7 @@ fn vm_of_another_cluster_is_left_alone() {
     let foreign = |observed| changed(observed, |here| here.cluster = Some(ClusterId(Uuid::from_u128(51))));
     for observed in [here(10, 1, InstanceState::Running), here(500, 1, ended(failed())), released(10)] {
         assert_eq!(plan(on(), None, &foreign(observed.clone())), Step::Nothing);
-        let in_the_way = Step::Wait("a VM of another cluster is where this one belongs");
+        let in_the_way = Step::Wait("a VM of another cluster occupies this VM's directory");
         assert_eq!(plan(on(), Some(&record(ME)), &foreign(observed)), in_the_way);
     }
     let own = |observed| changed(observed, |here| here.cluster = Some(on().cluster));

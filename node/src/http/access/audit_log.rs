@@ -91,7 +91,7 @@ fn selection(query: &AuditQuery) -> Result<Selection> {
         let time = humantime::parse_rfc3339_weak(since).ok();
         let since_1970 = time.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
         let ms = since_1970.and_then(|since| u64::try_from(since.as_millis()).ok());
-        let message = format!("{since:?} is no time: write it as 2026-11-30T12:35:44Z");
+        let message = format!("{since:?} is not a time: write it as 2026-11-30T12:35:44Z");
         ms.map(|ms| timestamp(holm_model::Timestamp(ms)).0).ok_or_else(|| bad("since", &message))
     });
     Ok(Selection {

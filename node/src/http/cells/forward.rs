@@ -103,7 +103,7 @@ async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Req
             delete(&app, request, &vm).await
         }
         _ if !is_known_there => {
-            let detail = format!("VM `{}` waits for a cell, and has nothing of that yet", vm.name());
+            let detail = format!("VM `{}` waits for a cell, and has not been built yet", vm.name());
             Err(Failure::new(Code::WrongState, detail)
                 .hint(format!("`holm vm explain {}` says what it waits for", vm.name())))
         }
@@ -122,8 +122,10 @@ async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Req
         },
         (&Method::POST | &Method::PUT | &Method::PATCH, _) if leaves(&vm) => {
             let detail = format!("VM `{}` is moving to another cell", vm.name());
-            Err(Failure::new(Code::WrongState, detail)
-                .hint(format!("wait until it is there: `holm vm show {}` says how far it is", vm.name())))
+            Err(Failure::new(Code::WrongState, detail).hint(format!(
+                "wait until the move has ended: `holm vm show {}` shows its progress",
+                vm.name()
+            )))
         }
         _ => pass_on(&app, state, &vm, rest, request).await,
     }
@@ -204,7 +206,7 @@ async fn pass_on(
             true => failure.hint(format!(
                 "`holm vm delete {name} --when-back` deletes it when the cell is back; `holm cell list` says which are away"
             )),
-            false => failure.hint("the VM may well run: ask a node of that cell"),
+            false => failure.hint("the VM may still be running: ask a node of that cell"),
         }
     };
     if !cell.up && !app.links.has(cell.id) {
@@ -230,7 +232,7 @@ async fn pass_on(
             links::Error::Lost(_) if is_read => unreachable(error.to_string()),
             links::Error::Lost(_) => {
                 Failure::new(Code::OutcomeUnknown, format!("cell `{}`: {error}", cell.name))
-                    .hint("it may have had its effect: look at the VM")
+                    .hint("the request may have taken effect: check with `holm vm show NAME`")
             }
         })?;
     let mut response = relay(app, ours, session, response);
@@ -266,7 +268,7 @@ async fn edited(response: Response, cell: &str, edit: impl FnOnce(&mut Object)) 
     let (mut parts, body) = response.into_parts();
     let lost = |error: Box<dyn std::error::Error + Send + Sync>| {
         Failure::new(Code::OutcomeUnknown, format!("the answer of cell `{cell}` was cut off: {error}"))
-            .hint("look at the VM")
+            .hint("check the outcome with `holm vm show NAME`")
     };
     let bytes = Limited::new(body, RECORD_MAX).collect().await.map_err(lost)?.to_bytes();
     let mut record: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();

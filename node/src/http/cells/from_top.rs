@@ -191,7 +191,12 @@ async fn release(
             if stays { Released::Changed } else { Released::Released }
         }
         Reply::Rejected(reason) => return Err(reason.into()),
-        Reply::Duplicate(_) => return Err(Failure::new(Code::Internal, "a duplicate of a duplicate")),
+        Reply::Duplicate(_) => {
+            return Err(Failure::new(
+                Code::Internal,
+                "the stored answer to the repeated request is itself marked as a duplicate",
+            ));
+        }
     }))
 }
 

@@ -31,7 +31,7 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
 }
 
 fn no_cell() -> Failure {
-    Failure::new(Code::NotFound, "this cluster is no cell")
+    Failure::new(Code::NotFound, "this cluster is not a cell")
         .hint("`holm cell token create` at the top makes the token for `holm cell join`")
 }
 
@@ -58,7 +58,7 @@ async fn join(State(app): State<Shared>, change: Change<JoinTop>) -> Result<Answ
         let what = match body.token.trim() {
             token if token.starts_with("holm-join-") => "it is a token for nodes",
             token if token.starts_with("holm-login-") => "it is a login",
-            _ => "it is no token for cells, or not all of it",
+            _ => "it is not a token for cells, or is incomplete",
         };
         Failure::invalid("token", what)
             .hint("`holm cell token create` at the top makes one, which begins with `holm-cell-`")
@@ -131,7 +131,7 @@ fn refused(error: call::Error) -> Failure {
         },
         call::Error::Unreachable(why) => {
             Failure::new(Code::TopUnreachable, format!("no node of the top can be reached: {why}")).hint(
-                "this cluster connects to the top, not the other way round: check the way to these addresses",
+                "this cluster connects to the top, not the other way round: check the route and the firewall to these addresses",
             )
         }
     }

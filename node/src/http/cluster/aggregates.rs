@@ -121,7 +121,7 @@ async fn zone(
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     let zone = all_zones(snapshot.state()).remove(&name).ok_or_else(|| {
         Failure::new(Code::NotFound, format!("there is no availability zone `{name}`"))
-            .hint("`holm az list` shows what there is; an aggregate makes one: `holm aggregate create NAME --zone ZONE`")
+            .hint("`holm az list` lists the zones; an aggregate makes one: `holm aggregate create NAME --zone ZONE`")
     })?;
     Ok(Answer::read(&snapshot, zone))
 }

@@ -44,7 +44,7 @@ async fn since(
         return Ok(Answer::read(&snapshot, list).into_response());
     }
     if query.limit.is_some() {
-        let failure = Failure::new(Code::InvalidQuery, "goes with `follow=false`: a stream has no end");
+        let failure = Failure::new(Code::InvalidQuery, "needs `follow=false`: a stream has no end");
         return Err(failure.field("limit"));
     }
     let since = resume(&headers)?.or(query.since.map(Revision)).unwrap_or(state.revision);

@@ -42,7 +42,7 @@ async fn patch(
 ) -> Result<Answer<ClusterPolicy>> {
     let Change { body, intent } = change;
     if body == PatchClusterPolicy::default() {
-        return Err(Failure::new(Code::MissingField, "nothing to change is given")
+        return Err(Failure::new(Code::MissingField, "the request names no field to change")
             .field("lease_ttl_ms")
             .hint("give `lease_ttl_ms`, `margin_ms` or `autostart_wait_ms`"));
     }

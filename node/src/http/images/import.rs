@@ -111,7 +111,7 @@ impl<S: Send + Sync> FromRequestParts<S> for ImportQuery {
                 |why: &str| Failure::new(Code::InvalidQuery, format!("{property:?} {why}")).field("property");
             let (key, value) = property.split_once('=').ok_or_else(|| bad("is not KEY=VALUE"))?;
             if properties.insert(key.to_owned(), value.to_owned()).is_some() {
-                return Err(bad("names its key a second time"));
+                return Err(bad("repeats the key of an earlier property"));
             }
         }
         Ok(Self { query, properties })
@@ -245,7 +245,7 @@ pub(super) async fn fill(
     loop {
         let chunk = tokio::select! {
             biased;
-            () = &mut over => return Err(Cut::Link("the upload goes on in another request".to_owned())),
+            () = &mut over => return Err(Cut::Link("another request has taken over the upload".to_owned())),
             chunk = tokio::time::timeout(UPLOAD_IDLE, body.next()) => chunk,
         };
         match chunk {

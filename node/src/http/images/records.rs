@@ -75,7 +75,7 @@ async fn data(
         Some(holder) if !was_forwarded(request.headers()) => forward(&app, holder, request).await,
         _ => {
             Err(Failure::new(Code::Unavailable, format!("the bytes of image `{}` are not here", image.name))
-                .hint("its `holders` have them"))
+                .hint("ask a node that the image's `holders` field lists"))
         }
     }
 }

@@ -62,7 +62,7 @@ async fn append(
         match fill(part, request.into_body().into_data_stream(), over).await {
             Ok(()) => upload(&mut turn, &id),
             Err(Cut::Link(why)) => {
-                Err(Failure::new(Code::TruncatedUpload, why).hint("go on from `received_bytes`"))
+                Err(Failure::new(Code::TruncatedUpload, why).hint("resume the upload at `received_bytes`"))
             }
             Err(Cut::Store(failure)) => {
                 store.abandon(&id);

@@ -198,7 +198,7 @@ fn missing_pinned(node: &node::Node, names: &[String]) -> Failure {
     let listed = names[..names.len().min(NAMES_MAX)].join(", ");
     let verb = if names.len() == 1 { "runs" } else { "run" };
     let detail = format!(
-        "`pinned` is missing: {listed}{more} {verb} on {} and {verb} nowhere else; say what becomes of them",
+        "`pinned` is missing: {listed}{more} {verb} on {} and {verb} nowhere else; choose what the drain does with them",
         node.name
     );
     Failure::new(Code::MissingField, detail).field("pinned").hint(

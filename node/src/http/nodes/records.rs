@@ -83,10 +83,12 @@ fn check(body: &PatchNode) -> Result<()> {
     let described = given.into_iter().find_map(|(field, given)| given.then_some(field));
     let missing = |message: &str| Failure::new(Code::MissingField, message).field("enabled");
     match (body.enabled, &body.reason, described) {
-        (Some(_), _, Some(field)) => Err(Failure::invalid(field, "does not go with `enabled`")
+        (Some(_), _, Some(field)) => Err(Failure::invalid(field, "cannot be combined with `enabled`")
             .hint("send two requests: one to cordon or uncordon, one for the rest")),
         (None, Some(_), _) => Err(missing("`enabled` is missing: `reason` goes with `enabled: false`")),
-        (None, None, None) => Err(missing("nothing to change is given: `enabled`, `labels`, `taints` …")),
+        (None, None, None) => {
+            Err(missing("the request names no field to change: `enabled`, `labels`, `taints` …"))
+        }
         (Some(_), Some(reason), None) => Ok(limits::text("reason", reason, limits::MESSAGE_MAX)?),
         (Some(_), None, None) | (None, None, Some(_)) => Ok(()),
     }

@@ -65,7 +65,10 @@ pub fn state_after(state: &State, actor: Actor, command: Command) -> Result<(Sta
     match holm_model::apply_hypothetically(&mut after, clock::now(), proposal) {
         Reply::Done(done) => Ok((after, done.outcome)),
         Reply::Rejected(reason) => Err(reason.into()),
-        Reply::Duplicate(_) => Err(Failure::new(holm_api::Code::Internal, "what has no key was made before")),
+        Reply::Duplicate(_) => Err(Failure::new(
+            holm_api::Code::Internal,
+            "a dry run without an idempotency key was answered as a duplicate",
+        )),
     }
 }
 
@@ -115,8 +118,9 @@ fn summary_of_batch(explanation: &Explanation, on_no_host: OnNoHost) -> String {
     let (planned, refused) = (&explanation.placements, &explanation.refused);
     let nowhere: Vec<&Planned> = planned.iter().filter(|planned| planned.node.is_none()).collect();
     let (all, placed) = (planned.len() + refused.len(), planned.len() - nowhere.len());
-    let mut parts =
-        vec![format!("{placed} of {all} VMs would be placed now; ids draw among equally good nodes")];
+    let mut parts = vec![format!(
+        "{placed} of {all} VMs would be placed now; a VM's id breaks the tie between equally good nodes"
+    )];
     if let Some(first) = nowhere.first() {
         let end = without_host(on_no_host);
         let why = first.why.as_deref().unwrap_or_default();

@@ -191,8 +191,8 @@ fn waits_for(state: &Model, project: &Project, vm: &Vm) -> String {
         reserved.evicted.iter().filter(|id| state.vms.get(*id).is_some_and(|vm| vm.claim.is_some()));
     let leaving: Vec<String> = leaving.map(|id| project.vm_name(state, *id)).collect();
     if leaving.is_empty() {
-        format!("{node} is kept for it until there is room")
+        format!("{node} is reserved for it until there is room")
     } else {
-        format!("{node} is kept for it, which these leave: {}", leaving.join(", "))
+        format!("{node} is reserved for it, and these VMs are being evicted there: {}", leaving.join(", "))
     }
 }

@@ -57,7 +57,7 @@ pub fn to_policy(sent: &api::SetSchedulerPolicy) -> Result<model::policy::Schedu
     let mut policy = model::policy::SchedulerPolicy::default();
     let sent = sent.clone();
     if let Some(name) = sent.filters.iter().flatten().find(|name| ALWAYS.contains(&name.as_str())) {
-        let message = format!("filters: {name} is always asked, after those listed: leave it out");
+        let message = format!("filters: {name} always runs, after the listed filters: leave it out");
         return Err(Failure::new(api::Code::InvalidField, message).field("filters"));
     }
     if let Some(weighers) = sent.weighers {

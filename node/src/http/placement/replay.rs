@@ -37,8 +37,7 @@ async fn replay(
         Failure::new(Code::WrongState, format!("nothing was decided about VM `{}` yet", vm.name))
     })?;
     let turn = tokio::time::timeout(READ_TIMEOUT, app.replaying.lock()).await.map_err(|_| {
-        Failure::new(Code::Unavailable, "other decisions are being made again, and that takes long")
-            .hint("try again")
+        Failure::new(Code::Unavailable, "this node is busy replaying other decisions").hint("try again")
     })?;
     let seen = app.raft.state_at(made.seen).await.map_err(|error| unknown(&error))?;
     let (id, of) = (vm.id, made.clone());
@@ -57,8 +56,8 @@ async fn replay(
 fn unknown(error: &HistoryError) -> Failure {
     match error {
         HistoryError::Gone { .. } => Failure::new(Code::Compacted, error.to_string()).hint(
-            "a node whose snapshot is older may still have it: ask another one (`holm --endpoint`); a decision can be \
-             made again while the snapshot is not newer than it",
+            "a node can replay only decisions that are newer than its snapshot: try another node (`holm \
+             --endpoint`)",
         ),
         HistoryError::Ahead { .. } => Failure::new(Code::Unavailable, error.to_string()).hint("try again"),
         HistoryError::Snapshot(_) | HistoryError::Log(_) | HistoryError::Entry(_) => {

@@ -34,7 +34,7 @@ async fn ask(State(app): State<Shared>, question: Question) -> Result<Answer<Wha
     let drain = nodes(state, "drain", &question.drain)?;
     if let Some(both) = lose.iter().find(|id| drain.contains(id)) {
         let name = node_name(state, *both);
-        return Err(bad("drain", format!("node `{name}` is to be lost too; name it once")));
+        return Err(bad("drain", format!("node `{name}` is in `lose` too; name it once")));
     }
     let (published, voters) = (snapshot.published(), voters(&app));
     let foreseen = run_blocking(move || answer(&published.state, &lose, &drain, &voters)).await?;

@@ -126,12 +126,12 @@ impl Caller {
                 Ok(Some(Self::root()))
             }
             Credential::None => {
-                let failure = Failure::new(Code::Unauthenticated, "this cluster asks for an access token");
+                let failure = Failure::new(Code::Unauthenticated, "this cluster requires an access token");
                 Err(failure.field("Authorization").hint(GET_A_TOKEN))
             }
             Credential::Top => match headers.get(holm::CALLER) {
                 Some(caller) => Self::from_header(caller).map(Some),
-                None => Err(Failure::new(Code::InvalidHeader, "the top did not say who asks")),
+                None => Err(Failure::new(Code::InvalidHeader, "the top did not name the caller")),
             },
             Credential::Node(node) => match headers.get(holm::CALLER) {
                 Some(caller) => Self::from_header(caller).map(Some),
@@ -223,8 +223,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     }
 }
 
-const GET_A_TOKEN: &str = "an administrator, or root on a node, runs `holm access token create NAME --role ROLE`; `holm login` \
-                           takes what that prints";
+const GET_A_TOKEN: &str = "an administrator, or root on a node, runs `holm access token create NAME --role ROLE`; paste its \
+                           output into `holm login`";
 
 #[cfg(test)]
 mod tests {

@@ -200,7 +200,10 @@ fn json<T: DeserializeOwned>(headers: &HeaderMap, bytes: &[u8]) -> Result<T> {
     if !essence.trim_ascii().eq_ignore_ascii_case(b"application/json") {
         return Err(Failure::new(
             Code::UnsupportedMediaType,
-            format!("the body is said to be {:?}", String::from_utf8_lossy(kind.unwrap_or(b"nothing"))),
+            format!(
+                "the Content-Type of the body is {:?}",
+                String::from_utf8_lossy(kind.unwrap_or(b"nothing"))
+            ),
         )
         .field("Content-Type")
         .hint("send JSON with `Content-Type: application/json`"));

@@ -99,23 +99,23 @@ fn clipped(text: &str) -> String {
 
 fn list_hint(kind: Kind) -> &'static str {
     match kind {
-        Kind::Vm => "`holm vm list` shows what there is",
-        Kind::Node => "`holm node list` shows what there is",
-        Kind::Flavor => "`holm flavor list` shows what there is",
-        Kind::Image => "`holm image list` shows what there is",
-        Kind::Aggregate => "`holm aggregate list` shows what there is",
-        Kind::Group => "`holm group list` shows what there is",
-        Kind::Policy => "`holm scheduler show` shows it",
-        Kind::Quota => "`holm quota show` shows it",
-        Kind::Volume => "`holm volume list` shows what there is",
-        Kind::Network => "`holm network list` shows what there is",
-        Kind::Keypair => "`holm keypair list` shows what there is",
-        Kind::JoinToken => "`holm node token list` shows what there is",
-        Kind::AccessToken => "`holm access token list` shows what there is",
-        Kind::Cell => "`holm cell list` shows what there is",
-        Kind::Zone => "`holm az list` shows what there is",
-        Kind::Label => "`holm node list` shows what there is",
-        Kind::Project => "`holm project list` shows what there is; `holm project create NAME` makes one",
+        Kind::Vm => "`holm vm list` lists the VMs",
+        Kind::Node => "`holm node list` lists the nodes",
+        Kind::Flavor => "`holm flavor list` lists the flavors",
+        Kind::Image => "`holm image list` lists the images",
+        Kind::Aggregate => "`holm aggregate list` lists the aggregates",
+        Kind::Group => "`holm group list` lists the server groups",
+        Kind::Policy => "`holm scheduler show` shows the policy",
+        Kind::Quota => "`holm quota show` shows the quota",
+        Kind::Volume => "`holm volume list` lists the volumes",
+        Kind::Network => "`holm network list` lists the networks",
+        Kind::Keypair => "`holm keypair list` lists the key pairs",
+        Kind::JoinToken => "`holm node token list` lists the join tokens",
+        Kind::AccessToken => "`holm access token list` lists the access tokens",
+        Kind::Cell => "`holm cell list` lists the cells",
+        Kind::Zone => "`holm az list` lists the zones",
+        Kind::Label => "`holm node list` lists the nodes",
+        Kind::Project => "`holm project list` lists the projects; `holm project create NAME` makes one",
         Kind::Cluster => "run `holmd init` or `holmd join` first",
     }
 }
@@ -130,14 +130,14 @@ impl From<Reason> for Failure {
                 new(Code::NameTaken).field("name").hint("choose another name, or delete the other one first")
             }
             Reason::Invalid { field, .. } if field == "availability_zone" => {
-                new(Code::InvalidField).field(field).hint("`holm az list` shows what there is")
+                new(Code::InvalidField).field(field).hint("`holm az list` lists the zones")
             }
             Reason::Invalid { field, .. } => new(Code::InvalidField).field(field),
             Reason::RevisionMismatch { .. } => new(Code::RevisionMismatch)
                 .field("If-Match")
                 .hint("read the record again, then send the change with its new revision"),
             Reason::InUse { kind: Kind::Aggregate, .. } => {
-                new(Code::InUse).hint("take these out of the aggregate, or delete them, first")
+                new(Code::InUse).hint("first remove the listed records from the aggregate, or delete them")
             }
             Reason::InUse { kind: Kind::Node, .. } => new(Code::InUse).hint(
                 "drain it and delete the VMs that stay; if the machine is off for good, `holm node remove \
@@ -145,17 +145,16 @@ impl From<Reason> for Failure {
             ),
             Reason::InUse { kind: Kind::Zone | Kind::Label, .. } => new(Code::InUse)
                 .hint("move these VMs to other nodes first (`holm node drain NODE`), or delete them"),
-            Reason::InUse { .. } => new(Code::InUse).hint("delete what uses it first"),
+            Reason::InUse { .. } => new(Code::InUse).hint("first delete the records that use it"),
             Reason::WrongState { .. } | Reason::Infeasible { .. } => new(Code::WrongState),
             Reason::KeyReused => {
                 new(Code::KeyReused).field("Idempotency-Key").hint("use a new key for a new request")
             }
-            Reason::Expired { .. } => {
-                new(Code::Expired).hint("look whether it took effect; if not, send it with a new key")
-            }
+            Reason::Expired { .. } => new(Code::Expired)
+                .hint("check whether the request took effect; if not, send it with a new key"),
             Reason::Limit { .. } => new(Code::LimitReached),
             Reason::Quota { project, class, wanted, used, limit } => {
-                let hint = "`holm quota show` shows it beside what is used; delete VMs, or raise it";
+                let hint = "`holm quota show` shows limits and usage; delete VMs, or raise the quota";
                 let quota = Some(Box::new(QuotaExceeded { project, class, wanted, used, limit }));
                 Self { quota, ..new(Code::QuotaExceeded).hint(hint) }
             }
@@ -181,8 +180,7 @@ pub fn checked_name(name: &str) -> Result<()> {
 }
 
 /// The hint for clients of a node that was removed.
-const ASK_A_MEMBER: &str =
-    "ask a member; to make this host one again, stop holmd, and run `holmd reset` and `holmd join`";
+const ASK_A_MEMBER: &str = "ask a member of the cluster; to make this host a member again, stop holmd, and run `holmd reset` and `holmd join`";
 
 impl From<ReadError> for Failure {
     fn from(error: ReadError) -> Self {
@@ -259,7 +257,7 @@ fn foreign(response: &Response<Body>, method: &str, path: &str) -> Option<Failur
     Some(match status {
         StatusCode::METHOD_NOT_ALLOWED => {
             Failure::new(Code::MethodNotAllowed, format!("{method} is not possible on `{path}`"))
-                .hint("the `Allow` header names what is")
+                .hint("the `Allow` header lists the methods of this path")
         }
         StatusCode::NOT_FOUND => no_such_route(path),
         StatusCode::PAYLOAD_TOO_LARGE => Failure::new(Code::BodyTooLarge, "the body is too large"),

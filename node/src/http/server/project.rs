@@ -104,7 +104,7 @@ impl Project {
         }
         Err(Failure::new(Code::InvalidHeader, format!("there is no project `{name}`"))
             .field(HEADER)
-            .hint(format!("`holm project create {name}` makes it; `holm project list` shows what there is")))
+            .hint(format!("`holm project create {name}` makes it; `holm project list` lists the projects")))
     }
 
     /// A VM of the project by name, or of any project by id.

@@ -60,7 +60,7 @@ async fn pass_on(app: &App, node: &Node, mut request: Request, patience: Duratio
     let unreachable = |why: String| {
         let failure =
             Failure::new(Code::NodeUnreachable, format!("node `{}` does not answer: {why}", node.name));
-        failure.hint(format!("`holm node show {}` tells what is known of it", node.name))
+        failure.hint(format!("`holm node show {}` shows the node's last known state", node.name))
     };
     if was_forwarded(request.headers()) {
         let detail = format!("node `{}` holds it, not this one", node.name);

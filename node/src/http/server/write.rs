@@ -346,7 +346,10 @@ fn repeated(before: Reply) -> Result<Done> {
     match before {
         Reply::Done(done) => Ok(done),
         Reply::Rejected(reason) => Err(Failure { duplicate: true, ..reason.into() }),
-        Reply::Duplicate(_) => Err(Failure::new(Code::Internal, "a duplicate of a duplicate")),
+        Reply::Duplicate(_) => Err(Failure::new(
+            Code::Internal,
+            "the stored answer to the repeated request is itself marked as a duplicate",
+        )),
     }
 }
 

@@ -77,7 +77,7 @@ async fn backup(
         if image.is_some_and(|image| image.kind == ImageKind::Qcow2Disk && image.disk.is_none()) {
             let detail = format!("the disk of VM `{name}` is a qcow2 file, as the first release made them");
             return Err(Failure::new(Code::WrongState, detail)
-                .hint("copy what is in the guest: a backup holds raw disks only"));
+                .hint("copy the data from inside the guest: a backup holds raw disks only"));
         }
         let project = project.of_record(&record.project);
         (

@@ -103,7 +103,7 @@ fn refused(error: hypervisor::Error) -> Failure {
         | hypervisor::Error::Refused(_)
         | hypervisor::Error::NoLease(_)
         | hypervisor::Error::BuildFailed(_) => {
-            Failure::new(Code::WrongState, detail).hint("a console is there while the VM runs")
+            Failure::new(Code::WrongState, detail).hint("only a running VM has a console")
         }
         hypervisor::Error::Unknown(_) | hypervisor::Error::NotYet(_) => {
             Failure::new(Code::Unavailable, detail).hint("try again")

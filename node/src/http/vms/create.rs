@@ -58,7 +58,7 @@ pub async fn create_under(app: &Shared, id: VmId, change: Change<CreateVm>) -> R
     let names = names(&body)?;
     check(&body)?;
     if body.count.is_some() {
-        return Err(Failure::invalid("count", "one id is for one VM"));
+        return Err(Failure::invalid("count", "several VMs cannot share one id"));
     }
     create_here(app, CreateVmQuery::default(), intent, body, vec![id], names, true).await
 }
@@ -216,7 +216,7 @@ enum Created {
 fn names(body: &CreateVm) -> Result<Vec<String>> {
     let most = limits::BATCH_MAX;
     let names: Vec<String> = match body.count {
-        None if body.atomic.is_some() => return Err(Failure::invalid("atomic", "goes with `count` only")),
+        None if body.atomic.is_some() => return Err(Failure::invalid("atomic", "needs `count`")),
         None => vec![body.name.clone()],
         Some(count) if count == 0 || count as usize > most => {
             return Err(Failure::invalid("count", format!("is {count}, must be 1 to {most}")));

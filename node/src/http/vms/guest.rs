@@ -166,7 +166,7 @@ fn port(state: &Model, project: &str, wanted: &PortRequest) -> Result<NewPort> {
 fn read_publish(text: &str) -> Result<Publish> {
     let refuse = || {
         let message =
-            format!("{text:?} is no pair of ports: write it as 8080:80, the node's first, or 5353:53/udp");
+            format!("{text:?} is not a pair of ports: write it as 8080:80, the node's first, or 5353:53/udp");
         Failure::invalid("publish", message)
     };
     let (ports, protocol) = match text.trim().rsplit_once('/') {

@@ -109,7 +109,7 @@ fn stop_mode(flag: &str, at_once: bool, timeout_s: Option<u32>) -> Result<StopMo
     use holm_api::Code::InvalidField;
     match timeout_s {
         Some(_) if at_once => {
-            Err(Failure::new(InvalidField, format!("timeout_s: does not go with `{flag}`"))
+            Err(Failure::new(InvalidField, format!("timeout_s: cannot be combined with `{flag}`"))
                 .field("timeout_s"))
         }
         Some(timeout_s) if timeout_s == 0 || timeout_s > limits::STOP_TIMEOUT_S_MAX => {

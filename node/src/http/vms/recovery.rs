@@ -29,7 +29,7 @@ pub fn routes() -> OpenApiRouter<Shared> {
 pub async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
     if body == PatchVm::default() {
-        return Err(Failure::new(Code::MissingField, "nothing to change is given")
+        return Err(Failure::new(Code::MissingField, "the request names no field to change")
             .field("availability")
             .hint(
                 "give `availability`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s` or `any_node`",

@@ -26,7 +26,7 @@ pub fn read(field: &str, text: &str) -> Result<String> {
     match text.parse::<Entry>() {
         Ok(_) => Ok(text.to_owned()),
         Err(error) => {
-            refuse(&format!("is no public SSH key ({error}): give a line as `ssh-ed25519 AAAA… name`"))
+            refuse(&format!("is not a public SSH key ({error}): give a line as `ssh-ed25519 AAAA… name`"))
         }
     }
 }

@@ -144,7 +144,7 @@ fn unreachable(name: &str, target: SocketAddrV4, error: &io::Error) -> Failure {
         _ => format!("cannot connect to port {port} of `{name}` ({address}): {error}"),
     };
     Failure::new(Code::GuestUnreachable, why)
-        .hint(format!("it may still boot: `holm vm log {name}` shows how far it is"))
+        .hint(format!("the guest may still be booting: see `holm vm log {name}`"))
 }
 
 #[cfg(test)]

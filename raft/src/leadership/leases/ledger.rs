@@ -52,9 +52,9 @@ pub struct Granted {
 /// Why a node gets no lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    #[error("it is no member of the cluster")]
+    #[error("it is not a member of the cluster")]
     NoMember,
-    #[error("it is fenced: it must first show that nothing of what it lost runs there")]
+    #[error("it is fenced: it must first confirm that none of the VMs that it lost runs there")]
     Fenced,
     #[error("it is about to be fenced")]
     Fencing,

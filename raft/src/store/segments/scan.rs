@@ -39,7 +39,7 @@ impl Scan {
             end = frame.end;
         }
         if end < bytes.len() && (!is_last || frame::has_mark_behind(bytes, end, header.salt)) {
-            return Err(format!("at byte {end}: what was durable there does not read back"));
+            return Err(format!("at byte {end}: a synced record is unreadable"));
         }
         Ok(Self { header, records, batch, end })
     }

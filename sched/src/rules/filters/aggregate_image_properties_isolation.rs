@@ -37,7 +37,7 @@ impl Filter for AggregateImagePropertiesIsolation {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "another image; or let it in: `holm aggregate set AGGREGATE --property KEY=VALUE,VALUE`, `holm aggregate list` \
+        "use another image, or allow this one: `holm aggregate set AGGREGATE --property KEY=VALUE,VALUE`, `holm aggregate list` \
          names the aggregates of the node"
             .to_owned()
     }

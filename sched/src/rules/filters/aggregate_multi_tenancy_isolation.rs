@@ -28,7 +28,7 @@ impl Filter for AggregateMultiTenancyIsolation {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "let the project in: `holm aggregate set AGGREGATE --property filter_tenant_id=PROJECT,PROJECT`; \
+        "allow the project: `holm aggregate set AGGREGATE --property filter_tenant_id=PROJECT,PROJECT`; \
          `holm aggregate list` names the aggregates of the node"
             .to_owned()
     }

@@ -24,7 +24,7 @@ impl Filter for ComputeStatus {
         if !node.up {
             return match node.report {
                 Some(_) => {
-                    "bring it back (`holm node show NODE` says since when it is silent); one that is gone for good: \
+                    "bring it back (`holm node show NODE` says since when it is silent); if it is gone for good, \
                      `holm node replace NODE` says what is lost"
                 }
                 None => "start its daemon; once it has reported, it takes VMs",

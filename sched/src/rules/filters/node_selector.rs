@@ -52,7 +52,9 @@ impl Filter for NodeSelector {
             (Operator::Gt | Operator::Lt, _) => format!("{key}=N"),
             (Operator::In | Operator::Exists, _) => format!("{key}=VALUE"),
         };
-        format!("if the node is so: `holm node label NODE {change}`; or create it without that `--selector`")
+        format!(
+            "if the label is true of the node: `holm node label NODE {change}`; or create it without that `--selector`"
+        )
     }
 
     fn passes(&self, request: &Request<'_>, host: &Host<'_>) -> bool {

@@ -38,14 +38,14 @@ impl Filter for SameHost {
     fn fix(&self, request: &Request<'_>, _host: &Host<'_>) -> String {
         let wanted = &request.same_host;
         if wanted.iter().any(|mate| mate.node.is_some()) {
-            return "make room on the node of the other; or create it without `--same-host`".to_owned();
+            return "make room on the node of the other VM; or create it without `--same-host`".to_owned();
         }
         match wanted.iter().find_map(|mate| mate.name) {
             Some(name) => format!(
                 "first see that it gets a host: `holm vm explain {name}`; or create this one without `--same-host`"
             ),
-            None => "the other is gone: delete this one, and create it without `--same-host`, or with that of a VM that \
-                     is there"
+            None => "the other VM was deleted: delete this VM, and create it without `--same-host`, or name a VM that \
+                     exists"
                 .to_owned(),
         }
     }

@@ -12,7 +12,7 @@ pub async fn node_that_is_up(cx: &Context, node: Option<&str>) -> Result<Option<
     let Some(name) = node else { return Ok(None) };
     let known: Option<Node> = cx.client.find(&path::of("nodes", name, "")?).await?;
     if known.is_some_and(|node| !node.up) {
-        output::note(&format!("warning: node `{name}` is down: the VM may run on any"));
+        output::note(&format!("warning: node `{name}` is down: the VM may run on any node"));
         return Ok(None);
     }
     Ok(Some(name.to_owned()))
@@ -26,20 +26,28 @@ pub fn without(body: &mut CreateVm, problem: &Problem) -> Option<String> {
         "flavor" if is_missing => {
             format!("there is no flavor `{}`: the VM keeps its sizes", std::mem::take(&mut body.flavor))
         }
-        "node" if is_missing => format!("there is no node `{}`: the VM may run on any", body.node.take()?),
+        "node" if is_missing => {
+            format!("there is no node `{}`: the VM may run on any node", body.node.take()?)
+        }
         "group" if is_missing => format!("there is no server group `{}`", body.group.take()?),
         "different_host" | "same_host" if is_missing => {
             body.different_host.clear();
             body.same_host.clear();
-            "the VMs that it was kept apart from, or with, are not all there".to_owned()
+            "it loses --different-host and --same-host, because a VM that they name is missing".to_owned()
         }
         "volumes" if is_missing => {
-            format!("it has no shared volumes: there are not all of {}", take(&mut body.volumes)?)
+            format!(
+                "it gets no shared volumes, because at least one of them is missing: {}",
+                take(&mut body.volumes)?
+            )
         }
         "networks" if is_missing => {
             let missing = body.networks.take()?.into_iter().map(|port| port.network).collect::<Vec<_>>();
             body.publish.clear();
-            format!("it is on the network `default`: there are not all of {}", missing.join(", "))
+            format!(
+                "it is on the network `default`, because at least one of its networks is missing: {}",
+                missing.join(", ")
+            )
         }
         "publish" => format!("its published ports are taken: {}", take(&mut body.publish)?),
         "ip" | "mac" => {

@@ -62,7 +62,7 @@ impl Question {
             (Some(_), Some(_)) => {
                 return Err(bad(
                     "resources",
-                    "a flavor says what it asks for: give `flavor` or `resources`, not both",
+                    "a flavor has its own resources: give `flavor` or `resources`, not both",
                 ));
             }
         };
@@ -112,7 +112,7 @@ fn amounts(text: &str) -> Result<Resources> {
     let mut amounts = Resources::default();
     for item in text.split(',') {
         let Some((class, amount)) = item.split_once(':') else {
-            let message = format!("{item:?} is no CLASS:AMOUNT; write VCPU:2,MEMORY_MB:1024");
+            let message = format!("{item:?} is not CLASS:AMOUNT; write VCPU:2,MEMORY_MB:1024");
             return Err(bad("resources", message));
         };
         let class = ResourceClass::from(class.to_owned());
@@ -141,7 +141,7 @@ fn required(value: &str) -> Result<Vec<Demand>> {
                 Ok(()) if plain => Ok(name.to_owned()),
                 _ => Err(bad(
                     REQUIRED,
-                    format!("{name:?} is no trait; write A,!B for all of these, in:A,B for one of them"),
+                    format!("{name:?} is not a trait; write A,!B for all of these, in:A,B for one of them"),
                 )),
             }
         };
