@@ -1,4 +1,4 @@
-//! JSON over HTTP to one address, over kept connections: for the probe and the load, which must not fail over by
+//! JSON over HTTP to one address, over kept connections: for the probe and the stages, which must not fail over by
 //! themselves as `holm` does.
 
 use std::time::Duration;

@@ -195,6 +195,11 @@ impl DevCluster {
         process.kill()
     }
 
+    /// The access token of clients, if the cluster is closed.
+    pub fn token(&self) -> Option<&str> {
+        self.credentials.as_ref().map(|credentials| credentials.token.as_str())
+    }
+
     /// A client of one node: by TLS and with its token if the cluster is closed.
     pub fn client(&self, node: &DevNode, timeout: Duration) -> Client {
         let endpoint = node.endpoint();

@@ -90,7 +90,11 @@ async fn connected<S>(connect: impl Future<Output = io::Result<S>>) -> io::Resul
         .unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "no connection in time")))
 }
 
-async fn speak(
+/// Starts HTTP on a connected stream.
+///
+/// # Errors
+/// When the stream fails.
+pub async fn speak(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
 ) -> io::Result<SendRequest<Full<Bytes>>> {
     let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;

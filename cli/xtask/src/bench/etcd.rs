@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde_json::json;
 
-use super::load::Asker;
+use super::load::{Asker, Request, Server};
 use crate::client::Client;
 use crate::interrupt;
 use crate::process::{self, Running};
@@ -63,18 +63,21 @@ impl Etcd {
     }
 
     /// A client for each of `numbers`, which spread them over the members.
-    pub fn writers(&self, numbers: Range<usize>) -> Vec<Box<dyn Asker>> {
-        numbers
-            .map(|n| {
-                let client = Client::new(&self.endpoints[n % 3], Duration::from_secs(10));
-                // Keys and values are sent as base64: any eight digits are valid.
-                Box::new(PutAndDelete { client, key: format!("{n:08}"), put: false }) as Box<dyn Asker>
-            })
-            .collect()
+    pub fn writers(&self, numbers: Range<usize>) -> Vec<Asker> {
+        let writer = |n: usize| {
+            // Keys and values are sent as base64: any eight digits are valid.
+            let key = format!("{n:08}");
+            Asker {
+                server: Server::new(&self.endpoints[n % 3], None),
+                requests: vec![
+                    Request::post("/v3/kv/put", &json!({ "key": key, "value": "A".repeat(136) })),
+                    Request::post("/v3/kv/deleterange", &json!({ "key": key })),
+                ],
+            }
+        };
+        numbers.map(writer).collect()
     }
-}
 
-impl Etcd {
     /// Writes `count` keys whose values have `bytes` bytes.
     ///
     /// # Errors
@@ -90,50 +93,23 @@ impl Etcd {
     }
 
     /// `count` clients that read the key of one VM, or all keys, spread over the members.
-    pub fn readers(&self, count: usize, all: bool) -> Vec<Box<dyn Asker>> {
+    ///
+    /// # Errors
+    /// When etcd has none of these keys.
+    pub fn readers(&self, count: usize, all: bool) -> anyhow::Result<Vec<Asker>> {
         let question = match all {
             // Every key: from the first on, without an end.
             true => json!({ "key": "AA==", "range_end": "AA==" }),
             false => json!({ "key": "00000007" }),
         };
-        let reader = |n: usize| {
-            let client = Client::new(&self.endpoints[n % 3], Duration::from_secs(10));
-            Box::new(Read { client, question: question.clone() }) as Box<dyn Asker>
-        };
-        (0..count).map(reader).collect()
-    }
-}
-
-/// Reads a range, as a quorum confirms it.
-struct Read {
-    client: Client,
-    question: serde_json::Value,
-}
-
-impl Asker for Read {
-    fn ask(&mut self) -> anyhow::Result<()> {
-        let answer = self.client.post("/v3/kv/range", &self.question)?;
+        let answer =
+            Client::new(&self.endpoints[0], Duration::from_secs(10)).post("/v3/kv/range", &question)?;
         anyhow::ensure!(answer["count"].is_string(), "etcd found no key");
-        Ok(())
-    }
-}
-
-/// Writes and deletes a key in turn, as Holm's clients create and delete a flavor.
-struct PutAndDelete {
-    client: Client,
-    key: String,
-    put: bool,
-}
-
-impl Asker for PutAndDelete {
-    fn ask(&mut self) -> anyhow::Result<()> {
-        self.put = !self.put;
-        if self.put {
-            self.client.post("/v3/kv/put", &json!({ "key": self.key, "value": "A".repeat(136) }))?;
-        } else {
-            self.client.post("/v3/kv/deleterange", &json!({ "key": self.key }))?;
-        }
-        Ok(())
+        let reader = |n: usize| Asker {
+            server: Server::new(&self.endpoints[n % 3], None),
+            requests: vec![Request::post("/v3/kv/range", &question)],
+        };
+        Ok((0..count).map(reader).collect())
     }
 }
 

@@ -7,7 +7,7 @@ use anyhow::Context;
 use serde_json::json;
 
 use super::etcd::Etcd;
-use super::load::{self, Asker};
+use super::load::{self, Asker, Request, Server};
 use super::report::{Measurement, Report};
 use super::{creates, memory};
 use crate::client::Client;
@@ -148,25 +148,14 @@ fn restart(cluster: &DevCluster) -> anyhow::Result<f64> {
 }
 
 /// Clients that read one VM or a list of a thousand, as a quorum confirms it, spread over the nodes.
-fn readers(cluster: &DevCluster, all: bool) -> anyhow::Result<Vec<Box<dyn Asker>>> {
+fn readers(cluster: &DevCluster, all: bool) -> anyhow::Result<Vec<Asker>> {
     let nodes = cluster.nodes()?;
     let path = if all { "/v1/vms?limit=1000" } else { "/v1/vms/vm-0-1" };
-    let reader = |n: usize| {
-        let client = Client::new(&nodes[n % nodes.len()].endpoint(), Duration::from_secs(30));
-        Box::new(Read { client, path }) as Box<dyn Asker>
+    let reader = |n: usize| Asker {
+        server: Server::new(&nodes[n % nodes.len()].endpoint(), cluster.token()),
+        requests: vec![Request::get(path)],
     };
     Ok((0..READERS).map(reader).collect())
-}
-
-struct Read {
-    client: Client,
-    path: &'static str,
-}
-
-impl Asker for Read {
-    fn ask(&mut self) -> anyhow::Result<()> {
-        self.client.get_bytes(self.path).map(drop)
-    }
 }
 
 /// Reads the same amount of data from etcd, in the same run.
@@ -187,7 +176,7 @@ fn beside_etcd(
     etcd.fill(vms.min(1_000), bytes)?;
     for (what, all) in [("lists of 1,000", true), ("reads of one", false)] {
         let ours = load::run(&format!("Holm, {what}"), "reads/s", readers(cluster, all)?, time)?;
-        let theirs = load::run(&format!("etcd, {what}"), "reads/s", etcd.readers(READERS, all), time)?;
+        let theirs = load::run(&format!("etcd, {what}"), "reads/s", etcd.readers(READERS, all)?, time)?;
         let ratio = Measurement::number(&format!("Holm / etcd, {what}"), "×", ours.value / theirs.value, "");
         let note = format!("{}; values of {bytes} bytes; {}", etcd.version, theirs.note);
         report.add([ours, Measurement { note, ..theirs }, ratio]);

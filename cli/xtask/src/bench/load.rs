@@ -1,37 +1,35 @@
-//! A closed loop of clients, each with its own connection, each asking again as soon as it got an answer.
+//! A closed loop of clients, each with its own connection, each asking again as soon as it got an answer. All clients share
+//! one thread and parse no answer, so that the machine's processors are left to the servers.
 
-use std::sync::Barrier;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+mod connection;
+
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
+use self::connection::Connection;
+pub use self::connection::{Request, Server};
 use super::report::{Measurement, Sample};
 use crate::interrupt;
 
-/// A client that makes one kind of request.
-pub trait Asker: Send {
-    /// Sends one request, and waits for its answer.
-    ///
-    /// # Errors
-    /// When the request failed.
-    fn ask(&mut self) -> anyhow::Result<()>;
+/// A client that sends its requests in turn, again and again.
+pub struct Asker {
+    pub server: Server,
+    pub requests: Vec<Request>,
 }
 
+/// How long the last answers may take after the end of a measurement.
+const PATIENCE: Duration = Duration::from_secs(30);
 /// How long the clients ask before the measurement begins.
 const WARM_UP: Duration = Duration::from_secs(1);
 
 /// Lets `askers` ask for `duration`, and reports requests a second in `unit`, and their latency in milliseconds.
 ///
 /// # Errors
-/// On the first failed request: a rate with failures in it means nothing.
-pub fn run(
-    name: &str,
-    unit: &str,
-    askers: Vec<Box<dyn Asker>>,
-    duration: Duration,
-) -> anyhow::Result<Measurement> {
+/// When a request failed: a rate with failures in it means nothing.
+pub fn run(name: &str, unit: &str, askers: Vec<Asker>, duration: Duration) -> anyhow::Result<Measurement> {
     rate(name, unit, answers(askers, duration).with_context(|| name.to_owned())?.latencies_ms, duration)
 }
 
@@ -46,25 +44,15 @@ pub struct Answers {
 /// Lets `askers` ask during the warm-up, and then for `duration`.
 ///
 /// # Errors
-/// On the first failed request.
-pub fn answers(askers: Vec<Box<dyn Asker>>, duration: Duration) -> anyhow::Result<Answers> {
-    let clients = askers.len();
-    let (begin, end) = (Barrier::new(clients + 1), AtomicBool::new(false));
-    let each = thread::scope(|scope| {
-        let clients: Vec<_> =
-            askers.into_iter().map(|asker| scope.spawn(|| client(asker, &begin, &end))).collect();
-        begin.wait();
+/// When a request failed.
+pub fn answers(askers: Vec<Asker>, duration: Duration) -> anyhow::Result<Answers> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let each = runtime.block_on(async {
         let start = Instant::now();
-        while start.elapsed() < WARM_UP + duration && interrupt::check().is_ok() {
-            thread::sleep(Duration::from_millis(10));
-        }
-        end.store(true, Ordering::Relaxed);
-        let all = clients
-            .into_iter()
-            .map(|client| client.join().map_err(|_| anyhow::anyhow!("a client panicked"))?);
-        all.collect::<anyhow::Result<Vec<_>>>()
+        let clients: JoinSet<_> = askers.into_iter().map(|asker| client(asker, start, duration)).collect();
+        timeout(WARM_UP + duration + PATIENCE, clients.join_all()).await.context("a request got no answer")
     })?;
-    interrupt::check()?;
+    let each = each.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
     Ok(Answers {
         in_warm_up: each.iter().map(|answers| answers.in_warm_up).sum(),
         latencies_ms: each.into_iter().flat_map(|answers| answers.latencies_ms).collect(),
@@ -97,16 +85,16 @@ pub fn cpu_s(pid: i32) -> anyhow::Result<f64> {
     Ok((stat.utime + stat.stime) as f64 / procfs::ticks_per_second() as f64)
 }
 
-fn client(mut asker: Box<dyn Asker>, begin: &Barrier, end: &AtomicBool) -> anyhow::Result<Answers> {
-    begin.wait();
-    let start = Instant::now();
+async fn client(asker: Asker, start: Instant, duration: Duration) -> anyhow::Result<Answers> {
+    let mut connection = Connection::open(&asker.server).await?;
     let mut answers = Answers::default();
-    while !end.load(Ordering::Relaxed) {
+    for request in asker.requests.iter().cycle() {
+        interrupt::check()?;
         let sent = Instant::now();
-        if let Err(error) = asker.ask() {
-            end.store(true, Ordering::Relaxed);
-            return Err(error);
+        if sent - start >= WARM_UP + duration {
+            break;
         }
+        connection.ask(request).await?;
         if sent - start >= WARM_UP {
             answers.latencies_ms.push(sent.elapsed().as_secs_f64() * 1e3);
         } else {

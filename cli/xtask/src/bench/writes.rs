@@ -10,9 +10,8 @@ use anyhow::Context;
 use serde_json::json;
 
 use super::etcd::Etcd;
-use super::load::{self, Asker};
+use super::load::{self, Asker, Request, Server};
 use super::report::{Measurement, Report};
-use crate::client::Client;
 use crate::dev_cluster::DevCluster;
 
 const CLIENTS: [usize; 3] = [1, 64, 256];
@@ -73,7 +72,7 @@ struct Rounds {
 }
 
 impl Rounds {
-    fn run(&mut self, writers: Vec<Box<dyn Asker>>, servers: &[i32], time: Duration) -> anyhow::Result<()> {
+    fn run(&mut self, writers: Vec<Asker>, servers: &[i32], time: Duration) -> anyhow::Result<()> {
         let cpu_s = || servers.iter().map(|pid| load::cpu_s(*pid)).sum::<anyhow::Result<f64>>();
         let before = cpu_s()?;
         let answers = load::answers(writers, time)?;
@@ -97,34 +96,21 @@ impl Rounds {
 ///
 /// # Errors
 /// When the cluster's nodes cannot be read.
-pub fn writers(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Vec<Box<dyn Asker>>> {
+pub fn writers(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Vec<Asker>> {
     // Writers of an earlier measurement may have ended between creation and deletion.
     static MEASUREMENTS: AtomicU64 = AtomicU64::new(0);
     let measurement = MEASUREMENTS.fetch_add(1, Ordering::Relaxed);
     let nodes = cluster.nodes()?;
+    // A flavor is created and deleted in turn: both are writes.
     let writer = |n: usize| {
-        let client = cluster.client(&nodes[n % nodes.len()], Duration::from_secs(10));
-        Box::new(CreateAndDelete { client, name: format!("load-{measurement}-{n}"), created: false })
-            as Box<dyn Asker>
+        let name = format!("load-{measurement}-{n}");
+        Asker {
+            server: Server::new(&nodes[n % nodes.len()].endpoint(), cluster.token()),
+            requests: vec![
+                Request::post("/v1/flavors", &json!({ "name": name, "vcpus": 1, "memory_mib": 16 })),
+                Request::delete(&format!("/v1/flavors/{name}")),
+            ],
+        }
     };
     Ok(numbers.map(writer).collect())
-}
-
-/// A flavor created and deleted in turn: both are writes.
-struct CreateAndDelete {
-    client: Client,
-    name: String,
-    created: bool,
-}
-
-impl Asker for CreateAndDelete {
-    fn ask(&mut self) -> anyhow::Result<()> {
-        self.created = !self.created;
-        if self.created {
-            self.client.post("/v1/flavors", &json!({ "name": self.name, "vcpus": 1, "memory_mib": 16 }))?;
-        } else {
-            self.client.delete(&format!("/v1/flavors/{}", self.name))?;
-        }
-        Ok(())
-    }
 }
