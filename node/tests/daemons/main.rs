@@ -2,6 +2,7 @@
 //! they wait at the same time.
 
 mod access;
+mod allocator;
 mod backup;
 mod cells;
 mod closed;
