@@ -1,6 +1,8 @@
 //! Daemons for tests of REST: started as in `holm-harness`, with requests that return unparsed answers. Everything is
 //! stopped and removed when a test ends, even if it panics; a failed test prints the daemons' logs.
 
+mod requests;
+
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -11,15 +13,12 @@ pub use holm_harness::http::Answer;
 use holm_harness::http::Endpoint;
 use holm_harness::{Setup, address, binary, http};
 use holm_vmm::test_guest;
-use hyper::body::Incoming;
-use hyper::{Method, Response, StatusCode};
+use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// Time limit for every wait, after which the test fails.
 pub const PATIENCE: Duration = Duration::from_secs(180);
-
-const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
 
 /// A running daemon, with its folder.
 pub struct Daemon {
@@ -433,70 +432,6 @@ impl Daemon {
 
     pub fn path(&self) -> &Path {
         self.dir.path()
-    }
-
-    pub async fn get(&self, path: &str) -> Answer {
-        self.send(Method::GET, path, &[], Bytes::new()).await
-    }
-
-    pub async fn try_get(&self, path: &str) -> Option<Answer> {
-        self.try_send(Method::GET, path, &[], Bytes::new()).await.ok()
-    }
-
-    pub async fn post(&self, path: &str, body: Value) -> Answer {
-        self.send(Method::POST, path, &JSON, body.to_string().into()).await
-    }
-
-    pub async fn put(&self, path: &str, body: Value) -> Answer {
-        self.send(Method::PUT, path, &JSON, body.to_string().into()).await
-    }
-
-    pub async fn delete(&self, path: &str) -> Answer {
-        self.send(Method::DELETE, path, &[], Bytes::new()).await
-    }
-
-    pub async fn patch(&self, path: &str, body: Value) -> Answer {
-        self.send(Method::PATCH, path, &JSON, body.to_string().into()).await
-    }
-
-    /// Repeats a request while the cluster cannot answer it: on a busy machine it may have no leader for a while. The requests have one
-    /// key, so that a write takes effect once. [`Daemon::try_send`] sends one request.
-    pub async fn send(&self, method: Method, path: &str, headers: &[(&str, &str)], body: Bytes) -> Answer {
-        let (begun, key) = (Instant::now(), uuid::Uuid::new_v4().to_string());
-        let mut headers = headers.to_vec();
-        if headers.iter().all(|(name, _)| *name != "idempotency-key") {
-            headers.push(("idempotency-key", &key));
-        }
-        loop {
-            let answer = self.try_send(method.clone(), path, &headers, body.clone()).await;
-            let answer = answer.expect("the daemon answers");
-            let is_open = answer.json["code"] == "unavailable" || answer.json["code"] == "outcome_unknown";
-            if !is_open || begun.elapsed() > PATIENCE {
-                return answer;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    }
-
-    pub async fn try_send(
-        &self,
-        method: Method,
-        path: &str,
-        headers: &[(&str, &str)],
-        body: Bytes,
-    ) -> anyhow::Result<Answer> {
-        http::send(&self.endpoint, method, path, headers, body).await
-    }
-
-    /// Returns the head of an answer, whose body may never end or whose connection may be upgraded.
-    pub async fn open(
-        &self,
-        method: Method,
-        path: &str,
-        headers: &[(&str, &str)],
-        body: Bytes,
-    ) -> anyhow::Result<Response<Incoming>> {
-        http::open(&self.endpoint, method, path, headers, body).await
     }
 }
 
