@@ -148,6 +148,12 @@ fn clusters_are_printed_in_all_formats() {
         freeze: None,
         revision: 84,
     };
+    let table = |cluster: Cluster| cluster.detail(Output::new(Format::Table).now);
+    let leaderless = table(Cluster { leader: None, ..cluster.clone() });
+    assert!(["leader", "current", "behind"].iter().all(|word| !leaderless.contains(word)), "{leaderless}");
+    let unheard =
+        table(Cluster { members: vec![member(2, "n2", Role::Voter, None, Some(0))], ..cluster.clone() });
+    assert!(!unheard.contains("behind"), "{unheard}");
     insta::assert_snapshot!(all_formats(&[cluster]));
 }
 

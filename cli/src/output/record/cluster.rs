@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use holm_api::cluster::Role;
 use holm_api::{Cluster, Member, Upgrade};
 
 use super::policy::freeze_state;
@@ -49,7 +50,7 @@ impl Record for Cluster {
         for member in &self.members {
             members.row(vec![
                 member.name.clone(),
-                member.role.to_string(),
+                role(self, member).to_string(),
                 status(self, member),
                 member.silent_ms.map(heard).unwrap_or_default(),
                 lag(self, member),
@@ -90,13 +91,20 @@ fn status(cluster: &Cluster, member: &Member) -> String {
     }
 }
 
+/// Role of a member. Without a leader, the member that led last is a voter like the others.
+fn role(cluster: &Cluster, member: &Member) -> Role {
+    if member.role == Role::Leader && cluster.leader.is_none() { Role::Voter } else { member.role }
+}
+
 fn heard(silent_ms: u64) -> String {
     format!("{} ago", text::short(Duration::from_millis(silent_ms)))
 }
 
 /// How far a member's log is behind, as far as the answering node knows.
 fn lag(cluster: &Cluster, member: &Member) -> String {
-    match member.matched_index.map(|matched| cluster.last_log_index.saturating_sub(matched)) {
+    // A member that has not answered this leader yet has index 0, whatever its log holds.
+    let matched = member.matched_index.filter(|matched| *matched > 0 && cluster.leader.is_some());
+    match matched.map(|matched| cluster.last_log_index.saturating_sub(matched)) {
         Some(0) if member.silent_ms.is_some_and(|ms| ms > SILENT_MS) => String::new(),
         Some(0) => "current".into(),
         Some(entries) => format!("{entries} behind"),
