@@ -35,9 +35,9 @@ const LEAST_MEMORY_MIB: u64 = 16;
 pub fn memory_mib(text: &str) -> Result<u64, String> {
     let mib = quantity::size(text, MIB).map_err(|error| error.to_string())?;
     if mib < LEAST_MEMORY_MIB {
-        return Err(format!(
-            "`{text}` is {mib} MiB, and a VM has {LEAST_MEMORY_MIB} at least; `{text}G` is GiB"
-        ));
+        let lacks_unit = text.parse::<f64>().is_ok_and(|number| number > 0.0);
+        let hint = if lacks_unit { format!("; for GiB, write `{text}G`") } else { String::new() };
+        return Err(format!("`{text}` is {mib} MiB, and a VM needs at least {LEAST_MEMORY_MIB} MiB{hint}"));
     }
     // A VM's memory is an even number of MiB; a user who types `1.7G` has not computed that.
     Ok(mib.next_multiple_of(2))
@@ -282,5 +282,15 @@ mod tests {
         for text in ["NaN", "inf", "", "1,5", "1e999"] {
             assert!(decimal(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn too_little_memory_suggests_a_unit_only_where_one_is_missing() {
+        assert_eq!(
+            memory_mib("2").unwrap_err(),
+            "`2` is 2 MiB, and a VM needs at least 16 MiB; for GiB, write `2G`"
+        );
+        assert_eq!(memory_mib("2M").unwrap_err(), "`2M` is 2 MiB, and a VM needs at least 16 MiB");
+        assert_eq!(memory_mib("0").unwrap_err(), "`0` is 0 MiB, and a VM needs at least 16 MiB");
     }
 }

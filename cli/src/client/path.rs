@@ -35,9 +35,15 @@ pub fn of(collection: &str, name: &str, rest: &str) -> Result<String, Error> {
             "access-tokens" => "an access token",
             "join-tokens" => "a join token",
             "availability-zones" => "an availability zone",
+            "networks" => "a network",
+            "keypairs" => "a key pair",
+            "cells" => "a cell",
             _ => "a node",
         };
-        return Err(Error::usage(format!("`{name}` is not the name of {noun}"), "give a name or an id"));
+        return Err(Error::usage(
+            format!("`{name}` is not the name of {noun}"),
+            "names and ids begin with a letter or a digit",
+        ));
     }
     Ok(format!("/v1/{collection}/{}{rest}", encode(name)))
 }

@@ -56,7 +56,7 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
     let cases: [(&[&str], &str); 12] = [
         (&["vm", "fly"], "unrecognized subcommand 'fly'"),
         (&["vm", "create", "web"], "--flavor <FLAVOR>"),
-        (&["vm", "show", ""], "give a name or an id"),
+        (&["vm", "show", ""], "names and ids begin with a letter or a digit"),
         (&["vm", "list", "--status", "running"], "one of BUILD, ACTIVE"),
         (&["vm", "stop", "web", "--timeout", "soon"], "write for example `30s`"),
         (&["vm", "stop", "web", "--timeout", "1s", "--force"], "cannot be used with"),

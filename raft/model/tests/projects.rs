@@ -288,8 +288,8 @@ fn equal_host_names_are_reported_within_a_project_until_one_vm_is_deleted() {
     }
     cluster.state = snapshot::decode(&snapshot::encode(&cluster.state)).unwrap();
     let warning = |state: &State, n| names::odd_host_name(state, &state.vms[&VmId(id(n))]);
-    assert!(warning(&cluster.state, 10).unwrap().ends_with("which that of VM `Web_1` has too"));
-    assert!(warning(&cluster.state, 11).unwrap().ends_with("which that of VM `web-1` has too"));
+    assert!(warning(&cluster.state, 10).unwrap().ends_with("the same as the guest of VM `Web_1`"));
+    assert!(warning(&cluster.state, 11).unwrap().ends_with("the same as the guest of VM `web-1`"));
     assert_eq!(warning(&cluster.state, 12), None);
     cluster.done("default", Command::DeleteVm(DeleteVm { vm: VmId(id(11)), expected: None }));
     assert_eq!(warning(&cluster.state, 10), None);

@@ -48,7 +48,7 @@ impl Record for Vm {
             field("Status", status(self)),
             field("Reason", reason(self)),
             optional("In this step", in_step(self, now)),
-            field("Power", format!("{power} asked for, run {}", self.run)),
+            field("Power", format!("should be {power} (run {})", self.run)),
             field("Availability", availability(self)),
             optional("Disk loss", Some(self.disk_loss.as_str()).filter(|_| self.flavor.disk_gib > 0)),
             field("Restarts", restarts(self, now)),

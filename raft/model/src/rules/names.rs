@@ -13,7 +13,7 @@ pub fn odd_host_name(state: &State, vm: &Vm) -> Option<String> {
     let twin = state.vms_with_host_name(&vm.project, &host).find(|other| other.id != vm.id);
     match (twin, host.eq_ignore_ascii_case(&vm.name)) {
         (Some(twin), _) => Some(format!(
-            "the guest of VM `{}` gets the host name `{host}`, which that of VM `{}` has too",
+            "the guest of VM `{}` gets the host name `{host}`, the same as the guest of VM `{}`",
             vm.name, twin.name
         )),
         (None, false) => {
