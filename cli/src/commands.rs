@@ -40,7 +40,7 @@ use crate::args::{AzVerb, Cli, ClusterVerb, Format, Global, Noun};
 use crate::client::Client;
 use crate::error::Error;
 use crate::output::record::{DEFAULT_PROJECT, name_among_all};
-use crate::output::{Output, Record};
+use crate::output::{Output, Record, note};
 
 /// The client, output and project of a command.
 pub struct Context {
@@ -130,6 +130,12 @@ pub async fn run(cli: Cli) -> Result<(), Error> {
             let outcome = Box::pin(ask_cluster(&cx, noun)).await;
             login::follow_authority(cx.context.as_deref(), &cx.client);
             if outcome.is_ok() {
+                if global.stale && global.output == Format::Table {
+                    note(&format!(
+                        "this may be out of date: it is the last state that {} has applied",
+                        cx.client.answered()
+                    ));
+                }
                 addresses::follow(&cx).await;
             }
             outcome.map_err(|error| destination::explain(error, &global, &cx.client))

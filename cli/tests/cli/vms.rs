@@ -211,3 +211,43 @@ async fn a_list_of_all_projects_names_each_vms_project() {
     let target = server.got().pop().expect("it asked").target;
     assert!(target.contains("all_projects=true"), "{target}");
 }
+
+#[tokio::test]
+async fn create_says_once_into_a_pipe_that_no_node_fits() {
+    let (_server, endpoint) = cluster(|got| match got.target.as_str() {
+        "/v1/vms" => {
+            let mut vm = vm("BUILD", Some("scheduling"));
+            vm["refusals"] =
+                json!([{"node": "n1", "node_id": 1, "by": "Capacity", "message": "VCPU: 9 wanted"}]);
+            Act::json(202, &vm)
+        }
+        target if target.starts_with("/v1/events") => Act::Stream("text/event-stream", ":\n\n".into()),
+        _ => Act::json(200, &vm("ACTIVE", None)),
+    })
+    .await;
+    let output =
+        run(&["vm", "create", "web", "--flavor", "f", "--image", "i", "--endpoint", &endpoint]).await;
+    assert_eq!(
+        stderr(&output),
+        "VM web waits: scheduling, no host fits yet (n1: Capacity: VCPU: 9 wanted); `holm vm explain web` says what would help\n"
+    );
+}
+
+#[tokio::test]
+async fn stale_reads_empty_logs_and_overdue_stops_have_a_note() {
+    let (_server, endpoint) = cluster(|got| match got.target.as_str() {
+        "/v1/vms/web/stop" => Act::json(202, &vm("ACTIVE", Some("powering-off"))),
+        target if target.starts_with("/v1/vms/web/log") => Act::Answer(200, "text/plain", String::new()),
+        target if target.starts_with("/v1/events") => Act::Stream("text/event-stream", ":\n\n".into()),
+        _ => Act::json(200, &vm("SHUTOFF", None)),
+    })
+    .await;
+    for (words, note) in [
+        (&["show", "web", "--stale"][..], "this may be out of date"),
+        (&["log", "web"], "the guest of VM web has printed nothing"),
+        (&["stop", "web", "--timeout", "1"], "so its node has probably cut the power"),
+    ] {
+        let output = run(&[&["--endpoint", &endpoint, "vm"], words].concat()).await;
+        assert!(code(&output) == 0 && stderr(&output).contains(note), "{words:?}: {}", stderr(&output));
+    }
+}

@@ -8,6 +8,7 @@ use super::gather::Seen;
 use super::{Finding, Level, failover};
 use crate::output::record::cluster::upgrade_state;
 use crate::output::record::node_limits;
+use crate::output::record::vm::fits_nowhere;
 use crate::output::text::count;
 
 /// Clocks further apart than this make ages and time-outs wrong. `Date` has whole seconds.
@@ -352,6 +353,10 @@ fn vms(seen: &Seen) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some((of, names)) = named(&|vm| vm.status == VmStatus::Error) {
         let message = format!("{of} in ERROR: {names}; `holm vm explain NAME` says why");
+        findings.push(Finding::new("vms", Level::Note, message));
+    }
+    if let Some((of, names)) = named(&fits_nowhere) {
+        let message = format!("{of} waiting, because no node fits: {names}; `holm vm explain NAME` says why");
         findings.push(Finding::new("vms", Level::Note, message));
     }
     // Without a quorum no node is reported as down; that it does not answer has to do.

@@ -152,6 +152,15 @@ fn vms_in_error_are_named() {
 }
 
 #[test]
+fn vms_that_fit_on_no_node_are_named() {
+    let mut seen = healthy();
+    seen.vms =
+        vec![holm_api::Vm { refusals: failed().refusals, ..crate::output::record::fixtures::building() }];
+    let message = "1 waiting, because no node fits: web; `holm vm explain NAME` says why";
+    assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
+}
+
+#[test]
 fn without_a_quorum_it_says_which_nodes_are_needed() {
     let mut seen = healthy();
     seen.quorum = Err("no leader".into());

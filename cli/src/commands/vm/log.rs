@@ -7,12 +7,13 @@ use crate::args::vm::Log;
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::print_bytes;
+use crate::output::{note, print_bytes};
 
 pub async fn run(cx: &Context, typed: &Log) -> Result<(), Error> {
     let query = LogQuery { bytes: Some(typed.bytes), follow: typed.follow };
     let target = path::with_query(&path::of("vms", &typed.vm, "/log")?, &query, &[]);
     let mut body = cx.client.open(&target).await?.into_body();
+    let mut is_empty = true;
     loop {
         let frame = tokio::select! {
             frame = body.frame() => frame,
@@ -21,10 +22,16 @@ pub async fn run(cx: &Context, typed: &Log) -> Result<(), Error> {
         match frame {
             Some(Ok(frame)) => {
                 if let Ok(bytes) = frame.into_data() {
+                    is_empty &= bytes.is_empty();
                     print_bytes(&bytes)?;
                 }
             }
-            None => return Ok(()),
+            None => {
+                if is_empty {
+                    note(&format!("the guest of VM {} has printed nothing", typed.vm));
+                }
+                return Ok(());
+            }
             Some(Err(error)) => {
                 return Err(Error::Unreachable {
                     detail: format!("the log broke off: {error}"),

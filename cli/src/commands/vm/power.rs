@@ -8,6 +8,7 @@ use hyper::Method;
 use serde::Serialize;
 
 use super::wait::{self, Goal};
+use crate::args::Format;
 use crate::args::vm::{Reboot, Start, Stop};
 use crate::client::path;
 use crate::commands::Context;
@@ -65,6 +66,15 @@ async fn ask(
     let vm = wait::until(cx, vm, goal, limit).await?;
     let node = place(&vm);
     let took = text::short(start.elapsed());
+    let grace = guest_has.unwrap_or(GRACE);
+    // Nodes do not report how a guest ended, so the time that the stop took is the only sign.
+    if goal == Goal::Off && start.elapsed() >= grace && cx.output.format == Format::Table {
+        output::note(&format!(
+            "VM {} took longer than {} to stop, so its node has probably cut the power",
+            vm.name,
+            text::span(grace)
+        ));
+    }
     cx.output.done(&vm, &format!("VM {} is {} on {node} after {took}", vm.name, vm.status))
 }
 

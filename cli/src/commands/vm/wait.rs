@@ -3,16 +3,17 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::vm::{Availability, TaskState};
+use holm_api::vm::Availability;
 use holm_api::{Vm, VmStatus};
 use tokio::time::sleep;
 
+use crate::args::Format;
 use crate::client::events::{Events, is_compacted};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::record::vm::{hosts, place, status, what_helps};
-use crate::output::text;
+use crate::output::record::vm::{fits_nowhere, hosts, place, status, what_helps};
+use crate::output::{note, text};
 use crate::progress::Progress;
 
 /// Without an event, the record is read again after this long: in case an event was missed, and to show steps within a
@@ -104,11 +105,21 @@ async fn watch(cx: &Context, last: &mut Vm, goal: Goal) -> Result<Option<Vm>, Er
     let mut events = Events::new(&cx.client, since);
     let mut heard = Instant::now();
     let mut down_since = None;
+    // Without a terminal, a wait in the queue would look like a hang. Other formats keep stderr for their one problem.
+    let mut reports_queue = !progress.is_shown() && cx.output.format == Format::Table;
     loop {
         match judge(last, goal) {
             Verdict::Reached => return Ok(Some(last.clone())),
             Verdict::Missed(why) => return Err(missed(last, &why)),
             Verdict::Pending(what) => progress.step(&format!("{}: {what}", last.name)),
+        }
+        if reports_queue && fits_nowhere(last) {
+            reports_queue = false;
+            note(&format!(
+                "VM {0} waits: {1}; `holm vm explain {0}` says what would help",
+                last.name,
+                pending(last)
+            ));
         }
         match last.node_up {
             // The VM restarts on another node by itself.
@@ -250,7 +261,7 @@ fn pending(vm: &Vm) -> String {
     if let Some(step) = step {
         text += &format!(": {step}");
     }
-    if vm.task_state == Some(TaskState::Scheduling) && !vm.refusals.is_empty() {
+    if fits_nowhere(vm) {
         text += &format!(", no host fits yet ({})", hosts(&vm.refusals).replace('\n', "; "));
     } else if let (VmStatus::Build, Some(fault)) = (vm.status, &vm.fault) {
         text += &format!(": {}", fault.message);

@@ -3,6 +3,8 @@
 use holm_api::vm::{Observed, ObservedState};
 use serde_json::json;
 
+use holm_api::vm::TaskState;
+
 use super::*;
 use crate::args::Format;
 use crate::client::test_server::{Act, TestServer};

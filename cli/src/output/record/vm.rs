@@ -1,7 +1,7 @@
 //! The output for a VM. A VM on a silent node is marked UNREACHABLE: its status is the last one known. A VM on a
 //! simulated hypervisor is marked too.
 
-use holm_api::vm::{HostReason, ObservedState, Power};
+use holm_api::vm::{HostReason, ObservedState, Power, TaskState};
 use holm_api::{Advice, Decision, Vm};
 
 use super::{Record, amounts, field, hypervisor, hypervisor_in_full, network, optional, project, simulated};
@@ -274,6 +274,11 @@ pub fn what_helps(advice: &[Advice]) -> String {
     };
     let line = |advice: &Advice| format!("{} ({}): {}", advice.by, nodes(&advice.nodes), advice.fix);
     advice.iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// Whether the VM waits in the queue because every node has refused it.
+pub fn fits_nowhere(vm: &Vm) -> bool {
+    vm.task_state == Some(TaskState::Scheduling) && !vm.refusals.is_empty()
 }
 
 fn observed(vm: &Vm, now: Now) -> Option<String> {
