@@ -201,7 +201,7 @@ impl Wait {
 pub struct BoundedWait {
     #[command(flatten)]
     wait: Wait,
-    /// How long the command waits; the cluster goes on with the work afterwards.
+    /// How long the command waits once the cluster has accepted the request; the work continues afterwards.
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration)]
     timeout: Duration,
 }

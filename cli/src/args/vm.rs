@@ -74,7 +74,7 @@ pub struct Explain {
 
 #[derive(Debug, Args)]
 pub struct Create {
-    /// 1 to 63 letters, digits, `-`, `_` and `.`.
+    /// 1 to 63 letters, digits, `-`, `_` and `.`; begins with a letter or a digit, and is not a number or a UUID.
     pub name: String,
     /// Name or id of a flavor, which sets the VM's sizes; not needed with --memory.
     #[arg(long, required_unless_present = "memory_mib")]
@@ -123,7 +123,7 @@ pub struct Create {
     /// quota allows, and each is placed by itself
     #[arg(long, requires = "count")]
     pub atomic: bool,
-    /// Give the VM a host, and leave it off.
+    /// Give the VM a host, and leave it off. Its vCPUs, memory and disk are reserved there.
     #[arg(long)]
     pub off: bool,
     /// Create nothing; say which nodes would take the VM and why the others would not.
