@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 #[test]
-fn the_document_is_what_was_agreed() {
+fn the_openapi_document_matches_its_golden_file() {
     insta::assert_json_snapshot!(holm_node::http::document());
 }
 

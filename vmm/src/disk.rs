@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_of_a_start_given_up_neither_spoils_nor_replaces_the_next_one() {
+    fn the_disk_copy_of_an_abandoned_start_neither_damages_nor_replaces_the_next_copy() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let target = dir.path().join("root.img");
         let content = |content: &'static [u8]| move |file: &mut File| Ok(file.write_all(content)?);

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn interfaces_are_found_by_mac_and_one_that_is_missing_holds_up_no_boot() {
+    fn interfaces_are_found_by_mac_and_a_missing_interface_does_not_delay_the_boot() {
         let address = StaticAddress {
             ip: Ipv4Addr::new(192, 168, 7, 20),
             prefix_len: 24,

@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn node_that_answered_comes_first_and_one_that_is_down_last() {
+    fn the_node_that_answered_comes_first_and_a_node_that_is_down_last() {
         let member = |(node, up): (u64, bool)| {
             json!({
                 "id": node, "name": format!("n{node}"), "role": "voter", "up": up, "peer_addr": "", "silent_ms": null,

@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn bugs_on_demand_are_asked_for_by_nobody_but_tests() {
+    fn only_tests_enable_the_features_that_plant_bugs() {
         let planted = |kind: Option<&str>, feature: &str| Package {
             name: "holm-node".to_owned(),
             dependencies: vec![Dependency {

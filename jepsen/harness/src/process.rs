@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_daemons_are_told_by_what_they_name() {
+    fn only_daemons_are_recognised_by_their_arguments() {
         let folder = Path::new("/tmp/holm-a");
         let ours = |command: &str| names(command, folder);
         assert!(ours("/x/holmd run --data-dir /tmp/holm-a/n1/data"));

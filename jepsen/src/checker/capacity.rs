@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn room_for_all_proves_nothing() {
+    fn a_run_with_room_for_all_vms_has_the_verdict_unknown() {
         assert!(matches!(
             judged(&[event(1, "a", "placed", "on n1 at epoch 1")]).finding,
             Finding::Unknown(_)

@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_done_proves_nothing() {
+    fn an_empty_history_has_the_verdict_unknown() {
         assert!(matches!(check(&[]).finding, Finding::Unknown(_)));
     }
 }

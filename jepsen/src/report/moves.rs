@@ -124,7 +124,7 @@ mod tests {
     use crate::history::FaultKind;
 
     #[test]
-    fn a_vm_that_moved_is_told_process_by_process_and_one_that_did_not_is_left_out() {
+    fn each_process_of_a_moved_vm_is_reported_and_other_vms_are_left_out() {
         let life = |vm: u128, node: &str, pid: i32, from_s: u64, until_s: u64| {
             json!({"vm": Uuid::from_u128(vm), "node": node, "pid": pid, "start_ticks": 1, "epoch": pid + 10,
                 "from_ns": from_s * 1_000_000_000, "until_ns": until_s * 1_000_000_000})

@@ -59,7 +59,7 @@ mod tests {
     use super::of;
 
     #[test]
-    fn every_checker_has_its_rule_told() {
+    fn every_checker_has_a_description_of_its_rule() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/checker");
         let mut count = 0;
         for file in fs::read_dir(folder).expect("the checkers' folder").flatten() {

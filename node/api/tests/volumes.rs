@@ -21,7 +21,7 @@ fn a_volume_shows_where_it_is_how_it_is_guarded_and_who_has_it() {
 }
 
 #[test]
-fn a_request_takes_its_defaults_and_refuses_what_is_misspelt() {
+fn a_request_takes_its_defaults_and_refuses_misspelt_fields() {
     let request = |body| serde_json::from_value::<CreateVolume>(body);
     let plain = request(json!({"name": "data", "path": "/srv/data.img"})).unwrap();
     assert_eq!((plain.read_only, plain.lock), (false, VolumeLock::None));

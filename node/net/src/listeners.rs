@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn listening_sockets_are_told_from_connections() {
+    fn listening_sockets_are_distinguished_from_connections() {
         let table = "  sl  local_address rem_address   st tx_queue\n\
                      0: 00000000:0016 00000000:0000 0A 00000000:00000000\n\
                      1: 0100007F:0277 00000000:0000 0A 00000000:00000000\n\

@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tap_of_another_user_is_made_anew() {
+    fn a_tap_of_another_user_is_recreated() {
         let other = Device { kind: Kind::Tap { owner: 7 }, ..tap(false) };
         let steps = plan(&devices([("a tap", other)]), &devices([("a tap", tap(false))]));
         assert_eq!(steps[0].change, Change::Remove);

@@ -15,7 +15,7 @@ fn each_interleaving_breaks_what_lacks_its_rule_and_nothing_else() {
 }
 
 #[test]
-fn every_rule_has_one() {
+fn every_fencing_rule_has_an_interleaving() {
     let all = interleaving::every();
     let had: BTreeSet<&str> = all.iter().flat_map(|(numbers, ..)| numbers.split(',')).collect();
     let rules: BTreeSet<&str> = Rule::ALL.iter().map(|rule| rule.number()).collect();

@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn new_vm_waits_two_minutes_for_its_image_and_one_that_ran_before_without_limit() {
+    fn new_vm_waits_two_minutes_for_its_image_and_a_vm_that_ran_before_waits_without_limit() {
         let (mut retry, begin) = (RetryState::default(), Instant::now());
         let after = |seconds| begin + Duration::from_secs(seconds);
         assert!(retry.is_patient(1, true, begin));

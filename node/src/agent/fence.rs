@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn vms_lost_by_a_fence_are_told_from_others() {
+    fn vms_lost_by_a_fence_are_distinguished_from_other_vms() {
         let at = holm_model::Timestamp(0);
         let lost = [(record(ME).id, epoch(10))].into();
         let fence = Fence { at, revision: Revision(20), lost };

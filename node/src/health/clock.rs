@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_is_set_is_told_from_one_that_is_slow_to_be_looked_at() {
+    fn a_step_of_the_clock_is_distinguished_from_a_late_probe() {
         const NOON: u64 = 1_800_000_000_000;
         let mut watch = ClockWatch::default();
         // Seconds since boot, milliseconds of the wall clock since noon, expected jump.

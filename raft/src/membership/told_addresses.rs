@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn told_addresses_add_up() {
+    fn addresses_given_in_several_commands_are_merged() {
         let dir = tempfile::tempdir().unwrap();
         let one = |name: &str, addr: &str| BTreeMap::from([(name.to_owned(), addr.to_owned())]);
         tell_addresses(dir.path(), &one("a", "10.0.0.1:7461")).unwrap();

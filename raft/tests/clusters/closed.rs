@@ -126,7 +126,7 @@ async fn join_that_was_cut_off_after_its_admission_is_finished_by_the_same_comma
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn removed_node_of_a_closed_cluster_is_told_so() {
+async fn removed_node_of_a_closed_cluster_learns_of_its_removal() {
     let mut cluster = closed(3).await;
     cluster.all_up().await;
     let leader = cluster.leader().await;
@@ -161,7 +161,7 @@ async fn removed_leader_of_a_closed_cluster_hands_over() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn node_that_was_removed_before_the_cluster_was_closed_is_told_so() {
+async fn node_that_was_removed_before_the_cluster_was_closed_learns_of_its_removal() {
     let mut cluster = Cluster::new(3, steady()).await;
     cluster.all_up().await;
     let leader = cluster.leader().await;

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn every_secret_is_another() {
+    fn every_new_secret_is_different() {
         assert_eq!(new_secret().len(), 43);
         assert_ne!(new_secret(), new_secret());
     }

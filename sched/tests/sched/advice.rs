@@ -217,7 +217,7 @@ fn every_filter_says_what_to_do_next_and_every_word_of_it_is_kept() {
 }
 
 #[test]
-fn hosts_with_the_same_advice_are_told_together_and_a_single_one_by_name() {
+fn hosts_with_the_same_advice_are_grouped_and_a_single_host_is_named() {
     let mut cluster = Cluster::of(&[MEDIUM; 4]);
     cluster.cordon(1, "later");
     cluster.cordon(2, "later");

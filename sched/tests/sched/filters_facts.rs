@@ -213,7 +213,7 @@ fn a_disk_without_a_kernel_wants_firmware() {
 /// The same page, `hw_vm_mode` and `img_hv_requested_version`, and Nova's `image_props_filter.py`: properties without a
 /// value are skipped, and so is the version where the host has none.
 #[test]
-fn image_properties_want_machine_mode_and_version_and_skip_what_is_empty() {
+fn image_properties_require_machine_mode_and_version_unless_they_are_empty() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     for (n, version) in [(1, "v53.0"), (2, "52.1.0"), (3, "")] {
         cluster.report_with(n, |report| {

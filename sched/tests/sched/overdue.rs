@@ -116,7 +116,7 @@ fn a_start_that_tells_how_far_it_is_is_not_late() {
 }
 
 #[test]
-fn a_node_that_is_down_is_not_late_and_has_its_time_anew_when_it_is_back() {
+fn a_node_that_is_down_is_not_late_and_gets_a_new_time_limit_when_it_is_back() {
     let mut cluster = Cluster::of(&[MEDIUM]);
     let vm = into(&mut cluster, TaskState::PoweringOff);
     cluster.set_up(1, false);

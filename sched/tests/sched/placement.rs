@@ -232,7 +232,7 @@ fn equal_vms_without_a_host_share_one_entry() {
 }
 
 #[test]
-fn nothing_is_placed_on_a_node_that_may_be_dead_and_nothing_is_given_up_for_it() {
+fn nothing_is_placed_on_a_node_that_may_be_dead_and_no_vm_fails_because_of_it() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     for _ in 0..6 {
         cluster.vm(SMALL_VM);

@@ -68,7 +68,7 @@ fn no_vm_is_evicted_unless_the_policy_allows_it() {
 }
 
 #[test]
-fn the_fewest_of_the_least_priority_go_and_no_more_than_needed() {
+fn preemption_evicts_the_fewest_vms_of_the_lowest_priority() {
     let mut cluster = cluster();
     // On n1 a victim has priority 5; on n2 all have less, and one of them is enough.
     resident(&mut cluster, 1, 8, 5);

@@ -48,7 +48,7 @@ fn every_weigher_of_the_policy_exists_in_its_order() {
 
 /// <https://docs.openstack.org/nova/latest/admin/scheduling.html#ramweigher>, `#cpuweigher`, `#diskweigher`
 #[test]
-fn ram_cpu_and_disk_weigh_what_is_free() {
+fn ram_cpu_and_disk_weighers_score_free_capacity() {
     let mut cluster = Cluster::of(&[
         HostSize { vcpus: 8, memory_mib: 4096, disk_gib: 7 },
         HostSize { vcpus: 2, memory_mib: 16384, disk_gib: 50 },

@@ -48,7 +48,7 @@ fn a_later_layout_that_only_adds_is_read_too() {
 }
 
 #[test]
-fn a_file_of_another_boot_is_trusted_by_nobody_and_replaced_by_the_writer() {
+fn a_lease_file_of_another_boot_is_not_trusted_and_is_replaced_by_the_writer() {
     let (_dir, path) = place();
     let mut old = *GOLDEN;
     // The lease in it seems to live: CLOCK_BOOTTIME has begun again.

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn renewals_put_the_end_off_and_wake_nobody() {
+    fn renewals_extend_the_lease_and_wake_no_reader() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let file = file(dir.path());
         let mut guard = LeaseGuard::new().expect("guard");

@@ -161,7 +161,7 @@ fn another_volume_that_leads_to_the_same_disk_is_kept_out_and_does_no_harm() {
 }
 
 #[test]
-fn a_lock_is_given_up_by_the_epoch_that_has_it_only() {
+fn only_the_epoch_that_holds_a_lock_releases_it() {
     let lun = Rc::default();
     let (a, b) = (alone(&lun, 1), alone(&lun, 2));
     take(&a, key(5)).expect("taken");

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn another_process_with_the_same_id_is_no_vmm_and_one_that_has_stopped_still_is() {
+    fn a_stopped_vmm_counts_as_alive_and_another_process_with_its_id_does_not() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let file = LeaseFile::open_or_create(&dir.path().join("lease")).expect("lease file");
         let vmm = Vmm::start();

@@ -247,7 +247,7 @@ async fn a_running_vm_is_armed_and_disarmed_and_the_next_daemon_knows() {
 }
 
 #[tokio::test]
-async fn a_shim_older_than_leases_is_told_as_such_and_its_vm_is_not_armed() {
+async fn a_shim_older_than_leases_is_recognised_and_its_vm_is_not_armed() {
     let Some(rig) = Rig::real("older shim").await else { return };
     let file = rig.lease_file();
     file.grant(LeaseId(1), from_now(LONG)).expect("granted");
@@ -418,7 +418,7 @@ async fn a_shim_that_is_killed_takes_a_vmm_of_another_user_with_it() {
 }
 
 #[tokio::test]
-async fn a_disk_that_hangs_does_not_hold_up_the_kill_and_how_it_ended_is_told_once_it_is_back() {
+async fn a_disk_that_hangs_does_not_hold_up_the_kill_and_the_exit_is_recorded_once_the_disk_is_back() {
     let Some(mut rig) = Rig::real("disk hangs").await else { return };
     if let Err(why) = rig.put_vms_on_a_disk() {
         crate::rig::skipped("disk hangs", &why);

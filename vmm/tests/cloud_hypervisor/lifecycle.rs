@@ -62,7 +62,7 @@ async fn a_guest_that_still_boots_goes_off_once_it_listens_to_the_power_button()
 }
 
 #[tokio::test]
-async fn a_guest_that_powers_off_ends_as_guest_off_and_the_change_is_told() {
+async fn a_guest_that_powers_off_ends_as_guest_off_and_the_change_is_reported() {
     let Some(rig) = Rig::real("guest off").await else { return };
     let mut changes = rig.driver.changes();
     let spec = rig.spec(Variant::Echo);

@@ -235,7 +235,7 @@ async fn file_that_is_no_kernel_is_refused_before_cloud_hypervisor_sees_it() {
 }
 
 #[tokio::test]
-async fn a_missing_an_old_and_a_strange_binary_are_told_with_the_next_step() {
+async fn a_missing_an_old_and_a_foreign_binary_are_reported_with_the_next_step() {
     let missing = Rig::with_binary(Some(PathBuf::from("/nonexistent/cloud-hypervisor")));
     let reason = missing.driver.facts().await.reason;
     assert!(reason.contains("/nonexistent/cloud-hypervisor") && reason.contains("install"), "{reason}");
@@ -276,7 +276,7 @@ async fn a_vmm_that_crashes_at_start_is_quoted() {
 }
 
 #[tokio::test]
-async fn a_vmm_that_cannot_be_executed_is_told() {
+async fn a_vmm_that_cannot_be_executed_is_reported() {
     let script = format!("{VERSION}rm -f \"$0\"\n");
     let Some(rig) = Rig::fake("not executable", &script).await else { return };
     let spec = rig.spec(Variant::Banner);

@@ -386,7 +386,7 @@ fn an_open_cluster_is_a_note_with_the_way_to_close_it() {
 }
 
 #[test]
-fn a_removed_node_is_told_the_way_back() {
+fn check_on_a_removed_node_says_how_to_rejoin() {
     let mut seen = healthy();
     seen.asked[0].removed = true;
     seen.quorum = Err("this node was removed from the cluster".into());
@@ -398,7 +398,7 @@ fn a_removed_node_is_told_the_way_back() {
 }
 
 #[test]
-fn nodes_with_new_addresses_are_told_of_each_other() {
+fn check_says_how_nodes_with_new_addresses_find_each_other() {
     let mut seen = healthy();
     seen.quorum = Err("no leader".into());
     seen.asked[0].moved_from = Some("10.0.0.1:7461".into());

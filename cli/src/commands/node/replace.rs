@@ -140,7 +140,7 @@ mod tests {
     use crate::output::record::fixtures::node;
 
     #[test]
-    fn the_loss_is_named_before_the_machine_is_given_up() {
+    fn lost_vms_are_named_before_their_node_is_replaced() {
         let old = Node { up: false, ..node(3, "n3") };
         let lost = ["web".to_owned(), "shop/db".to_owned()];
         let refusal = check(&old, &lost, false).unwrap_err().to_string();

@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_typed_of_a_vms_networks_changes() {
+    fn only_the_typed_network_settings_of_a_vm_change() {
         let ports = active().ports;
         let id = ports[0].network_id.to_string();
         let published = change(&typed(|typed| typed.publish = vec!["80:80".into()]), &ports);

@@ -93,13 +93,13 @@ mod tests {
     }
 
     #[test]
-    fn it_outlasts_two_elections_that_come_to_nothing_as_well() {
+    fn the_shortest_lease_outlasts_two_split_votes() {
         let times = Times { split: 2, ..Times::PRODUCT };
         assert!(times.longest_gap() < times.least_ttl(), "{}", times.longest_gap());
     }
 
     #[test]
-    fn a_ttl_of_a_single_election_and_a_second_would_not() {
+    fn a_lease_of_one_election_and_a_second_would_be_too_short() {
         let times = Times::PRODUCT;
         assert!(times.longest_gap() > times.least_ttl() / 3);
     }

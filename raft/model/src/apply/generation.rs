@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn epochs_of_lost_entries_are_told_from_those_that_were_kept() {
+    fn epochs_of_lost_entries_are_distinguished_from_epochs_of_kept_entries() {
         let mut state = cluster();
         let kept = state.revision;
         begin_generation(&mut state, Timestamp(2), "node `a`", false, &BTreeSet::new());
