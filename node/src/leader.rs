@@ -100,7 +100,7 @@ async fn hand_over(raft: &Handle) {
     for node in nodes.values().filter(|node| node.up && !goes(node)) {
         match raft.transfer_leadership(Some(node.id)).await {
             Ok(to) => {
-                return tracing::info!(node = %to, "another node has taken over as leader, because this node is being drained");
+                return tracing::info!(node = %to, "another node has taken over as leader, because this node is being drained or is in maintenance");
             }
             Err(error) => {
                 tracing::debug!(node = %node.id, %error, "the other node did not take over as leader")

@@ -278,6 +278,6 @@ async fn a_join_without_a_member_or_under_a_taken_name_is_refused() {
     let nobody = [support::free_addr().to_string()];
     let soon = std::time::Duration::from_secs(3);
     let alone = join_cluster(dir.path(), &nobody, "b", me, me, soon).await.err().unwrap().to_string();
-    assert!(alone.contains("no member let this node in") && alone.contains("cannot connect"), "{alone}");
+    assert!(alone.contains("no member admitted this node") && alone.contains("cannot connect"), "{alone}");
     cluster.stop_all().await;
 }

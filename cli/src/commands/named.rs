@@ -38,7 +38,7 @@ impl Found {
             detail: format!("`{}` belongs to project `{of}`, not to `{project}`", self.name),
             field: None,
             request_id: String::new(),
-            hint: Some(format!("add `--project {of}`")),
+            hint: Some(format!("use `--project {of}`")),
             quota: None,
         }
     }

@@ -96,7 +96,7 @@ fn vm_comes_back_with_its_disk_settings_and_addresses_after_it_was_deleted() {
     let Some(site) = Site::new() else { return };
     let place = site.path("usb");
     let refused = site.dev.bad(&["vm", "backup", "web", "--to", &place]);
-    assert!(refused.contains("is its disk mounted?"), "{refused}");
+    assert!(refused.contains("that its disk is mounted"), "{refused}");
     fs::create_dir(&place).expect("a directory can be made");
     let first = site.backup(&place, &[]);
     let before = site.vm("web");

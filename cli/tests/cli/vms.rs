@@ -244,7 +244,7 @@ async fn stale_reads_empty_logs_and_overdue_stops_have_a_note() {
     .await;
     for (words, note) in [
         (&["show", "web", "--stale"][..], "this may be out of date"),
-        (&["log", "web"], "the guest of VM web has printed nothing"),
+        (&["log", "web"], "the log of VM web is empty"),
         (&["stop", "web", "--timeout", "1"], "so its node has probably cut the power"),
     ] {
         let output = run(&[&["--endpoint", &endpoint, "vm"], words].concat()).await;

@@ -29,7 +29,7 @@ pub struct Executor {
 /// Why a step must be tried again later.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    #[error("the cluster did not accept the agent's report; the agent retries")]
+    #[error("the cluster did not confirm this step; the agent retries")]
     NotTaken,
     #[error("its image is not available at present")]
     Image(#[source] images::Error),

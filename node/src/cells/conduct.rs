@@ -210,7 +210,7 @@ async fn run_errand(app: Shared, speaker: Speaker, state: State, errand: Errand)
         Ended::Progress(_) => PROGRESS,
         _ if is_recorded => Duration::ZERO,
         Ended::Again(why) => {
-            tracing::debug!(?errand, why, "a request to a cell failed, and is retried");
+            tracing::debug!(?errand, why, "a request to a cell is repeated");
             PAUSE
         }
         _ => PAUSE,

@@ -85,7 +85,7 @@ pub fn judge(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str, S
     }
     if !facts.missing_parts.is_empty() {
         let message = format!(
-            "the configuration lists CPUs or devices that this host lacks: {}; mend the host, or take it out of \
+            "the configuration lists CPUs or devices that this host lacks: {}; repair the host, or remove them from \
              holmd.toml and restart holmd",
             facts.missing_parts.join("; ")
         );

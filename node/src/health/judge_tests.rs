@@ -210,7 +210,7 @@ fn missing_host_devices_are_a_condition_that_names_the_fix() {
         found.get(PARTS_MISSING).map(String::as_str),
         Some(
             "the configuration lists CPUs or devices that this host lacks: CPU 7 of `[cpu] dedicated`; a device \
-             for `gpu`; mend the host, or take it out of holmd.toml and restart holmd"
+             for `gpu`; repair the host, or remove them from holmd.toml and restart holmd"
         )
     );
     assert!(!REFUSING.contains(&PARTS_MISSING), "VMs that ask for none of it are welcome");

@@ -225,7 +225,7 @@ fn hosts_with_the_same_advice_are_grouped_and_a_single_host_is_named() {
     let vm = cluster.vm(SMALL_VM);
     let explanation = explain(&cluster.state, &Policy::default(), cluster.record(vm));
     let told: Vec<_> = explanation.advice.iter().map(|a| (a.nodes.clone(), a.fix.as_str())).collect();
-    let down = "bring it back (`holm node show n3` says since when it is silent); one that is gone for good: \
+    let down = "bring it back (`holm node show n3` says since when it is silent); if it is gone for good, \
                 `holm node replace n3` says what is lost";
     let cordoned = "open it again: `holm node uncordon NODE`";
     assert_eq!(told, [(vec![NodeId(1), NodeId(2)], cordoned), (vec![NodeId(3)], down)]);

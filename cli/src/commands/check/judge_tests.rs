@@ -154,8 +154,7 @@ fn vms_in_error_are_named() {
 #[test]
 fn vms_that_fit_on_no_node_are_named() {
     let mut seen = healthy();
-    seen.vms =
-        vec![holm_api::Vm { refusals: failed().refusals, ..crate::output::record::fixtures::building() }];
+    seen.vms = vec![crate::output::record::fixtures::building()];
     let message = "1 waiting, because no node fits: web; `holm vm explain NAME` says why";
     assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
 }
@@ -300,7 +299,7 @@ fn check_explains_what_a_freeze_suspends() {
     let mut seen = healthy();
     seen.cluster.as_mut().unwrap().freeze = Some(freeze());
     let message = "a freeze (new switch) is in force for 18m more: failover VMs keep running without contact, and no \
-                   node is fenced, so the VMs of a machine that dies meanwhile do not fail over";
+                   node is fenced, so the VMs of a machine that dies meanwhile fail over only after the freeze";
     assert_eq!(of(&seen, "failover"), [(Level::Note, message.into())]);
 }
 

@@ -28,7 +28,7 @@ pub async fn begin(cx: &Context, time: Duration, reason: Option<String>) -> Resu
     // Computed from the arguments and the answer: this machine's clock may differ from the cluster's.
     let sentence = format!(
         "the cluster is frozen for {}, until {}: failover VMs keep running without contact, and no node is fenced, so \
-         the VMs of a machine that dies meanwhile do not fail over",
+         the VMs of a machine that dies meanwhile fail over only after the freeze",
         text::span(time),
         freeze.until
     );

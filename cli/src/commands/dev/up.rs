@@ -135,7 +135,7 @@ fn run_dir(node_dir: &Path, number: usize) -> Result<PathBuf, Error> {
     let unique = uuid::Uuid::new_v4().simple().to_string();
     let short = std::env::temp_dir().join(format!("holm-{}-{number}", &unique[..8]));
     if short.as_os_str().len() > RUN_DIR_MAX {
-        let detail = format!("{} and TMPDIR are paths too long for Unix sockets", node_dir.display());
+        let detail = format!("the paths {} and TMPDIR are too long for Unix sockets", node_dir.display());
         return Err(Error::usage(detail, "give a shorter --dir"));
     }
     Ok(short)

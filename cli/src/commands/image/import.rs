@@ -54,7 +54,8 @@ pub async fn run(cx: &Context, typed: &Import) -> Result<(), Error> {
             Error::Problem(mut problem)
                 if typed.name.is_none() && problem.field.as_deref() == Some("name") =>
             {
-                problem.hint = Some("the image is named after its file; give another with --name".into());
+                problem.hint =
+                    Some("the image is named after its file; give another name with --name".into());
                 Error::Problem(problem)
             }
             other => other,

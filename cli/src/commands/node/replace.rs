@@ -75,7 +75,7 @@ pub async fn run(cx: &Context, typed: &Replace) -> Result<(), Error> {
         let lost = match prepared.lost_vms.len() {
             0 => "No VM is lost.".to_owned(),
             n => format!(
-                "The replacement loses, with their local disks: {}: {}.",
+                "The replacement loses {}, including local disks: {}.",
                 text::count(n, "VM"),
                 prepared.lost_vms.join(", ")
             ),
@@ -104,7 +104,7 @@ fn check(old: &Node, lost: &[String], confirm_node_off: bool) -> Result<(), Erro
     if !lost.is_empty() && !confirm_node_off {
         return Err(Error::Failed {
             detail: format!(
-                "node {name} holds {}, which are lost with their local disks: {}",
+                "replacing node {name} loses {}, including local disks: {}",
                 text::count(lost.len(), "VM"),
                 lost.join(", ")
             ),
@@ -144,7 +144,7 @@ mod tests {
         let old = Node { up: false, ..node(3, "n3") };
         let lost = ["web".to_owned(), "shop/db".to_owned()];
         let refusal = check(&old, &lost, false).unwrap_err().to_string();
-        assert_eq!(refusal, "node n3 holds 2 VMs, which are lost with their local disks: web, shop/db");
+        assert_eq!(refusal, "replacing node n3 loses 2 VMs, including local disks: web, shop/db");
         check(&old, &lost, true).unwrap();
         check(&old, &[], false).unwrap();
         assert!(check(&node(3, "n3"), &[], true).unwrap_err().to_string().contains("n3 is up"));

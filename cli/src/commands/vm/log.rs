@@ -3,6 +3,7 @@
 use holm_api::LogQuery;
 use http_body_util::BodyExt;
 
+use crate::args::Format;
 use crate::args::vm::Log;
 use crate::client::path;
 use crate::commands::Context;
@@ -27,8 +28,8 @@ pub async fn run(cx: &Context, typed: &Log) -> Result<(), Error> {
                 }
             }
             None => {
-                if is_empty {
-                    note(&format!("the guest of VM {} has printed nothing", typed.vm));
+                if is_empty && cx.output.format == Format::Table {
+                    note(&format!("the log of VM {} is empty", typed.vm));
                 }
                 return Ok(());
             }

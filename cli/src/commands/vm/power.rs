@@ -48,8 +48,12 @@ async fn ask(
     let start = Instant::now();
     let target = path::of("vms", vm, &format!("/{verb}"))?;
     let look = format!("holm vm show {vm}");
+    let mut accepted = None;
     let vm: Vm = match cx.client.write(Method::POST, &target, body, &look).await {
-        Ok(vm) => vm,
+        Ok(vm) => {
+            accepted = Some(Instant::now());
+            vm
+        }
         Err(refusal) => match already(cx, vm, verb, goal, &refusal).await? {
             Some(vm) if wait::is_at(&vm, goal) == Some(true) => {
                 return cx.output.done(&vm, &format!("VM {} is {} already", vm.name, vm.status));
@@ -66,9 +70,12 @@ async fn ask(
     let vm = wait::until(cx, vm, goal, limit).await?;
     let node = place(&vm);
     let took = text::short(start.elapsed());
-    let grace = guest_has.unwrap_or(GRACE);
     // Nodes do not report how a guest ended, so the time that the stop took is the only sign.
-    if goal == Goal::Off && start.elapsed() >= grace && cx.output.format == Format::Table {
+    if let Some((grace, accepted)) = guest_has.zip(accepted)
+        && goal == Goal::Off
+        && accepted.elapsed() >= grace
+        && cx.output.format == Format::Table
+    {
         output::note(&format!(
             "VM {} took longer than {} to stop, so its node has probably cut the power",
             vm.name,

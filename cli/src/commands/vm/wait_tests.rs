@@ -132,7 +132,9 @@ async fn a_wait_that_ends_early_describes_the_vm() {
         until(&context(&server), building(), Goal::Running, Duration::from_millis(300)).await.unwrap_err();
     assert_eq!(error.exit_code(), 3);
     assert!(
-        error.to_string().starts_with("VM `web`: not within 300 ms; its present state: scheduling"),
+        error
+            .to_string()
+            .starts_with("VM `web`: the wait timed out after 300 ms; its present state: scheduling"),
         "{error}"
     );
 }

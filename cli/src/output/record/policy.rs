@@ -96,7 +96,7 @@ pub fn freeze_state(freeze: &Freeze, now: Now) -> String {
     match (freeze.over, left) {
         (false, Some(left)) => format!(
             "in force for {left} more: failover VMs keep running without contact, and no node is fenced, so the \
-             VMs of a machine that dies meanwhile do not fail over"
+             VMs of a machine that dies meanwhile fail over only after the freeze"
         ),
         (true, Some(left)) => {
             format!(

@@ -193,6 +193,9 @@ fn waits_for(state: &Model, project: &Project, vm: &Vm) -> String {
     if leaving.is_empty() {
         format!("{node} is reserved for it until there is room")
     } else {
-        format!("{node} is reserved for it, and these VMs are being evicted there: {}", leaving.join(", "))
+        format!(
+            "{node} is reserved for it, and these VMs are being evicted from that node: {}",
+            leaving.join(", ")
+        )
     }
 }

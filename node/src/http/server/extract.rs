@@ -200,10 +200,10 @@ fn json<T: DeserializeOwned>(headers: &HeaderMap, bytes: &[u8]) -> Result<T> {
     if !essence.trim_ascii().eq_ignore_ascii_case(b"application/json") {
         return Err(Failure::new(
             Code::UnsupportedMediaType,
-            format!(
-                "the Content-Type of the body is {:?}",
-                String::from_utf8_lossy(kind.unwrap_or(b"nothing"))
-            ),
+            match kind {
+                Some(kind) => format!("the Content-Type of the body is {:?}", String::from_utf8_lossy(kind)),
+                None => "the request has no Content-Type".to_owned(),
+            },
         )
         .field("Content-Type")
         .hint("send JSON with `Content-Type: application/json`"));

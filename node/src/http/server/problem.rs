@@ -137,7 +137,7 @@ impl From<Reason> for Failure {
                 .field("If-Match")
                 .hint("read the record again, then send the change with its new revision"),
             Reason::InUse { kind: Kind::Aggregate, .. } => {
-                new(Code::InUse).hint("first remove the listed records from the aggregate, or delete them")
+                new(Code::InUse).hint("first remove these nodes from the aggregate")
             }
             Reason::InUse { kind: Kind::Node, .. } => new(Code::InUse).hint(
                 "drain it and delete the VMs that stay; if the machine is off for good, `holm node remove \

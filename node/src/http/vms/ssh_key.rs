@@ -59,8 +59,8 @@ mod tests {
         for (text, why) in [
             ("-----BEGIN OPENSSH PRIVATE KEY-----\nabc", "a private key"),
             ("---- BEGIN SSH2 PUBLIC KEY ----\nabc", "ssh-keygen -i"),
-            ("ssh-ed25519 AAAA anna", "no public SSH key"),
-            ("", "no public SSH key"),
+            ("ssh-ed25519 AAAA anna", "not a public SSH key"),
+            ("", "not a public SSH key"),
             (&format!("{KEY}\n{KEY}"), "several lines"),
         ] {
             let failure = read("ssh_keys", text).expect_err(text);

@@ -53,7 +53,7 @@ impl Filter for NodeSelector {
             (Operator::In | Operator::Exists, _) => format!("{key}=VALUE"),
         };
         format!(
-            "if the label is true of the node: `holm node label NODE {change}`; or create it without that `--selector`"
+            "if the node's labels are wrong: `holm node label NODE {change}`; or create it without that `--selector`"
         )
     }
 

@@ -33,11 +33,11 @@ pub fn without(body: &mut CreateVm, problem: &Problem) -> Option<String> {
         "different_host" | "same_host" if is_missing => {
             body.different_host.clear();
             body.same_host.clear();
-            "it loses --different-host and --same-host, because a VM that they name is missing".to_owned()
+            "the VM loses --different-host and --same-host, because a VM that they name is missing".to_owned()
         }
         "volumes" if is_missing => {
             format!(
-                "it gets no shared volumes, because at least one of them is missing: {}",
+                "the VM gets no shared volumes, because at least one of them is missing: {}",
                 take(&mut body.volumes)?
             )
         }
@@ -45,7 +45,7 @@ pub fn without(body: &mut CreateVm, problem: &Problem) -> Option<String> {
             let missing = body.networks.take()?.into_iter().map(|port| port.network).collect::<Vec<_>>();
             body.publish.clear();
             format!(
-                "it is on the network `default`, because at least one of its networks is missing: {}",
+                "the VM is on the network `default`, because at least one of its networks is missing: {}",
                 missing.join(", ")
             )
         }
@@ -53,7 +53,7 @@ pub fn without(body: &mut CreateVm, problem: &Problem) -> Option<String> {
         "ip" | "mac" => {
             let ports = body.networks.as_mut().filter(|ports| ports.iter().any(|port| port.mac.is_some()))?;
             ports.iter_mut().for_each(|port| (port.ip, port.mac) = (None, None));
-            "it gets new addresses: its own are taken".to_owned()
+            "the VM gets new addresses: its own are taken".to_owned()
         }
         _ => return None,
     };
