@@ -26,6 +26,7 @@ use uuid::Uuid;
 
 pub use self::server::caller::TOKEN_PREFIX;
 use self::server::problem::{Failure, render};
+pub use self::server::rights::is_listed as has_listed_roles;
 pub use self::server::timestamp;
 use self::server::{Traffic, edge, gate, openapi, problem};
 use crate::app::Shared;
@@ -85,16 +86,4 @@ fn routes() -> OpenApiRouter<Shared> {
         .merge(volumes::routes())
         .merge(access::routes())
         .merge(cells::routes())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::server::rights;
-
-    #[test]
-    fn every_route_has_a_row_in_the_table_of_roles() {
-        let document = super::document();
-        let missing: Vec<_> = document.paths.paths.keys().filter(|route| !rights::is_listed(route)).collect();
-        assert_eq!(missing, Vec::<&String>::new(), "see http/server/rights.rs");
-    }
 }

@@ -29,3 +29,11 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
         }
     }
 }
+
+// As a unit test, this would compile every handler a second time.
+#[test]
+fn every_route_has_a_row_in_the_table_of_roles() {
+    let routes = holm_node::http::document().paths.paths.into_keys();
+    let missing: Vec<_> = routes.filter(|route| !holm_node::http::has_listed_roles(route)).collect();
+    assert_eq!(missing, Vec::<String>::new(), "see http/server/rights.rs");
+}

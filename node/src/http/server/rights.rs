@@ -125,7 +125,6 @@ fn asks_for_all_projects(query: &str) -> bool {
 }
 
 /// Whether the table has a row for `route`.
-#[cfg(test)]
 pub fn is_listed(route: &str) -> bool {
     row(route).is_some()
 }
