@@ -24,7 +24,8 @@ pub async fn records(node: &Daemon) -> Vec<Value> {
 /// Saves a backup of the cluster in `dir`; returns its file, and that of its passphrase.
 pub async fn save(node: &Daemon, dir: &Path) -> [PathBuf; 2] {
     let snapshot = node.get("/v1/cluster/backup").await.expect(200).bytes;
-    let (sealed, _) = Backup::seal(&snapshot, SystemTime::now(), "a good one").expect("it can be saved");
+    let (sealed, _) =
+        Backup::seal_with_work(&snapshot, SystemTime::now(), "a good one", 8).expect("it can be saved");
     let files = [dir.join("backup"), dir.join("passphrase")];
     std::fs::write(&files[0], sealed).expect("a file can be written");
     std::fs::write(&files[1], "a good one\n").expect("a file can be written");

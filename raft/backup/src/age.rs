@@ -20,7 +20,7 @@ use crate::Error;
 pub(crate) const VERSION: &str = "age-encryption.org/v1\n";
 const LABEL: &[u8] = b"age-encryption.org/v1/scrypt";
 /// Binary logarithm of the work to derive a key: 128 MiB and about half a second.
-const WORK: u8 = 17;
+pub(crate) const WORK: u8 = 17;
 /// A file that asks for more is refused: it would take gigabytes.
 const MOST_WORK: u8 = 20;
 const CHUNK: usize = 64 << 10;
@@ -30,12 +30,12 @@ const NONCE: usize = 16;
 type FileKey = [u8; 16];
 
 /// Encrypts `plain` with `passphrase`.
-pub(crate) fn encrypt(plain: &[u8], passphrase: &str) -> Vec<u8> {
+pub(crate) fn encrypt(plain: &[u8], passphrase: &str, work: u8) -> Vec<u8> {
     let (file_key, salt, nonce): (FileKey, [u8; 16], [u8; NONCE]) = (random(), random(), random());
     let mut wrapped = file_key.to_vec();
-    let key = passphrase_key(passphrase, &salt, WORK);
+    let key = passphrase_key(passphrase, &salt, work);
     key.seal_in_place_append_tag(number(0, false), Aad::empty(), &mut wrapped).expect("a key is short");
-    let head = format!("{VERSION}-> scrypt {} {WORK}\n{}\n---", BASE64.encode(salt), BASE64.encode(&wrapped));
+    let head = format!("{VERSION}-> scrypt {} {work}\n{}\n---", BASE64.encode(salt), BASE64.encode(&wrapped));
     let mac = hmac::sign(&header_key(&file_key), head.as_bytes());
     let mut file = format!("{head} {}\n", BASE64.encode(mac)).into_bytes();
     file.extend_from_slice(&nonce);
@@ -152,7 +152,7 @@ mod tests {
     fn files_of_every_length_are_read_back() {
         for length in [0, 1, CHUNK - 1, CHUNK, CHUNK + 1, 2 * CHUNK] {
             let plain = vec![7; length];
-            assert_eq!(decrypt(&encrypt(&plain, "x"), "x").unwrap(), plain, "{length} bytes");
+            assert_eq!(decrypt(&encrypt(&plain, "x", WORK), "x").unwrap(), plain, "{length} bytes");
         }
     }
 

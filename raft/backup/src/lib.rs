@@ -47,6 +47,17 @@ impl Backup {
     /// # Errors
     /// If `snapshot`, an encoded state, cannot be read back.
     pub fn seal(snapshot: &[u8], taken_at: SystemTime, passphrase: &str) -> Result<(Vec<u8>, Self), Error> {
+        Self::seal_with_work(snapshot, taken_at, passphrase, age::WORK)
+    }
+
+    /// As [`Backup::seal`], with another binary logarithm of scrypt's work: for tests that open a backup many times.
+    #[doc(hidden)]
+    pub fn seal_with_work(
+        snapshot: &[u8],
+        taken_at: SystemTime,
+        passphrase: &str,
+        work: u8,
+    ) -> Result<(Vec<u8>, Self), Error> {
         let state = decode(snapshot)?;
         let seconds = taken_at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
         // The header has room until 2106.
@@ -54,7 +65,7 @@ impl Backup {
         let mut packed = GzBuilder::new().mtime(mtime).write(Vec::new(), Compression::default());
         packed.write_all(snapshot).expect("memory takes all bytes");
         let packed = packed.finish().expect("memory takes all bytes");
-        Ok((age::encrypt(&packed, passphrase), Self { taken_at: at(mtime), state }))
+        Ok((age::encrypt(&packed, passphrase, work), Self { taken_at: at(mtime), state }))
     }
 
     /// Reads and checks a backup.
