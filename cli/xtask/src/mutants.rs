@@ -233,6 +233,10 @@ impl Copy {
                 if name == "holm-jepsen" {
                     build.extend(["--bin", "holmd"]);
                 }
+                if name == "holm-raft-sim" {
+                    // With a test among the targets, Cargo chooses features as in the build of the tests, and reuses openraft.
+                    build.extend(["--test", "simulation"]);
+                }
                 process::show(&mut self.cargo(&build))?;
                 self.attempts(name, words)
             }
