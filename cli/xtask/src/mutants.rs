@@ -185,20 +185,19 @@ impl Copy {
         fs::create_dir_all(&copy.tree).with_context(|| format!("cannot make {}", copy.tree.display()))?;
         if !copy.build.exists() {
             take_dependencies(&folder.join("../debug"), &copy.build.join("debug"))?;
+            copy.renew()?;
+            // Cargo goes by the times of files: with the tree's own, crates that were taken over count as fresh here too.
+            for file in sources()? {
+                let modified = fs::metadata(root().join(&file))?.modified()?;
+                fs::File::open(copy.tree.join(&file))?.set_modified(modified)?;
+            }
         }
         Ok(copy)
     }
 
     /// Makes the copy equal to the tree, without touching files that are equal already.
     fn renew(&self) -> anyhow::Result<()> {
-        let mut git = Command::new("git");
-        git.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]).current_dir(root());
-        let listed = process::capture(&mut git)?;
-        let files: BTreeSet<PathBuf> = listed
-            .split('\0')
-            .filter(|name| !name.is_empty() && root().join(name).is_file())
-            .map(PathBuf::from)
-            .collect();
+        let files = sources()?;
         remove_others(&self.tree, &self.tree, &files)?;
         for file in &files {
             let (from, to) = (root().join(file), self.tree.join(file));
@@ -288,6 +287,18 @@ fn remove_others(tree: &Path, folder: &Path, files: &BTreeSet<PathBuf>) -> anyho
     Ok(())
 }
 
+/// The files of the tree that git does not ignore.
+fn sources() -> anyhow::Result<BTreeSet<PathBuf>> {
+    let mut git = Command::new("git");
+    git.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]).current_dir(root());
+    let listed = process::capture(&mut git)?;
+    Ok(listed
+        .split('\0')
+        .filter(|name| !name.is_empty() && root().join(name).is_file())
+        .map(PathBuf::from)
+        .collect())
+}
+
 /// Links the compiled dependencies, which take minutes to build. Cargo checks each and compiles the missing ones.
 fn take_dependencies(from: &Path, to: &Path) -> anyhow::Result<()> {
     for part in ["deps", "build", ".fingerprint"] {
@@ -297,6 +308,13 @@ fn take_dependencies(from: &Path, to: &Path) -> anyhow::Result<()> {
         let others: Vec<_> =
             others.filter(|path| !is_ours(&path.file_name().unwrap_or_default().to_string_lossy())).collect();
         fs::create_dir_all(to.join(part))?;
+        // Few bugs are in the model. It is copied, not linked, since those bugs write it again.
+        for entry in fs::read_dir(from.join(part))?.flatten() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            if name.starts_with("libholm_model-") || name.starts_with("holm-model-") {
+                process::show(Command::new("cp").arg("--archive").arg(entry.path()).arg(to.join(part)))?;
+            }
+        }
         for some in others.chunks(1_000) {
             // Cargo writes fingerprints in place, so those are copied.
             let mut cp = Command::new("cp");
