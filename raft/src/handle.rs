@@ -201,6 +201,12 @@ impl Handle {
         self.core.status.subscribe()
     }
 
+    /// Waits until removed nodes have left Raft's membership, for `limit` at most. Returns whether none of them votes: until
+    /// then, a majority may need their machines.
+    pub fn await_removals(&self, limit: Duration) -> BoxFuture<'_, bool> {
+        self.core.await_removals(limit).boxed()
+    }
+
     /// Hands leadership to `to`, or to the voter with the longest log; returns the new leader.
     ///
     /// # Errors

@@ -491,7 +491,12 @@ fn rebalances_are_printed_in_all_formats() {
 
 #[test]
 fn deletions_are_printed_in_all_formats() {
-    insta::assert_snapshot!(all_formats(&[Deleted { id: id(0x17).to_string(), name: None, revision: 50 }]));
+    insta::assert_snapshot!(all_formats(&[Deleted {
+        id: id(0x17).to_string(),
+        name: None,
+        revision: 50,
+        warnings: Vec::new()
+    }]));
 }
 
 #[test]

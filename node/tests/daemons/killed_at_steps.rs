@@ -64,9 +64,10 @@ async fn join_token(daemon: &Daemon) -> String {
 
 /// Removes a node; whether no trace of it is left.
 async fn remove(member: &Daemon, name: &str) -> Option<bool> {
-    let status = write(member, Method::DELETE, &format!("/v1/nodes/{name}"), Value::Null).await?;
+    let answer = member.try_send(Method::DELETE, &format!("/v1/nodes/{name}"), &[], "".into()).await.ok()?;
+    let votes = answer.json["hint"].to_string().contains("still votes");
     let members = member.try_get("/v1/cluster").await?.json["members"].clone();
-    Some(status == StatusCode::NOT_FOUND && members.as_array()?.len() == 1)
+    Some(answer.status == StatusCode::NOT_FOUND && !votes && members.as_array()?.len() == 1)
 }
 
 /// The names in the list of nodes.

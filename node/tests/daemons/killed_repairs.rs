@@ -23,7 +23,7 @@ async fn make_vm(node: &Daemon, name: &str) {
     node.until_status(name, "ACTIVE").await;
 }
 
-async fn until_both_vote(node: &Daemon) {
+pub async fn until_both_vote(node: &Daemon) {
     node.until("both vote", async |node| {
         let members = node.try_get("/v1/cluster").await?.json["members"].clone();
         let roles: Vec<_> = members.as_array()?.iter().filter_map(|member| member["role"].as_str()).collect();

@@ -35,6 +35,7 @@ mod placement_cluster;
 mod placement_crowd;
 mod recover;
 mod refusals;
+mod removal;
 mod repair;
 mod rotation;
 mod steering;

@@ -163,6 +163,24 @@ async fn ask_around(core: &Core) {
 }
 
 impl Core {
+    /// Waits until removed nodes have left Raft's membership, for `limit` at most. Returns whether none of them votes.
+    pub(crate) async fn await_removals(&self, limit: Duration) -> bool {
+        let deadline = Instant::now() + limit;
+        loop {
+            let (published, metrics) = (self.state(), self.metrics());
+            let (state, membership) = (&published.state, metrics.membership_config.membership());
+            let is_removed =
+                |id: u64| node_id(id) <= state.last_node_id && !state.nodes.contains_key(&node_id(id));
+            let votes = membership.voter_ids().any(is_removed);
+            // A learner leaves only after the change of voters is committed, and never hears of its own leaving.
+            let learns = membership.learner_ids().any(|id| is_removed(id) && id != metrics.id);
+            if !(votes || learns) || Instant::now() >= deadline {
+                return !votes;
+            }
+            sleep(PACE).await;
+        }
+    }
+
     /// The address at which the cluster looks for this node, if the node has moved from there.
     pub(crate) fn moved_from(&self) -> Option<String> {
         let published = self.state();

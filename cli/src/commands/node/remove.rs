@@ -8,6 +8,7 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output::record::name_among_all;
+use crate::output::warn;
 
 pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let query = RemoveNodeQuery { confirm_node_off: typed.confirm_node_off };
@@ -17,6 +18,7 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let vms: Vec<Vm> =
         if typed.confirm_node_off { cx.client.list("/v1/vms", &query).await? } else { Vec::new() };
     let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), &look).await?;
+    warn(&deleted.warnings);
     let lost: Vec<_> = vms.iter().map(|vm| name_among_all(&vm.project, &vm.name)).collect();
     let lost = match lost.as_slice() {
         [] => String::new(),

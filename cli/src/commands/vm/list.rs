@@ -90,7 +90,12 @@ fn changes(format: Format, shown: &mut BTreeMap<String, Vm>, vms: Vec<Vm>) -> St
         }
     }
     for (id, vm) in shown.iter().filter(|(id, _)| !now.contains_key(*id)) {
-        let gone = Deleted { id: id.clone(), name: Some(vm.name.clone()), revision: vm.revision };
+        let gone = Deleted {
+            id: id.clone(),
+            name: Some(vm.name.clone()),
+            revision: vm.revision,
+            warnings: Vec::new(),
+        };
         text += &match format {
             Format::Table => format!("{:<24}  gone\n", vm.name),
             Format::Json => json_line(&gone),

@@ -1,6 +1,7 @@
 //! `/v1/nodes`: list, show, cordon, change, remove. Nodes are added by `holmd join`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -17,6 +18,11 @@ use crate::http::server::{
     Answer, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Named, Project, Query,
     Record, Result, ShowRequest, View, WriteHeaders, change,
 };
+
+/// How long a removal waits for the node to lose its vote; `holm` waits five seconds for an answer.
+const LEAVING: Duration = Duration::from_secs(3);
+const STILL_VOTES: &str = "a removed node still votes, and a majority may need it: leave its machine on, start the nodes that \
+                           are down, and repeat the removal on a member until this message is gone";
 
 pub fn routes() -> OpenApiRouter<Shared> {
     OpenApiRouter::new().routes(routes!(list)).routes(routes!(show, patch, remove))
@@ -111,12 +117,23 @@ fn refuse_duplicates<'a>(
     params(("node" = String, Path, description = "Name or id"), RemoveNodeQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
 async fn remove(
+    State(app): State<Shared>,
     Query(query): Query<RemoveNodeQuery>,
     request: DeleteRequest<Node>,
 ) -> Result<Answer<Deleted>> {
     request.intent.refuse_if_match()?;
     let confirm_node_off = query.confirm_node_off;
-    request.perform(|node, _| Command::RemoveNode(command::RemoveNode { node, confirm_node_off })).await
+    let mut outcome =
+        request.perform(|node, _| Command::RemoveNode(command::RemoveNode { node, confirm_node_off })).await;
+    // People switch the machine off when they read the answer, also the answer to a repeated request.
+    let is_gone = outcome.as_ref().err().is_none_or(|failure| failure.code == Code::NotFound);
+    if is_gone && !app.raft.await_removals(LEAVING).await {
+        match &mut outcome {
+            Ok(answer) => answer.body.warnings.push(STILL_VOTES.to_owned()),
+            Err(failure) => failure.hint = Some(STILL_VOTES.to_owned()),
+        }
+    }
+    outcome
 }
 
 /// A node by name or id.
