@@ -73,11 +73,12 @@ pub struct Explain {
 }
 
 #[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("size").args(["flavor", "memory_mib"]).required(true).multiple(true))]
 pub struct Create {
     /// 1 to 63 letters, digits, `-`, `_` and `.`; begins with a letter or a digit, and is not a number or a UUID.
     pub name: String,
     /// Name or id of a flavor, which sets the VM's sizes; not needed with --memory.
-    #[arg(long, required_unless_present = "memory_mib")]
+    #[arg(long)]
     pub flavor: Option<String>,
     /// The VM's memory, in place of the flavor's.
     #[arg(long = "memory", visible_alias = "memory-mib", value_name = "SIZE", value_parser = memory_mib)]

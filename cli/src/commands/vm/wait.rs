@@ -85,12 +85,14 @@ async fn bounded(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Op
         _ => status(&last),
     };
     let explain = if last.status == VmStatus::Build { "explain" } else { "show" };
+    let next = if fits_nowhere(&last) {
+        "the VM stays queued, and starts only if a node gets room for it"
+    } else {
+        "the cluster still carries out the request"
+    };
     Err(Error::OutcomeUnknown {
         detail: format!("VM `{}`: {ended}; its present state: {pending}", last.name),
-        hint: Some(format!(
-            "the cluster still carries out the request; check with `holm vm {explain} {}`",
-            last.name
-        )),
+        hint: Some(format!("{next}; check with `holm vm {explain} {}`", last.name)),
     })
 }
 

@@ -140,7 +140,7 @@ impl From<Reason> for Failure {
                 new(Code::InUse).hint("first remove these nodes from the aggregate")
             }
             Reason::InUse { kind: Kind::Node, .. } => new(Code::InUse).hint(
-                "drain it and delete the VMs that stay; if the machine is off for good, `holm node remove \
+                "move these VMs away with `holm node drain NODE`, and delete the VMs that stay; if the machine is off for good, `holm node remove \
                  --confirm-node-off` (`?confirm_node_off=true`) gives them up",
             ),
             Reason::InUse { kind: Kind::Zone | Kind::Label, .. } => new(Code::InUse)
