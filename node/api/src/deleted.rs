@@ -11,7 +11,7 @@ pub struct Deleted {
     pub name: Option<String>,
     /// Revision at which the delete was accepted.
     pub revision: u64,
-    /// What is not finished yet. Left out when all is well.
+    /// Steps of the deletion that are not finished yet. Left out when all is well.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
