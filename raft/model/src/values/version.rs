@@ -12,9 +12,10 @@
 //! | 3 | 4 | the certificate authority, node keys, join tokens and access tokens |
 //! | 4 | 5 | the repair of a cluster, and new keys for it |
 //! | 5 | 6 | cells |
+//! | 6 | 7 | restores that the cluster tracks |
 
 /// The highest cluster version that this binary knows, and the version of new clusters that it creates.
-pub const CLUSTER_VERSION: u32 = 5;
+pub const CLUSTER_VERSION: u32 = 6;
 
 /// The highest rules by which apply judges. Every entry names its rules and is always judged by them, so that a replica
 /// that replays the log reaches the same state as a replica that restored a snapshot. A rule that refuses more than a
@@ -28,7 +29,8 @@ pub const CLUSTER_VERSION: u32 = 5;
 /// | 4 | Cluster version 3. |
 /// | 5 | Cluster version 4. |
 /// | 6 | Cluster version 5. |
-pub const RULES: u32 = 6;
+/// | 7 | Cluster version 6. |
+pub const RULES: u32 = 7;
 
 /// The rules that a leader writes into the entries of a cluster of `version`.
 pub const fn rules_of(version: u32) -> u32 {
@@ -37,6 +39,7 @@ pub const fn rules_of(version: u32) -> u32 {
         2 => 3,
         3 => 4,
         4 => 5,
+        5 => 6,
         _ => RULES,
     }
 }
@@ -48,6 +51,7 @@ pub const fn version_of(rules: u32) -> u32 {
         3 => 2,
         4 => 3,
         5 => 4,
+        6 => 5,
         _ => CLUSTER_VERSION,
     }
 }
