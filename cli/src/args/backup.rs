@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct Backup {
-    /// The file to write, which replaces an earlier one once it is complete; in a directory it gets a name with the time.
+    /// The file to write, which replaces an earlier one once it is complete; in a directory it gets a name with the time and a number.
     #[arg(required = true)]
     pub file: Option<PathBuf>,
     /// In a directory: keep so many backups of this cluster, and delete older ones.

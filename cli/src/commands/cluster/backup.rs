@@ -1,23 +1,24 @@
 //! `holm cluster backup`
 
+mod series;
+
 use std::fs;
 use std::io;
 use std::path::Path;
 use std::time::SystemTime;
 
 use holm_backup::{Backup, passphrase};
+use uuid::Uuid;
 
+use self::series::Series;
 use crate::args::Global;
 use crate::args::backup;
 use crate::client::body::next_bytes;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::Output;
 use crate::output::record::backup::Content;
+use crate::output::{self, Output};
 use crate::store::{Directory, Store};
-
-/// The end of the name of each backup in a directory.
-const SUFFIX: &str = ".holm";
 
 /// Saves the cluster's state to `path`, a file or a directory, of which `keep` files stay.
 pub async fn save(
@@ -43,14 +44,29 @@ pub async fn save(
     let now = SystemTime::now();
     let (sealed, backup) =
         Backup::seal(&snapshot, now, &passphrase).map_err(|error| unusable(path, &error))?;
-    let name = backup.state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default();
-    let file = if is_dir { path.join(file_name(&name, now)) } else { path.to_owned() };
+    let (name, id) = identity(&backup);
+    let series =
+        is_dir.then(|| Series::read(path, &name, id)).transpose().map_err(Error::file("read", path))?;
+    let file = series.as_ref().map_or_else(|| path.to_owned(), |series| path.join(series.next_name(now)));
     replace(&file, &sealed)?;
-    if let Some(keep) = keep {
-        delete_older(path, &name, keep as usize).map_err(Error::file("delete older backups in", path))?;
-    }
     let content = Content::of(&backup, &file, sealed.len());
-    cx.output.done(&content, &format!("saved {}", content.sentence()))
+    cx.output.done(&content, &format!("saved {}", content.sentence()))?;
+    if let (Some(series), Some(keep)) = (series, keep) {
+        let inspect = |bytes: &[u8]| {
+            let backup = Backup::open(bytes, &passphrase).map_err(|error| error.to_string())?;
+            let position = (backup.state.generation(), backup.state.revision.0);
+            Ok(series::Inspected { cluster: identity(&backup).1, position })
+        };
+        let warnings =
+            series.prune(keep as usize, inspect).map_err(Error::file("delete older backups in", path))?;
+        warnings.iter().for_each(|warning| output::note(&format!("warning: {warning}")));
+    }
+    Ok(())
+}
+
+/// The name and id of the cluster in a backup.
+fn identity(backup: &Backup) -> (String, Uuid) {
+    backup.state.cluster.as_ref().map(|cluster| (cluster.name.clone(), cluster.id.0)).unwrap_or_default()
 }
 
 /// Refuses to write where a directory was meant, and over a file that is no backup.
@@ -68,26 +84,6 @@ fn check_is_ours(file: &Path) -> Result<(), Error> {
             "name another file",
         )),
     }
-}
-
-/// `plant-2027-01-31T020000Z.holm`: names sort by time, and are allowed on every file system.
-fn file_name(cluster: &str, at: SystemTime) -> String {
-    let at = humantime::format_rfc3339_seconds(at).to_string().replace(':', "");
-    format!("{cluster}-{at}{SUFFIX}")
-}
-
-/// Deletes the oldest backups of `cluster` in `dir`, so that `keep` are left.
-fn delete_older(dir: &Path, cluster: &str, keep: usize) -> io::Result<()> {
-    let length = file_name(cluster, SystemTime::UNIX_EPOCH).len();
-    let is_one = |name: &String| {
-        name.len() == length && name.starts_with(&format!("{cluster}-")) && name.ends_with(SUFFIX)
-    };
-    let names = fs::read_dir(dir)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
-    let mut names: Vec<String> = names.collect::<io::Result<_>>()?;
-    names.retain(is_one);
-    names.sort_unstable();
-    let older = names.len().saturating_sub(keep);
-    names[..older].iter().try_for_each(|name| fs::remove_file(dir.join(name)))
 }
 
 /// Checks a backup, without a cluster.
@@ -120,35 +116,4 @@ fn replace(file: &Path, bytes: &[u8]) -> Result<(), Error> {
         upload.finish()
     });
     written.map_err(Error::file("write", file))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-
-    #[test]
-    fn oldest_backups_of_the_cluster_are_deleted_and_nothing_else() {
-        let dir = tempfile::tempdir().unwrap();
-        let at = |day: u64| SystemTime::UNIX_EPOCH + Duration::from_secs(1_800_000_000 + day * 86_400);
-        assert_eq!(file_name("plant", at(0)), "plant-2027-01-15T080000Z.holm");
-        for day in 0..5 {
-            replace(&dir.path().join(file_name("plant", at(day))), b"x").unwrap();
-        }
-        for other in ["plant-notes.holm", "plant-b-2027-01-15T080000Z.holm"] {
-            fs::write(dir.path().join(other), "x").unwrap();
-        }
-        delete_older(dir.path(), "plant", 2).unwrap();
-        let mut left: Vec<_> =
-            fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
-        left.sort();
-        let expected = [
-            "plant-2027-01-18T080000Z.holm",
-            "plant-2027-01-19T080000Z.holm",
-            "plant-b-2027-01-15T080000Z.holm",
-            "plant-notes.holm",
-        ];
-        assert_eq!(left, expected);
-    }
 }
