@@ -7,6 +7,7 @@ mod s3;
 use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 pub use self::directory::Directory;
 use self::s3::Bucket;
@@ -14,6 +15,23 @@ use crate::error::Error;
 
 /// Beginning of the places that are buckets.
 const S3: &str = "s3://";
+
+/// Unfinished work that has not changed for this long belongs to a command that has ended.
+pub const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
+
+/// A file in a listing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct File {
+    pub name: String,
+    pub bytes: u64,
+    /// By the store's clock. Compare it only with other times from the same store.
+    pub modified: Option<SystemTime>,
+}
+
+/// Whether work that last changed at `changed` is abandoned. Both times must come from the store's clock.
+pub fn is_abandoned(changed: SystemTime, now: SystemTime) -> bool {
+    now.duration_since(changed).is_ok_and(|idle| idle > ABANDONED_AFTER)
+}
 
 /// What can be done at a place. Names of files have `/` between their parts. All calls may wait.
 pub trait Store: Send + Sync {
@@ -23,9 +41,9 @@ pub trait Store: Send + Sync {
     /// Reads a file.
     fn open(&self, name: &str) -> io::Result<Box<dyn Read + Send>>;
 
-    /// Names and sizes of all files whose names begin with `folder` and `/`, or of all if it is empty. What a command left that
+    /// All files whose names begin with `folder` and `/`, or of all if it is empty. What a command left that
     /// was ended is among them, under names that nobody asks for.
-    fn list(&self, folder: &str) -> io::Result<Vec<(String, u64)>>;
+    fn list(&self, folder: &str) -> io::Result<Vec<File>>;
 
     /// Deletes everything in a folder.
     fn delete(&self, folder: &str) -> io::Result<()>;

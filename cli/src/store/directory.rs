@@ -4,17 +4,15 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::SystemTime;
 
 use uuid::Uuid;
 
-use super::{Store, Upload};
+use super::{Store, Upload, is_abandoned};
 use crate::error::Error;
 
 /// The end of the names of files that are not whole.
 const UNFINISHED: &str = ".unfinished";
-/// An unfinished file that has not changed for this time is from a command that was ended.
-const CUT_OFF_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 pub struct Directory(PathBuf);
 
@@ -29,18 +27,26 @@ impl Directory {
         }
     }
 
-    fn collect(&self, folder: &Path, found: &mut Vec<(String, u64)>) -> io::Result<()> {
+    fn collect(&self, folder: &Path, found: &mut Vec<super::File>) -> io::Result<()> {
         let entries = match fs::read_dir(folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             entries => entries?,
         };
         for entry in entries {
             let entry = entry?;
-            let (path, meta) = (entry.path(), entry.metadata()?);
+            let (path, meta) = match entry.metadata() {
+                // Another command has renamed or deleted the file meanwhile.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                meta => (entry.path(), meta?),
+            };
             if meta.is_dir() {
                 self.collect(&path, found)?;
             } else if let Some(name) = path.strip_prefix(&self.0).ok().and_then(Path::to_str) {
-                found.push((name.to_owned(), meta.len()));
+                found.push(super::File {
+                    name: name.to_owned(),
+                    bytes: meta.len(),
+                    modified: meta.modified().ok(),
+                });
             }
         }
         Ok(())
@@ -53,12 +59,14 @@ impl Store for Directory {
         let folder = path.parent().unwrap_or(&self.0).to_owned();
         // User data and disks are for their owner alone.
         DirBuilder::new().recursive(true).mode(0o700).create(&folder)?;
-        remove_cut_off(&folder, &path);
         // Another command may write the same file.
         let mut unfinished = path.clone().into_os_string();
         unfinished.push(format!(".{}{UNFINISHED}", Uuid::new_v4()));
         let unfinished = PathBuf::from(unfinished);
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished)?;
+        if let Ok(now) = file.metadata().and_then(|meta| meta.modified()) {
+            remove_cut_off(&folder, &path, now);
+        }
         Ok(Box::new(Unfinished { file, unfinished, path, root: self.0.clone() }))
     }
 
@@ -66,14 +74,17 @@ impl Store for Directory {
         Ok(Box::new(File::open(self.0.join(name))?))
     }
 
-    fn list(&self, folder: &str) -> io::Result<Vec<(String, u64)>> {
+    fn list(&self, folder: &str) -> io::Result<Vec<super::File>> {
         let mut found = Vec::new();
         self.collect(&self.0.join(folder), &mut found)?;
         Ok(found)
     }
 
     fn delete(&self, folder: &str) -> io::Result<()> {
-        fs::remove_dir_all(self.0.join(folder))
+        match fs::remove_dir_all(self.0.join(folder)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
     }
 
     fn show(&self, name: &str) -> String {
@@ -82,15 +93,15 @@ impl Store for Directory {
 }
 
 /// Removes what earlier commands left of the file at `path` when they were ended.
-fn remove_cut_off(folder: &Path, path: &Path) {
+fn remove_cut_off(folder: &Path, path: &Path, now: SystemTime) {
     let Some(name) = path.file_name().map(|name| format!("{}.", name.display())) else { return };
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let found = entry.file_name();
         let found = found.to_string_lossy();
-        let is_silent = || entry.metadata()?.modified()?.elapsed().map_err(io::Error::other);
+        let changed = || entry.metadata()?.modified();
         if found.starts_with(&name)
             && found.ends_with(UNFINISHED)
-            && is_silent().is_ok_and(|silent| silent > CUT_OFF_AFTER)
+            && changed().is_ok_and(|changed| is_abandoned(changed, now))
         {
             // What cannot be removed only takes room.
             let _ = fs::remove_file(entry.path());
@@ -135,9 +146,8 @@ impl Drop for Unfinished {
 
 #[cfg(test)]
 mod tests {
-    use std::time::SystemTime;
-
     use super::*;
+    use crate::store::ABANDONED_AFTER;
 
     #[test]
     fn file_is_there_when_it_is_finished_and_gone_when_it_is_not() {
@@ -147,10 +157,11 @@ mod tests {
         upload.write_all(b"all").expect("written");
         assert!(store.open("web/1/disk").is_err(), "nobody takes it for whole");
         upload.finish().expect("finished");
-        assert_eq!(store.list("web").expect("list"), [("web/1/disk".to_owned(), 3)]);
+        let listed = store.list("web").expect("list").into_iter().map(|file| (file.name, file.bytes));
+        assert_eq!(listed.collect::<Vec<_>>(), [("web/1/disk".to_owned(), 3)]);
         drop(store.create("web/1/other").expect("begun"));
         assert_eq!(fs::read_dir(dir.path().join("web/1")).expect("list").count(), 1);
-        let long_ago = SystemTime::now() - 2 * CUT_OFF_AFTER;
+        let long_ago = SystemTime::now() - 2 * ABANDONED_AFTER;
         for (name, changed) in [("disk.a.unfinished", long_ago), ("disk.b.unfinished", SystemTime::now())] {
             let file = File::create(dir.path().join("web/1").join(name)).expect("made");
             file.set_modified(changed).expect("an old file");

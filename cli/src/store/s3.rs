@@ -11,7 +11,7 @@ use ureq::http::{Response, StatusCode};
 use ureq::tls::{RootCerts, TlsConfig};
 use ureq::{Agent, Body};
 
-use super::{Store, Upload};
+use super::{File, Store, Upload};
 use crate::error::Error;
 
 /// How long a signature is valid; a store may be slow to take a part.
@@ -175,7 +175,7 @@ impl Store for Bucket {
         Ok(Box::new(answer.into_body().into_reader()))
     }
 
-    fn list(&self, folder: &str) -> io::Result<Vec<(String, u64)>> {
+    fn list(&self, folder: &str) -> io::Result<Vec<File>> {
         let store = &self.0;
         let prefix = if folder.is_empty() { store.prefix.clone() } else { store.key(&format!("{folder}/")) };
         let (mut found, mut next) = (Vec::new(), None::<String>);
@@ -188,7 +188,11 @@ impl Store for Bucket {
             let text = store.text(&action, &[])?;
             let page = ListObjectsV2::parse_response(&text).map_err(io::Error::other)?;
             let name = |key: &str| key.strip_prefix(&store.prefix).map(str::to_owned);
-            found.extend(page.contents.iter().filter_map(|of| Some((name(&of.key)?, of.size.unwrap_or(0)))));
+            found.extend(page.contents.iter().filter_map(|object| {
+                let modified =
+                    object.last_modified.as_deref().and_then(|at| humantime::parse_rfc3339(at).ok());
+                Some(File { name: name(&object.key)?, bytes: object.size.unwrap_or(0), modified })
+            }));
             match page.next_continuation_token {
                 Some(token) => next = Some(token),
                 None => return Ok(found),
@@ -199,8 +203,8 @@ impl Store for Bucket {
     fn delete(&self, folder: &str) -> io::Result<()> {
         let mut names = self.list(folder)?;
         // The record goes first: without it, the rest is no backup.
-        names.sort_by_key(|(name, _)| !name.ends_with(".json"));
-        for (name, _) in names {
+        names.sort_by_key(|file| !file.name.ends_with(".json"));
+        for File { name, .. } in names {
             let key = self.0.key(&name);
             self.0.ask(&self.0.bucket.delete_object(Some(&self.0.credentials), &key), &[])?;
         }

@@ -298,3 +298,29 @@ fn backup_of_the_cluster_replaces_no_other_file_and_makes_none_for_a_directory()
     }
     assert_eq!(fs::read(path("letter.doc")).expect("it is there"), b"dear");
 }
+
+#[test]
+fn backup_dated_in_the_future_is_neither_the_latest_nor_kept_longer() {
+    let Some(site) = Site::new() else { return };
+    let place = site.path("usb");
+    fs::create_dir(&place).expect("a directory can be made");
+    let first = site.backup(&place, &[]);
+    let future = Path::new(&place).join("web/2099-01-01T020000.000Z");
+    fs::rename(first, &future).expect("a folder can be renamed");
+    let record = future.join("vm.json");
+    let mut kept: Value = serde_json::from_slice(&fs::read(&record).expect("a record")).expect("it is JSON");
+    kept["taken_at"] = "2099-01-01T02:00:00.000Z".into();
+    fs::write(record, kept.to_string()).expect("a file can be written");
+
+    site.write_disk("web", "newer data");
+    site.backup(&place, &[]);
+    site.dev.good(&["vm", "restore", &format!("{place}/web"), "--name", "copy"]);
+    site.assert_disk("copy", "newer data");
+
+    let image = fs::read_dir(site.path("usb/images")).expect("a folder").next().expect("an image");
+    let image = image.expect("it is listed").path();
+    fs::write(&image, "truncated").expect("a file can be written");
+    let latest = site.backup(&place, &["--keep", "1"]);
+    assert!(Path::new(&latest).exists() && !future.exists());
+    assert_eq!(fs::metadata(image).expect("the image was saved again").len(), 1 << 20);
+}

@@ -6,17 +6,22 @@
 //! PLACE/images/SHA256                              what VMs there were made from, for another cluster
 //! ```
 
+pub mod catalog;
 pub mod images;
 pub mod kept;
 mod receive;
+mod retention;
+#[cfg(test)]
+mod tests;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
 use holm_api::{Vm, VmListQuery, VmStatus};
 
-use self::kept::{Kept, folder_of, group_of, prune};
+use self::catalog::Catalog;
+use self::kept::{Kept, group_of};
+use self::receive::Received;
 use crate::args::vm_backup::Backup;
 use crate::client::path;
 use crate::commands::Context;
@@ -35,19 +40,22 @@ pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
     if vms.is_empty() {
         return cx.output.nothing("there are no VMs");
     }
-    let mut images = images::known(&store).await?;
+    // A store that cannot be used is reported before any guest is paused.
+    let probed = Arc::clone(&store);
+    blocking(move || probed.list(images::FOLDER).map_err(cannot("read", &*probed, ""))).await?;
     let mut failed: Option<Error> = None;
     // A VM that cannot be saved keeps no other from it: each error is printed, the last one at the end.
     for vm in &vms {
         let name = &vm.shown;
-        let error = match save(cx, &store, vm, typed, &mut images).await {
-            Ok(saved) => {
+        let error = match save(cx, &store, vm, typed).await {
+            Ok((saved, not_pruned)) => {
                 saved
                     .left_out
                     .iter()
                     .for_each(|what| output::note(&format!("warning: VM {name}: not in its backup: {what}")));
                 cx.output.done(&saved, &saved.sentence())?;
-                continue;
+                let Some(error) = not_pruned else { continue };
+                error.about(&format!("VM {name} was saved, but --keep failed"))
             }
             Err(error) => error.about(&format!("VM {name} was not saved")),
         };
@@ -78,22 +86,22 @@ async fn all(cx: &Context, all_projects: bool) -> Result<Vec<Chosen>, Error> {
     Ok(vms.into_iter().map(chosen).collect())
 }
 
+/// Saves one VM. The error beside the result is that of `--keep`.
 async fn save(
     cx: &Context,
     store: &Arc<dyn Store>,
     vm: &Chosen,
     typed: &Backup,
-    images: &mut BTreeSet<String>,
-) -> Result<SavedVm, Error> {
+) -> Result<(SavedVm, Option<Error>), Error> {
     let begin = Instant::now();
     let target = path::of("vms", &vm.key, &format!("/backup?max_pause_s={}", seconds(typed.max_pause)?))?;
     let response = cx.client.open(&target).await?;
-    let (backup, disk) = receive::receive(response, &vm.shown, store).await?;
-    images::save(cx, store, &backup.images, typed.all_projects, images).await?;
-    let folder = folder_of(&backup);
+    let received = receive::receive(response, &vm.shown, store).await?;
+    let Received { backup, folder, disk } = &received;
+    images::save(cx, store, &backup.images, typed.all_projects).await?;
     let saved = SavedVm {
         vm: backup.vm.name.clone(),
-        place: store.show(&folder),
+        place: store.show(folder),
         disk_bytes: backup.disk_bytes,
         saved_bytes: disk.as_ref().map(|disk| disk.bytes),
         took_ms: 0,
@@ -101,21 +109,27 @@ async fn save(
         left_out: backup.left_out.clone(),
     };
     let (store, keep) = (Arc::clone(store), typed.keep);
-    blocking(move || {
-        let id = backup.id;
-        let group = group_of(&backup);
-        Kept { backup, disk }.write(&*store, &folder).map_err(cannot("write", &*store, &folder))?;
-        match keep {
-            Some(keep) => prune(&*store, &group, id, keep as usize).map_err(cannot(
-                "delete older backups in",
-                &*store,
-                &group,
-            )),
-            None => Ok(()),
-        }
-    })
-    .await?;
-    Ok(SavedVm { took_ms: u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX), ..saved })
+    let not_pruned = blocking(move || commit(&*store, received, keep)).await?;
+    let took_ms = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
+    Ok((SavedVm { took_ms, ..saved }, not_pruned))
+}
+
+/// Writes the record, which completes the backup, and applies `--keep`. Returns the error of the latter, if any.
+fn commit(store: &dyn Store, received: Received, keep: Option<u32>) -> Result<Option<Error>, Error> {
+    let Received { backup, folder, disk } = received;
+    let group = group_of(&backup);
+    // Only backups that existed before this one can be deleted, so two commands never delete each other's result.
+    let earlier = Catalog::read(store, &group).map_err(cannot("read", store, &group))?;
+    let kept = Kept { backup, disk, order: Some(earlier.next_order()) };
+    let files = store.list(&folder).map_err(cannot("read", store, &folder))?;
+    if let Some(damage) = catalog::damage(&kept, &folder, &files) {
+        let hint = Some("check the store, and run the command again".to_owned());
+        return Err(Error::Failed { detail: format!("{}: {damage}", store.show(&folder)), hint });
+    }
+    kept.write(store, &folder).map_err(cannot("write", store, &folder))?;
+    let Some(keep) = keep else { return Ok(None) };
+    let pruned = retention::prune(store, &earlier, &kept, &folder, keep as usize);
+    Ok(pruned.map_err(cannot("delete older backups in", store, &group)).err())
 }
 
 /// The `map_err` of work in a store.

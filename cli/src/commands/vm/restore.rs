@@ -13,7 +13,8 @@ use holm_api::{CreateVm, Deleted, Vm, VmStatus};
 use hyper::Method;
 use tokio::sync::mpsc;
 
-use super::backup::kept::{DISK, Kept, folders, join};
+use super::backup::catalog::Catalog;
+use super::backup::kept::{DISK, Kept, join};
 use super::backup::{blocking, cannot};
 use super::wait::{self, Goal};
 use crate::args::vm_backup::Restore;
@@ -113,26 +114,23 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
 /// Opens the backup at `place`, or the latest in it.
 fn find(place: &str) -> Result<Found, Error> {
     let store = store::open(place)?;
-    let (whole, _) = folders(&*store, "").map_err(cannot("read", &*store, ""))?;
-    let is_one =
-        store.list("").is_ok_and(|files| files.iter().any(|(name, _)| name == super::backup::kept::RECORD));
-    let root = store::above(place, if is_one { 2 } else { 1 });
-    let folder = match (is_one, whole.iter().rfind(|folder| !folder.contains('/'))) {
-        (true, _) => String::new(),
-        (false, Some(latest)) => latest.clone(),
-        (false, None) => {
-            let hint = match whole.first() {
-                Some(one) => format!("name the VM's folder: `holm vm restore {}`", store.show(group(one))),
-                None => {
-                    "`holm vm backup NAME --to PLACE` makes one; a folder without `vm.json` is incomplete"
-                        .to_owned()
-                }
-            };
-            return Err(Error::Failed { detail: format!("there is no backup in {place}"), hint: Some(hint) });
-        }
+    let catalog = Catalog::read(&*store, "").map_err(cannot("read", &*store, ""))?;
+    let (latest, warnings) = catalog.latest(&*store, |_| true);
+    warnings.iter().for_each(|warning| output::note(&format!("warning: {warning}")));
+    let Some(latest) = latest else {
+        let hint = match catalog.deeper.first() {
+            Some(one) => format!("name the VM's folder: `holm vm restore {}`", store.show(group(one))),
+            None => "`holm vm backup NAME --to PLACE` makes one; a folder without `vm.json` is incomplete"
+                .to_owned(),
+        };
+        let usable = if warnings.is_empty() { "" } else { " that can be restored" };
+        return Err(Error::Failed {
+            detail: format!("there is no backup in {place}{usable}"),
+            hint: Some(hint),
+        });
     };
-    let kept = Kept::read(&*store, &folder).map_err(cannot("read the backup in", &*store, &folder))?;
-    Ok(Found { root, store, folder, kept })
+    let root = store::above(place, if latest.folder.is_empty() { 2 } else { 1 });
+    Ok(Found { root, store, folder: latest.folder.clone(), kept: latest.kept.clone() })
 }
 
 fn group(folder: &str) -> &str {

@@ -1,7 +1,7 @@
 //! The images that saved VMs were made from. A place keeps each of them once, in `images/SHA256`, so that another cluster can
 //! make the VMs again. They stay there when backups are deleted.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use holm_api::{BackupImage, Image, ProjectListQuery};
@@ -15,31 +15,39 @@ use crate::error::Error;
 use crate::progress::Progress;
 use crate::store::Store;
 
-const FOLDER: &str = "images";
+pub const FOLDER: &str = "images";
 
 /// The name of an image's file in the place.
 pub fn file_of(image: &BackupImage) -> String {
     format!("{FOLDER}/{}", image.sha256)
 }
 
-/// The files that the place has.
-pub async fn known(store: &Arc<dyn Store>) -> Result<BTreeSet<String>, Error> {
-    let store = Arc::clone(store);
-    let list = blocking(move || store.list(FOLDER).map_err(cannot("read", &*store, FOLDER)));
-    Ok(list.await?.into_iter().map(|(name, _)| name).collect())
+/// The image files in a store, with their sizes.
+pub struct Stored(BTreeMap<String, u64>);
+
+impl Stored {
+    pub fn read(store: &dyn Store) -> std::io::Result<Self> {
+        Ok(Self(store.list(FOLDER)?.into_iter().map(|file| (file.name, file.bytes)).collect()))
+    }
+
+    /// Whether the store holds the image at its full size.
+    pub fn has(&self, image: &BackupImage) -> bool {
+        self.0.get(&file_of(image)) == Some(&image.size_bytes)
+    }
 }
 
-/// Saves those of `images` that are not `known` yet. Another project's are found if `all_projects` are searched.
+/// Saves those of `images` that the store lacks or holds truncated. Another project's are found if `all_projects` are searched.
 pub async fn save(
     cx: &Context,
     store: &Arc<dyn Store>,
     images: &[BackupImage],
     all_projects: bool,
-    known: &mut BTreeSet<String>,
 ) -> Result<(), Error> {
+    let listed = Arc::clone(store);
+    let stored = blocking(move || Stored::read(&*listed).map_err(cannot("read", &*listed, FOLDER))).await?;
     for image in images {
         let name = file_of(image);
-        if known.contains(&name) {
+        if stored.has(image) {
             continue;
         }
         let query = ProjectListQuery { all_projects, ..ProjectListQuery::default() };
@@ -49,7 +57,7 @@ pub async fn save(
         let target = path::of("images", &same.id.to_string(), "/data")?;
         let mut body = cx.client.open(&target).await?.into_body();
         let (progress, mut done) = (Progress::new(), 0);
-        let writer = Writer::begin(store, name.clone());
+        let writer = Writer::begin(store, name);
         let received = loop {
             match next_bytes(&mut body).await {
                 Ok(Some(bytes)) => {
@@ -70,7 +78,6 @@ pub async fn save(
         if saved.is_none_or(|saved| saved.sha256 != image.sha256) {
             return Err(Error::failed(format!("image {} arrived damaged", image.name)));
         }
-        known.insert(name);
     }
     Ok(())
 }

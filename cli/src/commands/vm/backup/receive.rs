@@ -10,8 +10,8 @@ use sha2::{Digest, Sha256};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use super::cannot;
-use super::kept::{DISK, KeptDisk, folder_of};
+use super::kept::{DISK, KeptDisk, group_of, new_folder};
+use super::{blocking, cannot};
 use crate::client::body::{cut_off, next_bytes};
 use crate::error::Error;
 use crate::progress::Progress;
@@ -20,17 +20,24 @@ use crate::store::Store;
 /// Pieces of the disk that wait to be written.
 const AHEAD: usize = 4;
 
+/// A backup whose disk is in the store, but whose record is not written yet.
+pub struct Received {
+    pub backup: VmBackup,
+    pub folder: String,
+    pub disk: Option<KeptDisk>,
+}
+
 /// Receives the whole backup of `vm`. Its record is the caller's to write.
 pub async fn receive(
     response: Response<Incoming>,
     vm: &str,
     store: &Arc<dyn Store>,
-) -> Result<(VmBackup, Option<KeptDisk>), Error> {
+) -> Result<Received, Error> {
     let mut writer = None;
     let received = read(response.into_body(), vm, store, &mut writer).await;
     match (received, writer) {
-        (Ok(backup), None) => Ok((backup, None)),
-        (Ok(backup), Some(writer)) => Ok((backup, writer.end(true).await?)),
+        (Ok(received), None) => Ok(received),
+        (Ok(received), Some(writer)) => Ok(Received { disk: writer.end(true).await?, ..received }),
         // Waits until the unfinished file is removed. If it could not be written, that is the reason.
         (Err(error), Some(writer)) => Err(writer.end(false).await.err().unwrap_or(error)),
         (Err(error), None) => Err(error),
@@ -42,10 +49,10 @@ async fn read(
     vm: &str,
     store: &Arc<dyn Store>,
     writer: &mut Option<Writer>,
-) -> Result<VmBackup, Error> {
+) -> Result<Received, Error> {
     let progress = Progress::new();
     let mut parts = BackupParts::default();
-    let mut backup: Option<VmBackup> = None;
+    let mut received: Option<Received> = None;
     loop {
         while let Some(part) = parts.next_part().map_err(Error::failed)? {
             match part {
@@ -53,20 +60,26 @@ async fn read(
                     progress.bar(&format!("{vm}: its node copies the disk"), done_bytes, total_bytes);
                 }
                 BackupPart::News(BackupNews::Vm(found)) => {
+                    let (listed, named) = (Arc::clone(store), found.clone());
+                    let folder = blocking(move || {
+                        new_folder(&*listed, &named).map_err(cannot("read", &*listed, &group_of(&named)))
+                    });
+                    let folder = folder.await?;
                     if found.disk_bytes.is_some() {
-                        *writer = Some(Writer::begin(store, format!("{}/{DISK}", folder_of(&found))));
+                        *writer = Some(Writer::begin(store, format!("{folder}/{DISK}")));
                     }
-                    backup = Some(*found);
+                    received = Some(Received { backup: *found, folder, disk: None });
                 }
                 BackupPart::News(BackupNews::Sent { done_bytes }) => {
-                    let total = backup.as_ref().and_then(|backup| backup.disk_bytes).unwrap_or(0);
+                    let total =
+                        received.as_ref().and_then(|received| received.backup.disk_bytes).unwrap_or(0);
                     progress.bar(&format!("{vm}: saving"), done_bytes, total);
                 }
                 BackupPart::News(BackupNews::Failed { detail, hint }) => {
                     return Err(Error::Failed { detail, hint });
                 }
                 BackupPart::News(BackupNews::End) => {
-                    return backup.ok_or_else(|| Error::failed("the node sent no record of the VM"));
+                    return received.ok_or_else(|| Error::failed("the node sent no record of the VM"));
                 }
                 BackupPart::Disk(bytes) => {
                     let Some(writer) = writer else {

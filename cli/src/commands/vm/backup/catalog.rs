@@ -1,0 +1,186 @@
+//! The backups in one folder of a store, in the order in which they were made.
+//!
+//! The order comes from the sequence numbers in the records, so wrong clocks and restored clusters do not affect it. Backups
+//! of earlier releases have no number. The next numbered backup records their position, and their dates order them only
+//! among themselves.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::time::{Duration, SystemTime};
+
+use super::kept::{DISK, Kept, Order, RECORD, join};
+use crate::store::{File, Store};
+
+/// A date further ahead of this machine's clock is considered wrong.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(24 * 3600);
+
+/// A backup whose record can be read.
+pub struct Entry {
+    /// Relative to the store. Empty if the store itself is the backup.
+    pub folder: String,
+    pub kept: Kept,
+    /// Why the disk cannot be restored, as far as a listing shows it.
+    pub damage: Option<String>,
+    /// The backup has no number and an implausible date, so it was sorted before the others.
+    pub is_order_guessed: bool,
+    /// Its sequence number, or for an unnumbered backup the number that it follows.
+    position: u64,
+    /// When the store received the record.
+    stored: Option<SystemTime>,
+}
+
+#[derive(Default)]
+pub struct Catalog {
+    /// The backups of all VMs that had this name, oldest first.
+    pub backups: Vec<Entry>,
+    /// Folders whose record cannot be read, with the reason.
+    pub unreadable: Vec<(String, String)>,
+    /// Backups further down, whose records were not read.
+    pub deeper: Vec<String>,
+    /// Folders without a record, with their files.
+    pub incomplete: Vec<(String, Vec<File>)>,
+}
+
+impl Catalog {
+    /// Reads the backups directly in `group`. If `group` is itself a backup, it is the only entry.
+    pub fn read(store: &dyn Store, group: &str) -> io::Result<Self> {
+        let mut folders: BTreeMap<String, Vec<File>> = BTreeMap::new();
+        for file in store.list(group)? {
+            folders.entry(split(&file.name).0.to_owned()).or_default().push(file);
+        }
+        let record = |files: &[File]| files.iter().find(|file| split(&file.name).1 == RECORD).cloned();
+        let is_one = folders.get(group).is_some_and(|files| record(files).is_some());
+        let mut catalog = Self::default();
+        for (folder, files) in folders {
+            let is_listed =
+                if is_one { folder == group } else { folder != group && split(&folder).0 == group };
+            match (record(&files), is_listed) {
+                (Some(record), true) => catalog.add(store, folder, &files, record.modified)?,
+                (Some(_), false) => catalog.deeper.push(folder),
+                (None, true) => catalog.incomplete.push((folder, files)),
+                (None, false) => {}
+            }
+        }
+        sort(&mut catalog.backups, SystemTime::now());
+        Ok(catalog)
+    }
+
+    fn add(
+        &mut self,
+        store: &dyn Store,
+        folder: String,
+        files: &[File],
+        stored: Option<SystemTime>,
+    ) -> io::Result<()> {
+        match Kept::read(store, &folder) {
+            Ok(kept) => {
+                let damage = damage(&kept, &folder, files);
+                self.backups.push(Entry {
+                    folder,
+                    kept,
+                    damage,
+                    is_order_guessed: false,
+                    position: 0,
+                    stored,
+                });
+            }
+            Err(error) => match error.kind() {
+                // Another command has deleted the backup since the listing.
+                io::ErrorKind::NotFound => {}
+                io::ErrorKind::InvalidData | io::ErrorKind::PermissionDenied => {
+                    self.unreadable.push((folder, error.to_string()));
+                }
+                // After a temporary failure the order would be wrong.
+                _ => return Err(error),
+            },
+        }
+        Ok(())
+    }
+
+    /// The position of a backup that is added to this folder.
+    pub fn next_order(&self) -> Order {
+        let unnumbered = self.backups.iter().filter(|entry| entry.kept.order.is_none());
+        Order {
+            sequence: self.backups.last().map_or(0, |last| last.position).saturating_add(1),
+            unnumbered: unnumbered.map(|entry| (split(&entry.folder).1.to_owned(), entry.position)).collect(),
+        }
+    }
+
+    /// The latest undamaged backup that `is_wanted`, and warnings about backups that may be newer.
+    pub fn latest(
+        &self,
+        store: &dyn Store,
+        is_wanted: impl Fn(&Entry) -> bool,
+    ) -> (Option<&Entry>, Vec<String>) {
+        let skipped = |folder: &str, why: &str| format!("skipped the backup {}: {why}", store.show(folder));
+        let unreadable = self.unreadable.iter();
+        let mut warnings: Vec<_> = unreadable
+            .map(|(folder, why)| skipped(folder, &format!("cannot read {RECORD}: {why}")))
+            .collect();
+        let mut wanted = self.backups.iter().rev().filter(|entry| is_wanted(entry));
+        let latest = wanted.find(|entry| {
+            warnings.extend(entry.damage.as_deref().map(|damage| skipped(&entry.folder, damage)));
+            entry.damage.is_none()
+        });
+        let Some(latest) = latest else { return (None, warnings) };
+        let may_be_newer = |other: &&Entry| {
+            other.is_order_guessed
+                || (latest.kept.order.is_none()
+                    && other.position == latest.position
+                    && other.stored > latest.stored)
+        };
+        if let Some(other) = wanted.filter(|other| other.damage.is_none()).find(may_be_newer) {
+            warnings.push(format!(
+                "an earlier release made the backup {}, and its date may be wrong. If it is the latest one, restore it by \
+                 that name",
+                store.show(&other.folder)
+            ));
+        }
+        (Some(latest), warnings)
+    }
+}
+
+/// Compares the record with the `files` of its folder.
+pub fn damage(kept: &Kept, folder: &str, files: &[File]) -> Option<String> {
+    let (expected, name) = (kept.disk.as_ref()?.bytes, join(folder, DISK));
+    match files.iter().find(|file| file.name == name) {
+        None => Some(format!("{DISK} is missing")),
+        Some(file) if file.bytes != expected => {
+            Some(format!("{DISK} has {} bytes instead of {expected}", file.bytes))
+        }
+        Some(_) => None,
+    }
+}
+
+/// The folder and the last part of a name.
+pub fn split(name: &str) -> (&str, &str) {
+    name.rsplit_once('/').unwrap_or(("", name))
+}
+
+/// Sorts oldest first. `now` is used only to judge the dates of unnumbered backups.
+fn sort(backups: &mut [Entry], now: SystemTime) {
+    let plausible_date = |entry: &Entry| {
+        let date = humantime::parse_rfc3339(&entry.kept.backup.taken_at.0).ok();
+        date.filter(|date| *date <= now + CLOCK_TOLERANCE)
+    };
+    let numbered =
+        backups.iter().filter_map(|entry| Some((entry.kept.order.as_ref()?, plausible_date(entry))));
+    let last = numbered.max_by_key(|(order, _)| order.sequence).map(|(order, date)| (order.clone(), date));
+    for entry in backups.iter_mut() {
+        let date = plausible_date(entry);
+        (entry.position, entry.is_order_guessed) = match (&entry.kept.order, &last) {
+            (Some(order), _) => (order.sequence, false),
+            (None, None) => (0, date.is_none()),
+            (None, Some((last, last_date))) => match last.unnumbered.get(split(&entry.folder).1) {
+                Some(position) => (*position, false),
+                // An earlier release has written it since the last numbered backup.
+                None if date > *last_date => (last.sequence, false),
+                // It was probably copied here, and must not displace recent backups.
+                None => (0, true),
+            },
+        };
+    }
+    backups.sort_by_cached_key(|entry| {
+        (entry.position, entry.kept.order.is_none(), plausible_date(entry), entry.folder.clone())
+    });
+}

@@ -1,0 +1,48 @@
+//! `--keep`: deletes the old backups of one VM after a new one was written.
+//!
+//! Only backups that can be restored count. Backups of other VMs, backups whose record cannot be read, and images are never
+//! deleted.
+
+use std::io;
+
+use super::catalog::{Catalog, Entry, split};
+use super::images::Stored;
+use super::kept::{DISK, Kept, RECORD, is_same_vm};
+use crate::store::{File, Store, is_abandoned};
+
+/// Deletes backups of `earlier` so that `keep` remain, including the `new` one in `folder`.
+pub fn prune(store: &dyn Store, earlier: &Catalog, new: &Kept, folder: &str, keep: usize) -> io::Result<()> {
+    let images = Stored::read(store)?;
+    let expired = expired(&earlier.backups, new, &images, keep).into_iter().map(|entry| &entry.folder);
+    // The new record shows the store's present time.
+    let now = store.list(folder)?.into_iter().filter_map(|file| file.modified).max();
+    let is_leftover = |file: &File| {
+        let name = split(&file.name).1;
+        (name.starts_with(DISK) || name.starts_with(RECORD))
+            && file.modified.zip(now).is_some_and(|(changed, now)| is_abandoned(changed, now))
+    };
+    let abandoned = earlier.incomplete.iter().filter(|(other, files)| {
+        let has_backups_below = earlier.deeper.iter().any(|deep| deep.starts_with(&format!("{other}/")));
+        other != folder && !has_backups_below && files.iter().all(is_leftover)
+    });
+    // A backup that cannot be deleted must not stop the deletion of the others.
+    let results: Vec<_> =
+        expired.chain(abandoned.map(|(folder, _)| folder)).map(|old| store.delete(old)).collect();
+    results.into_iter().collect()
+}
+
+/// The backups of the VM that are older than its `keep` latest restorable ones.
+fn expired<'a>(earlier: &'a [Entry], new: &Kept, images: &Stored, keep: usize) -> Vec<&'a Entry> {
+    let has_images = |kept: &Kept| kept.backup.images.iter().all(|image| images.has(image));
+    // A backup without a disk cannot replace one with a disk, so the two kinds are counted separately.
+    let is_same_kind =
+        |kept: &Kept| is_same_vm(&kept.backup, &new.backup) && kept.disk.is_some() == new.disk.is_some();
+    let mut restorable = usize::from(has_images(new));
+    let newest_first = earlier.iter().rev().filter(|entry| is_same_kind(&entry.kept));
+    let expired = newest_first.skip_while(|entry| {
+        let is_needed = restorable < keep.max(1);
+        restorable += usize::from(entry.damage.is_none() && has_images(&entry.kept));
+        is_needed
+    });
+    expired.collect()
+}
