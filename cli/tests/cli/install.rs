@@ -1,4 +1,4 @@
-//! Installs Holm on three machines with networks of their own, by the very commands of the README, and uses the cluster from a
+//! Installs Holm on three machines with networks of their own, by the commands of the manual, and uses the cluster from a
 //! fourth. Whoever records all packets between them can read neither a VM's name, nor an image, nor a token.
 
 mod manual;
@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use self::manual::Place;
 
-/// The network of the README's hosts. The fourth machine has neither a daemon nor a part in the cluster.
+/// The network of the manual's hosts. The fourth machine has neither a daemon nor a part in the cluster.
 const SUBNET: [u8; 3] = [10, 0, 0];
 const OWN_MACHINE: usize = 3;
 /// What nobody else should read.
@@ -83,7 +83,7 @@ impl Site {
         }
     }
 
-    /// Types each command where the README says. Returns the tokens that were printed.
+    /// Types each command where the manual says. Returns the tokens that were printed.
     fn make_cluster(&self, block: &[Place]) -> Vec<String> {
         let mut printed: Vec<String> = Vec::new();
         for place in block {
@@ -171,20 +171,20 @@ fn secret(token: &str) -> String {
 }
 
 #[test]
-fn packets_between_hosts_that_the_readme_installed_show_no_name_image_or_token() {
-    let name = "packets_between_hosts_that_the_readme_installed_show_no_name_image_or_token";
+fn packets_between_hosts_that_the_manual_installed_show_no_name_image_or_token() {
+    let name = "packets_between_hosts_that_the_manual_installed_show_no_name_image_or_token";
     let Some(mut site) = Site::new(name) else { return };
-    let blocks = manual::read("Install on three hosts");
+    let blocks = manual::read("installation.md", "Install on three hosts");
     site.install(&blocks[0]);
     let tokens = site.make_cluster(&blocks[1]);
     assert_eq!(tokens.len(), 2, "a join token and a login");
     site.use_cluster("holm");
-    // "A machine was stolen."
     site.machines[2].power_off();
     site.wait("the cluster to see that node3 is down", "holm node show node3 -o json", |node| {
         node["up"] == false
     });
-    for line in blocks[2].iter().flat_map(|place| &place.lines) {
+    let after_theft = manual::read("access.md", "After a machine is stolen");
+    for line in after_theft[0].iter().flat_map(|place| &place.lines) {
         site.type_in(OWN_MACHINE, &line.command, "");
     }
     let nodes = site.type_in(OWN_MACHINE, "holm node list -o name", "");
@@ -203,7 +203,7 @@ fn packets_between_hosts_that_the_readme_installed_show_no_name_image_or_token()
 #[test]
 fn packets_of_an_open_cluster_show_names_and_images() {
     let Some(mut site) = Site::new("packets_of_an_open_cluster_show_names_and_images") else { return };
-    site.install(&manual::read("Install on three hosts")[0]);
+    site.install(&manual::read("installation.md", "Install on three hosts")[0]);
     let first = site.network.address(0);
     for at in 0..OWN_MACHINE {
         let words = if at == 0 { "init".to_owned() } else { format!("join --seed {first}:7461") };

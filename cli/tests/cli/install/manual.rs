@@ -1,4 +1,4 @@
-//! The commands of the README's section "Install on three hosts", so that what is tested is what a new user reads.
+//! Reads commands from the manual, so that the tests type exactly what a new user reads.
 
 /// The commands that are typed at one place, such as "first host" or "your own machine".
 #[derive(Debug, PartialEq, Eq)]
@@ -15,12 +15,12 @@ pub struct Line {
     pub asks: bool,
 }
 
-/// The places of each block of commands in the section `title` of the README.
-pub fn read(title: &str) -> Vec<Vec<Place>> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md");
-    let text = std::fs::read_to_string(path).expect("the README lies above this crate");
+/// The places of each block of commands in the section `title` of `page` in the manual.
+pub fn read(page: &str, title: &str) -> Vec<Vec<Place>> {
+    let path = format!("{}/../docs/{page}", env!("CARGO_MANIFEST_DIR"));
+    let text = std::fs::read_to_string(path).expect("the manual has this page");
     let section = text.split("\n## ").find_map(|section| section.strip_prefix(title)?.strip_prefix('\n'));
-    let section = section.unwrap_or_else(|| panic!("the README has no section {title:?}"));
+    let section = section.unwrap_or_else(|| panic!("{page} has no section {title:?}"));
     section
         .split("```sh\n")
         .skip(1)

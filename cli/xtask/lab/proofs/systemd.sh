@@ -1,5 +1,5 @@
 #!/bin/bash
-# The systemd units of a node, installed as the README says, on a host that is rebooted:
+# The systemd units of a node, installed as docs/installation.md says, on a host that is rebooted:
 # - the daemon goes on trying after many quick failures, here because its address is missing, and is up soon after the
 #   address exists;
 # - VMs run through restarts, kills and stops of the daemon, in control groups of their own;
