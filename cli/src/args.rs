@@ -160,7 +160,7 @@ pub enum Noun {
     /// Limits on what a project may use.
     #[command(subcommand)]
     Quota(quota::Verb),
-    /// Projects: each has its own names and quotas. They do not restrict access.
+    /// Projects: each has its own names and quotas. An access token can be limited to one project.
     #[command(subcommand)]
     Project(project::Verb),
     /// The cluster as a whole.

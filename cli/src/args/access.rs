@@ -150,7 +150,7 @@ pub struct CreateJoinToken {
 
 #[derive(Debug, Args)]
 pub struct DeleteJoinTokens {
-    /// Ids, as `holm node token list` shows them.
+    /// Ids, as shown by the `list` command.
     #[arg(required = true, value_name = "ID")]
     pub ids: Vec<String>,
     #[command(flatten)]

@@ -22,7 +22,7 @@ pub enum Verb {
     Show(Target),
     /// Changes a project's description.
     Set(Set),
-    /// Deletes an empty project: one without VMs, server groups, images, volumes and quota.
+    /// Deletes a project. Its records, access tokens and quota must be removed first.
     Delete(Delete),
 }
 
