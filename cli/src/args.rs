@@ -322,3 +322,7 @@ mod tests;
 #[cfg(test)]
 #[path = "args/advice_tests.rs"]
 mod advice_tests;
+
+#[cfg(test)]
+#[path = "args/manual_tests.rs"]
+mod manual_tests;

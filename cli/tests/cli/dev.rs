@@ -35,7 +35,7 @@ impl Dev {
         Some(Self { holm, dir })
     }
 
-    fn path(&self) -> PathBuf {
+    pub fn path(&self) -> PathBuf {
         self.dir.path().join("c")
     }
 

@@ -8,6 +8,7 @@ mod images;
 mod install;
 mod keep_running;
 mod killed;
+mod manual;
 mod output;
 mod placement;
 mod program;

@@ -33,6 +33,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-sim", FROM_NODE),
     ("holm-jepsen", &["holm-api", "holm-harness"]),
     ("holm-harness", &["holm-api"]),
+    ("holm-manual", &[]),
     ("holm", &["holm-api", "holm-backup"]),
     ("xtask", &[HARNESS]),
 ];
@@ -59,6 +60,8 @@ const FROM_NODE: &[&str] = &[
 
 /// The crate that starts daemons for the tests of any crate.
 const HARNESS: &str = "holm-harness";
+/// The crate that reads the manual for the tests of any crate.
+const MANUAL: &str = "holm-manual";
 
 /// Features that plant bugs, or replace the host by a simulation.
 const PLANTED: &[&str] = &["planted", "planted-faults", "simulation"];
@@ -166,7 +169,7 @@ fn faults(metadata: &Metadata) -> Vec<Fault> {
         let arrows = package.dependencies.iter().filter(|to| {
             members.contains_key(to.name.as_str())
                 && to.name != package.name
-                && !(to.name == HARNESS && to.kind.as_deref() == Some("dev"))
+                && !([HARNESS, MANUAL].contains(&to.name.as_str()) && to.kind.as_deref() == Some("dev"))
                 && !allowed.contains(&to.name.as_str())
         });
         faults.extend(arrows.map(|to| Fault::Forbidden {

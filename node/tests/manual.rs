@@ -1,0 +1,12 @@
+//! Checks every `holmd` command line in the repository's Markdown files against the parser.
+
+use clap::CommandFactory;
+use holm_manual::{Page, check_commands};
+use holm_node::cli::Cli;
+
+#[test]
+fn documented_holmd_commands_parse() {
+    let report = check_commands(&Page::all(), Cli::command());
+    assert!(report.errors.is_empty(), "{}", report.errors.join("\n"));
+    assert!(report.checked > 30, "only {} commands were found", report.checked);
+}
