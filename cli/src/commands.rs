@@ -165,10 +165,7 @@ async fn ask_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Cluster(ClusterVerb::WhatIf { lose, drain }) => cluster::what_if::run(cx, &lose, &drain).await,
         Noun::Cluster(ClusterVerb::Candidates(typed)) => cluster::candidates::run(cx, &typed).await,
         Noun::Cluster(ClusterVerb::Status) => cluster::status::run(cx).await,
-        Noun::Cluster(ClusterVerb::Backup(typed)) => {
-            let file = typed.file.as_deref().expect("required without a verb");
-            cluster::backup::save(cx, file, typed.keep, typed.passphrase_file.as_deref()).await
-        }
+        Noun::Cluster(ClusterVerb::Backup(typed)) => cluster::backup::save(cx, &typed).await,
         Noun::Cluster(ClusterVerb::Upgrade { settled }) => cluster::upgrade::run(cx, settled).await,
         Noun::Cluster(ClusterVerb::Freeze { time: Some(time), reason, .. }) => {
             cluster::freeze::begin(cx, time, reason).await

@@ -2,6 +2,7 @@
 //! its name only when it is whole.
 
 mod directory;
+pub mod mounts;
 mod s3;
 
 use std::io::{self, Read, Write};
@@ -80,4 +81,15 @@ pub fn open(place: &str) -> Result<Arc<dyn Store>, Error> {
         Some(rest) => Ok(Arc::new(Bucket::open(rest)?)),
         None => Ok(Arc::new(Directory::open(Path::new(place))?)),
     }
+}
+
+/// Opens `place` as the target of backups. A directory must be on its mount unless `allow_unmounted`.
+///
+/// # Errors
+/// As [`open`], and when the directory is below a mount point that is not mounted.
+pub fn open_target(place: &str, allow_unmounted: bool) -> Result<Arc<dyn Store>, Error> {
+    if allow_unmounted || place.starts_with(S3) {
+        return open(place);
+    }
+    Ok(Arc::new(Directory::open_mounted(Path::new(place))?))
 }

@@ -80,3 +80,13 @@ fn the_watchdog_is_fed_through_anything_and_rests_after_the_guests() {
         unit["RestartSec"][0].strip_suffix("ms").and_then(|ms| ms.parse().ok()).expect("ms");
     assert!(restart_ms < 2000, "well within the time-out of the device");
 }
+
+#[test]
+fn backups_require_the_mount_of_their_directory() {
+    let cluster = unit("holm-backup.service");
+    assert_eq!(cluster["RequiresMountsFor"], ["/var/backups/holm"]);
+    assert!(cluster["ExecStart"][0].contains(" backup /var/backups/holm "));
+    let vms = unit("holm-vm-backup.service");
+    assert_eq!(vms["RequiresMountsFor"], ["/mnt/backup"]);
+    assert!(vms["ExecStartPre"][0].contains(r#"RequiresMountsFor=\\"$$PLACE\\""#));
+}

@@ -16,6 +16,9 @@ pub struct Backup {
     /// File with the passphrase.
     #[arg(long, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
+    /// Write to the directory even if it is below a mount point of /etc/fstab or systemd that is not mounted.
+    #[arg(long)]
+    pub allow_unmounted: bool,
     #[command(subcommand)]
     pub verb: Option<BackupVerb>,
 }

@@ -28,6 +28,9 @@ pub struct Backup {
     /// How long a guest may be paused at most, where the file system of its node cannot clone its disk.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "60s")]
     pub max_pause: Duration,
+    /// Write to the directory even if it is below a mount point of /etc/fstab or systemd that is not mounted.
+    #[arg(long)]
+    pub allow_unmounted: bool,
 }
 
 #[derive(Debug, Args)]

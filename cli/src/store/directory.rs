@@ -8,23 +8,33 @@ use std::time::SystemTime;
 
 use uuid::Uuid;
 
+use super::mounts::require_mounted;
 use super::{Store, Upload, is_abandoned};
 use crate::error::Error;
 
 /// The end of the names of files that are not whole.
 const UNFINISHED: &str = ".unfinished";
 
-pub struct Directory(PathBuf);
+pub struct Directory {
+    root: PathBuf,
+    requires_mount: bool,
+}
 
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Error> {
         let shown = path.display();
         let hint = "the directory for backups must exist: check its name, and that its disk is mounted";
         match fs::canonicalize(path).and_then(|path| Ok((fs::metadata(&path)?.is_dir(), path))) {
-            Ok((true, path)) => Ok(Self(path)),
+            Ok((true, path)) => Ok(Self { root: path, requires_mount: false }),
             Ok((false, _)) => Err(Error::usage(format!("{shown} is not a directory"), hint)),
             Err(error) => Err(Error::usage(format!("{shown} cannot be used: {error}"), hint)),
         }
+    }
+
+    /// Checks the mount now and before each new file, because a share can be unmounted during a long command.
+    pub fn open_mounted(path: &Path) -> Result<Self, Error> {
+        require_mounted(path)?;
+        Ok(Self { requires_mount: true, ..Self::open(path)? })
     }
 
     fn collect(&self, folder: &Path, found: &mut Vec<super::File>) -> io::Result<()> {
@@ -41,7 +51,7 @@ impl Directory {
             };
             if meta.is_dir() {
                 self.collect(&path, found)?;
-            } else if let Some(name) = path.strip_prefix(&self.0).ok().and_then(Path::to_str) {
+            } else if let Some(name) = path.strip_prefix(&self.root).ok().and_then(Path::to_str) {
                 found.push(super::File {
                     name: name.to_owned(),
                     bytes: meta.len(),
@@ -55,8 +65,11 @@ impl Directory {
 
 impl Store for Directory {
     fn create(&self, name: &str) -> io::Result<Box<dyn Upload>> {
-        let path = self.0.join(name);
-        let folder = path.parent().unwrap_or(&self.0).to_owned();
+        let path = self.root.join(name);
+        let folder = path.parent().unwrap_or(&self.root).to_owned();
+        if self.requires_mount {
+            require_mounted(&folder).map_err(io::Error::other)?;
+        }
         // User data and disks are for their owner alone.
         DirBuilder::new().recursive(true).mode(0o700).create(&folder)?;
         // Another command may write the same file.
@@ -67,28 +80,28 @@ impl Store for Directory {
         if let Ok(now) = file.metadata().and_then(|meta| meta.modified()) {
             remove_cut_off(&folder, &path, now);
         }
-        Ok(Box::new(Unfinished { file, unfinished, path, root: self.0.clone() }))
+        Ok(Box::new(Unfinished { file, unfinished, path, root: self.root.clone() }))
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Read + Send>> {
-        Ok(Box::new(File::open(self.0.join(name))?))
+        Ok(Box::new(File::open(self.root.join(name))?))
     }
 
     fn list(&self, folder: &str) -> io::Result<Vec<super::File>> {
         let mut found = Vec::new();
-        self.collect(&self.0.join(folder), &mut found)?;
+        self.collect(&self.root.join(folder), &mut found)?;
         Ok(found)
     }
 
     fn delete(&self, folder: &str) -> io::Result<()> {
-        match fs::remove_dir_all(self.0.join(folder)) {
+        match fs::remove_dir_all(self.root.join(folder)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,
         }
     }
 
     fn show(&self, name: &str) -> String {
-        self.0.join(name).display().to_string()
+        self.root.join(name).display().to_string()
     }
 }
 

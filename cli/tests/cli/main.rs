@@ -1,6 +1,7 @@
 //! The real `holm` binary: its output, and its exit codes.
 
 mod access;
+mod backup_mounts;
 mod console;
 mod dev;
 mod failures;

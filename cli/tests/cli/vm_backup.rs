@@ -17,13 +17,13 @@ const GIB: u64 = 1 << 30;
 const DISK: &str = "root.img";
 
 /// A cluster with a VM `web` on `n1`, which has a disk.
-struct Site {
-    dev: Dev,
+pub struct Site {
+    pub dev: Dev,
     dir: tempfile::TempDir,
 }
 
 impl Site {
-    fn new() -> Option<Self> {
+    pub fn new() -> Option<Self> {
         let dev = Dev::new()?;
         let dir = tempfile::tempdir().expect("there is a temporary directory");
         dev.good(&["dev", "up", "--nodes", "2", "--hypervisor", "simulated"]);
@@ -39,7 +39,7 @@ impl Site {
         Some(site)
     }
 
-    fn path(&self, name: &str) -> String {
+    pub fn path(&self, name: &str) -> String {
         self.dir.path().join(name).to_str().expect("it is text").to_owned()
     }
 
@@ -54,7 +54,7 @@ impl Site {
     }
 
     /// Path of the VM's disk on its node.
-    fn disk(&self, name: &str) -> PathBuf {
+    pub fn disk(&self, name: &str) -> PathBuf {
         let vm = self.vm(name);
         let node =
             self.dev.nodes().into_iter().find(|node| node["name"] == vm["node"]).expect("it has a node");

@@ -18,15 +18,13 @@ use crate::commands::Context;
 use crate::error::Error;
 use crate::output::record::backup::Content;
 use crate::output::{self, Output};
-use crate::store::{Directory, Store};
+use crate::store::{Directory, Store, mounts};
 
-/// Saves the cluster's state to `path`, a file or a directory, of which `keep` files stay.
-pub async fn save(
-    cx: &Context,
-    path: &Path,
-    keep: Option<u32>,
-    passphrase_file: Option<&Path>,
-) -> Result<(), Error> {
+/// Saves the cluster's state to a file or into a directory.
+pub async fn save(cx: &Context, typed: &backup::Backup) -> Result<(), Error> {
+    let (path, keep) = (typed.file.as_deref().expect("required without a verb"), typed.keep);
+    let check_mount = || if typed.allow_unmounted { Ok(()) } else { mounts::require_mounted(path) };
+    check_mount()?;
     let is_dir = path.is_dir();
     if keep.is_some() && !is_dir {
         let hint = "name the directory that holds the backups";
@@ -35,7 +33,7 @@ pub async fn save(
     if !is_dir {
         check_is_ours(path)?;
     }
-    let passphrase = ask(passphrase_file, true)?;
+    let passphrase = ask(typed.passphrase_file.as_deref(), true)?;
     let mut body = cx.client.open("/v1/cluster/backup").await?.into_body();
     let mut snapshot = Vec::new();
     while let Some(bytes) = next_bytes(&mut body).await? {
@@ -48,7 +46,10 @@ pub async fn save(
     let series =
         is_dir.then(|| Series::read(path, &name, id)).transpose().map_err(Error::file("read", path))?;
     let file = series.as_ref().map_or_else(|| path.to_owned(), |series| path.join(series.next_name(now)));
-    replace(&file, &sealed)?;
+    // The share may have been unmounted while the passphrase was typed.
+    check_mount()?;
+    // A link to a file on the share must not be replaced by a local file.
+    replace(&mounts::resolve(&file), &sealed)?;
     let content = Content::of(&backup, &file, sealed.len());
     cx.output.done(&content, &format!("saved {}", content.sentence()))?;
     if let (Some(series), Some(keep)) = (series, keep) {

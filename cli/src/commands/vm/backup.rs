@@ -33,8 +33,8 @@ use crate::output::record::vm_backup::SavedVm;
 use crate::store::{self, Store};
 
 pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
-    let place = typed.to.clone();
-    let store = blocking(move || store::open(&place)).await?;
+    let (place, allow_unmounted) = (typed.to.clone(), typed.allow_unmounted);
+    let store = blocking(move || store::open_target(&place, allow_unmounted)).await?;
     let typed_vms = || typed.vms.iter().map(|vm| Chosen { key: vm.clone(), shown: vm.clone() }).collect();
     let vms = if typed.all { all(cx, typed.all_projects).await? } else { typed_vms() };
     if vms.is_empty() {
