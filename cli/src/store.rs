@@ -17,6 +17,8 @@ use crate::error::Error;
 /// Beginning of the places that are buckets.
 const S3: &str = "s3://";
 
+/// The end of the names of files that belong to an unfinished upload.
+const UNFINISHED: &str = ".unfinished";
 /// Unfinished work that has not changed for this long belongs to a command that has ended.
 pub const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
@@ -36,8 +38,8 @@ pub fn is_abandoned(changed: SystemTime, now: SystemTime) -> bool {
 
 /// What can be done at a place. Names of files have `/` between their parts. All calls may wait.
 pub trait Store: Send + Sync {
-    /// Begins a file, which replaces an earlier one of its name when it is finished.
-    fn create(&self, name: &str) -> io::Result<Box<dyn Upload>>;
+    /// Begins a file of at most `max_bytes`, which replaces an earlier one of its name when it is finished.
+    fn create(&self, name: &str, max_bytes: u64) -> io::Result<Box<dyn Upload>>;
 
     /// Reads a file.
     fn open(&self, name: &str) -> io::Result<Box<dyn Read + Send>>;
@@ -48,6 +50,12 @@ pub trait Store: Send + Sync {
 
     /// Deletes everything in a folder.
     fn delete(&self, folder: &str) -> io::Result<()>;
+
+    /// Aborts the uploads to `folder` that no command will finish and that `list` does not show. `now` is the store's time.
+    fn abort_abandoned(&self, folder: &str, now: SystemTime) -> io::Result<()>;
+
+    /// Discards the unfinished files of this process, which is about to exit.
+    fn cancel(&self) -> io::Result<()>;
 
     /// The place, or a file in it, for people.
     fn show(&self, name: &str) -> String;

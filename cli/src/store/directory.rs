@@ -6,18 +6,18 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::mounts::require_mounted;
-use super::{Store, Upload, is_abandoned};
+use super::{Store, UNFINISHED, Upload, is_abandoned};
 use crate::error::Error;
-
-/// The end of the names of files that are not whole.
-const UNFINISHED: &str = ".unfinished";
 
 pub struct Directory {
     root: PathBuf,
     requires_mount: bool,
+    /// The temporary names of the files that this process has begun.
+    begun: Mutex<Vec<PathBuf>>,
 }
 
 impl Directory {
@@ -25,7 +25,7 @@ impl Directory {
         let shown = path.display();
         let hint = "the directory for backups must exist: check its name, and that its disk is mounted";
         match fs::canonicalize(path).and_then(|path| Ok((fs::metadata(&path)?.is_dir(), path))) {
-            Ok((true, path)) => Ok(Self { root: path, requires_mount: false }),
+            Ok((true, path)) => Ok(Self { root: path, requires_mount: false, begun: Mutex::default() }),
             Ok((false, _)) => Err(Error::usage(format!("{shown} is not a directory"), hint)),
             Err(error) => Err(Error::usage(format!("{shown} cannot be used: {error}"), hint)),
         }
@@ -64,7 +64,7 @@ impl Directory {
 }
 
 impl Store for Directory {
-    fn create(&self, name: &str) -> io::Result<Box<dyn Upload>> {
+    fn create(&self, name: &str, _max_bytes: u64) -> io::Result<Box<dyn Upload>> {
         let path = self.root.join(name);
         let folder = path.parent().unwrap_or(&self.root).to_owned();
         if self.requires_mount {
@@ -77,6 +77,7 @@ impl Store for Directory {
         unfinished.push(format!(".{}{UNFINISHED}", Uuid::new_v4()));
         let unfinished = PathBuf::from(unfinished);
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished)?;
+        self.begun.lock().push(unfinished.clone());
         if let Ok(now) = file.metadata().and_then(|meta| meta.modified()) {
             remove_cut_off(&folder, &path, now);
         }
@@ -98,6 +99,16 @@ impl Store for Directory {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,
         }
+    }
+
+    fn abort_abandoned(&self, _folder: &str, _now: SystemTime) -> io::Result<()> {
+        // A directory has no hidden uploads.
+        Ok(())
+    }
+
+    fn cancel(&self) -> io::Result<()> {
+        self.begun.lock().iter().for_each(|unfinished| discard(unfinished, &self.root));
+        Ok(())
     }
 
     fn show(&self, name: &str) -> String {
@@ -151,10 +162,14 @@ impl Upload for Unfinished {
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // After `finish` there is no such file, and its folder is not empty.
-        let _ = fs::remove_file(&self.unfinished);
-        let _ = self.path.parent().filter(|folder| *folder != self.root).map(fs::remove_dir);
+        discard(&self.unfinished, &self.root);
     }
+}
+
+fn discard(unfinished: &Path, root: &Path) {
+    // After `finish` there is no such file, and its folder is not empty.
+    let _ = fs::remove_file(unfinished);
+    let _ = unfinished.parent().filter(|folder| *folder != root).map(fs::remove_dir);
 }
 
 #[cfg(test)]
@@ -166,25 +181,28 @@ mod tests {
     fn file_is_there_when_it_is_finished_and_gone_when_it_is_not() {
         let dir = tempfile::tempdir().expect("directory");
         let store = Directory::open(dir.path()).expect("opened");
-        let mut upload = store.create("web/1/disk").expect("begun");
+        let mut upload = store.create("web/1/disk", 3).expect("begun");
         upload.write_all(b"all").expect("written");
         assert!(store.open("web/1/disk").is_err(), "nobody takes it for whole");
         upload.finish().expect("finished");
         let listed = store.list("web").expect("list").into_iter().map(|file| (file.name, file.bytes));
         assert_eq!(listed.collect::<Vec<_>>(), [("web/1/disk".to_owned(), 3)]);
-        drop(store.create("web/1/other").expect("begun"));
+        drop(store.create("web/1/other", 3).expect("begun"));
         assert_eq!(fs::read_dir(dir.path().join("web/1")).expect("list").count(), 1);
         let long_ago = SystemTime::now() - 2 * ABANDONED_AFTER;
         for (name, changed) in [("disk.a.unfinished", long_ago), ("disk.b.unfinished", SystemTime::now())] {
             let file = File::create(dir.path().join("web/1").join(name)).expect("made");
             file.set_modified(changed).expect("an old file");
         }
-        drop(store.create("web/1/disk").expect("begun"));
+        drop(store.create("web/1/disk", 3).expect("begun"));
         assert_eq!(
             store.list("web").expect("list").len(),
             2,
             "another command may still write to the later one"
         );
+        let _running = store.create("web/2/disk", 3).expect("begun");
+        store.cancel().expect("cancelled");
+        assert!(!dir.path().join("web/2").exists());
         store.delete("web/1").expect("deleted");
         assert_eq!(store.list("").expect("list"), []);
         assert_eq!(store.list("never").expect("list"), []);

@@ -112,7 +112,7 @@ fn with_cause(error: &dyn std::error::Error) -> String {
 fn replace(file: &Path, bytes: &[u8]) -> Result<(), Error> {
     let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    let written = Directory::open(dir)?.create(&name).and_then(|mut upload| {
+    let written = Directory::open(dir)?.create(&name, bytes.len() as u64).and_then(|mut upload| {
         upload.write_all(bytes)?;
         upload.finish()
     });

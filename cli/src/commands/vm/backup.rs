@@ -8,6 +8,7 @@
 
 pub mod catalog;
 pub mod images;
+mod interrupt;
 pub mod kept;
 mod receive;
 mod retention;
@@ -20,6 +21,7 @@ use std::time::Instant;
 use holm_api::{Vm, VmListQuery, VmStatus};
 
 use self::catalog::Catalog;
+use self::interrupt::Signals;
 use self::kept::{Kept, group_of};
 use self::receive::Received;
 use crate::args::vm_backup::Backup;
@@ -43,11 +45,21 @@ pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
     // A store that cannot be used is reported before any guest is paused.
     let probed = Arc::clone(&store);
     blocking(move || probed.list(images::FOLDER).map_err(cannot("read", &*probed, ""))).await?;
+    let mut signals = Signals::catch()?;
     let mut failed: Option<Error> = None;
     // A VM that cannot be saved keeps no other from it: each error is printed, the last one at the end.
     for vm in &vms {
         let name = &vm.shown;
-        let error = match save(cx, &store, vm, typed).await {
+        let saved = tokio::select! {
+            saved = save(cx, &store, vm, typed) => saved,
+            () = signals.next() => {
+                signals.clean_up(&store).await;
+                failed.inspect(|earlier| earlier.print(cx.output.format));
+                let hint = Some("run the command again".to_owned());
+                return Err(Error::Failed { detail: format!("interrupted: VM {name} was not saved"), hint });
+            }
+        };
+        let error = match saved {
             Ok((saved, not_pruned)) => {
                 saved
                     .left_out

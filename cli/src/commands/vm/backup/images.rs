@@ -57,7 +57,7 @@ pub async fn save(
         let target = path::of("images", &same.id.to_string(), "/data")?;
         let mut body = cx.client.open(&target).await?.into_body();
         let (progress, mut done) = (Progress::new(), 0);
-        let writer = Writer::begin(store, name);
+        let writer = Writer::begin(store, name, image.size_bytes);
         let received = loop {
             match next_bytes(&mut body).await {
                 Ok(Some(bytes)) => {

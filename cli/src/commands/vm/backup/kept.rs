@@ -66,7 +66,7 @@ pub fn new_folder(store: &dyn Store, backup: &VmBackup) -> io::Result<String> {
 impl Kept {
     /// Writes the record, which makes the folder a backup.
     pub fn write(&self, store: &dyn Store, folder: &str) -> io::Result<()> {
-        let mut file = store.create(&format!("{folder}/{RECORD}"))?;
+        let mut file = store.create(&format!("{folder}/{RECORD}"), RECORD_MAX)?;
         file.write_all(&serde_json::to_vec_pretty(self)?)?;
         file.finish()
     }

@@ -15,7 +15,7 @@ use super::{blocking, cannot};
 use crate::client::body::{cut_off, next_bytes};
 use crate::error::Error;
 use crate::progress::Progress;
-use crate::store::Store;
+use crate::store::{Store, Upload};
 
 /// Pieces of the disk that wait to be written.
 const AHEAD: usize = 4;
@@ -65,8 +65,10 @@ async fn read(
                         new_folder(&*listed, &named).map_err(cannot("read", &*listed, &group_of(&named)))
                     });
                     let folder = folder.await?;
-                    if found.disk_bytes.is_some() {
-                        *writer = Some(Writer::begin(store, format!("{folder}/{DISK}")));
+                    if let Some(disk_bytes) = found.disk_bytes {
+                        // Data that cannot be compressed grows by less than 1 %.
+                        let max_bytes = disk_bytes.saturating_add(disk_bytes / 100);
+                        *writer = Some(Writer::begin(store, format!("{folder}/{DISK}"), max_bytes));
                     }
                     received = Some(Received { backup: *found, folder, disk: None });
                 }
@@ -111,10 +113,10 @@ pub struct Writer {
 }
 
 impl Writer {
-    pub fn begin(store: &Arc<dyn Store>, name: String) -> Self {
+    pub fn begin(store: &Arc<dyn Store>, name: String, max_bytes: u64) -> Self {
         let (pieces, receiver) = mpsc::channel(AHEAD);
         let task = (Arc::clone(store), name.clone());
-        let thread = tokio::task::spawn_blocking(move || write(&*task.0, &task.1, receiver));
+        let thread = tokio::task::spawn_blocking(move || write(task.0.create(&task.1, max_bytes)?, receiver));
         Self { pieces, thread, store: Arc::clone(store), name }
     }
 
@@ -135,8 +137,8 @@ impl Writer {
     }
 }
 
-fn write(store: &dyn Store, name: &str, mut pieces: mpsc::Receiver<Piece>) -> io::Result<Option<KeptDisk>> {
-    let (mut file, mut digest, mut length) = (store.create(name)?, Sha256::new(), 0);
+fn write(mut file: Box<dyn Upload>, mut pieces: mpsc::Receiver<Piece>) -> io::Result<Option<KeptDisk>> {
+    let (mut digest, mut length) = (Sha256::new(), 0);
     while let Some(piece) = pieces.blocking_recv() {
         match piece {
             Piece::Bytes(bytes) => {

@@ -6,8 +6,9 @@
 use std::io;
 
 use super::catalog::{Catalog, Entry, split};
-use super::images::Stored;
+use super::images::{self, Stored};
 use super::kept::{DISK, Kept, RECORD, is_same_vm};
+use crate::output;
 use crate::store::{File, Store, is_abandoned};
 
 /// Deletes backups of `earlier` so that `keep` remain, including the `new` one in `folder`.
@@ -16,6 +17,15 @@ pub fn prune(store: &dyn Store, earlier: &Catalog, new: &Kept, folder: &str, kee
     let expired = expired(&earlier.backups, new, &images, keep).into_iter().map(|entry| &entry.folder);
     // The new record shows the store's present time.
     let now = store.list(folder)?.into_iter().filter_map(|file| file.modified).max();
+    for place in [split(folder).0, images::FOLDER] {
+        // This needs permissions that the backup itself does not need.
+        if let Some(Err(error)) = now.map(|now| store.abort_abandoned(place, now)) {
+            output::note(&format!(
+                "warning: cannot abort unfinished uploads in {}: {error}",
+                store.show(place)
+            ));
+        }
+    }
     let is_leftover = |file: &File| {
         let name = split(&file.name).1;
         (name.starts_with(DISK) || name.starts_with(RECORD))
