@@ -14,6 +14,7 @@ pub mod network;
 mod network_records;
 pub mod node_report;
 pub mod orphans;
+pub mod peer_addresses;
 pub mod plan;
 pub mod report;
 mod start;

@@ -32,6 +32,7 @@ use crate::agent::images::{self, Images};
 use crate::agent::load;
 use crate::agent::network;
 use crate::agent::node_report::{self, Here, vm_dir};
+use crate::agent::peer_addresses;
 use crate::agent::vms;
 use crate::app::{App, Shared};
 use crate::audit::Audit;
@@ -342,8 +343,12 @@ fn start_agent(
         run_dir: config.run_dir.clone(),
         cluster: app.raft.identity().cluster,
         owner: vmm_user().map_or_else(|| nix::unistd::geteuid().as_raw(), |user| user.uid),
-        address: network::resolve(&config.peer.advertised()).unwrap_or(config.peer.listen.ip()),
+        address: peer_addresses::resolve(&config.peer.advertised())
+            .first()
+            .copied()
+            .unwrap_or(config.peer.listen.ip()),
         resolvers: holm_net::resolvers::Resolvers::default(),
+        managers: holm_net::managers::Managers::default(),
     });
     essential(tasks, stop, "networks", network::run(app.clone(), networks, stop.clone()));
     let _on = vms_runtime.enter();

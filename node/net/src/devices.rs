@@ -31,6 +31,9 @@ pub enum Kind {
     /// The interface of a guest; only user `owner` may open it.
     Tap {
         owner: u32,
+        /// Whether the bridge may send a frame back through the tap that it came from. A guest needs this to reach its
+        /// own published port on a host that translates addresses of bridged packets (`br_netfilter`).
+        is_hairpin: bool,
     },
     /// One VLAN of another interface.
     Vlan {
@@ -102,7 +105,8 @@ pub fn devices(scope: Scope, wanted: &Wanted, underlay: Underlay, owner: u32, la
         };
         let part = |kind| Device { kind, mtu, is_up: true, bridge: Some(name.clone()), is_in_use: false };
         for port in &network.ports {
-            devices.insert(tap_name(scope, port.vm, port.index), part(Kind::Tap { owner }));
+            let tap = Kind::Tap { owner, is_hairpin: !port.publish.is_empty() };
+            devices.insert(tap_name(scope, port.vm, port.index), part(tap));
         }
         if let NetworkKind::Lan(lan) = &network.kind {
             devices.extend(lans.get(lan).into_iter().flat_map(|place| place.devices.clone()));

@@ -6,8 +6,10 @@ use std::io;
 use std::net::IpAddr;
 
 use crate::devices::{Devices, Underlay, devices};
+use crate::flows;
 use crate::lan::{self, Lans};
 use crate::listeners::Listeners;
+use crate::managers::Managers;
 use crate::names::Scope;
 use crate::netlink::Netlink;
 use crate::nft::Nftables;
@@ -16,9 +18,9 @@ use crate::observe::{Observed, observe};
 use crate::perform::{Refused, perform};
 use crate::plan::{Change, Step, plan};
 use crate::problems::{self, Problem};
-use crate::rules::{Circumstances, tables};
+use crate::rules::{Circumstances, Tunnels, tables};
 use crate::settings;
-use crate::wanted::Wanted;
+use crate::wanted::{Kind, Wanted};
 
 /// The networks of one daemon on this host.
 #[derive(Clone, Debug)]
@@ -28,6 +30,7 @@ pub struct Host {
     pub owner: u32,
     /// The address by which other nodes know this node.
     pub address: IpAddr,
+    pub managers: Managers,
 }
 
 /// Why the host does not match.
@@ -41,6 +44,8 @@ pub enum Error {
     Step(#[from] Refused),
     #[error("cannot make {interface} route packets")]
     Forward { interface: String, source: io::Error },
+    #[error("cannot redirect running UDP traffic to the VMs that publish its ports")]
+    Flows(#[source] io::Error),
 }
 
 /// The steps that make the host match, and the observation from which they follow.
@@ -56,6 +61,8 @@ pub struct Todo {
     pub stop_forwarding: BTreeSet<String>,
     /// Interfaces that route only for Holm, including those of `forward`.
     pub routing_for_us: BTreeSet<String>,
+    /// Destinations of published UDP ports, which tracked flows must agree with.
+    pub udp_ports: flows::Targets,
     pub observed: Observed,
     pub listeners: Listeners,
     /// Greatest MTU of a guest.
@@ -76,7 +83,10 @@ impl Host {
         wanted: &Wanted,
         routing_for_us: &BTreeSet<String>,
     ) -> Result<Todo, Error> {
-        let observed = observe(netlink, self.scope).map_err(Error::Look)?;
+        let mut observed = observe(netlink, self.scope).map_err(Error::Look)?;
+        if wanted.networks.iter().any(|network| matches!(network.kind, Kind::Lan(_))) {
+            self.managers.mark(&mut observed);
+        }
         let left_out = problems::overlaps(self.scope, wanted, &observed);
         let mut wanted = wanted.clone();
         wanted.networks.retain(|network| !left_out.iter().any(|(number, _)| *number == network.number));
@@ -97,8 +107,11 @@ impl Host {
         // Listing them takes the kernel tens of milliseconds, for which a starting VM would wait.
         let listeners =
             if wanted.publishes() { Listeners::look(&wanted.gateways()) } else { Listeners::default() };
-        let circumstances =
-            Circumstances { listeners: listeners.clone(), routing_for_us: routing_for_us.clone() };
+        let circumstances = Circumstances {
+            listeners: listeners.clone(),
+            routing_for_us: routing_for_us.clone(),
+            tunnels: Tunnels::of(self.address, wanted, &devices, &observed),
+        };
         Ok(Todo {
             tables: tables(self.scope, wanted, &circumstances),
             steps: plan(&devices, &observed.devices),
@@ -107,6 +120,7 @@ impl Host {
             forward,
             stop_forwarding,
             routing_for_us,
+            udp_ports: flows::Targets::of(wanted, &listeners, &observed),
             observed,
             listeners,
             mtu: underlay.guest_mtu(),
@@ -162,6 +176,7 @@ impl Host {
                 errors.push(Error::Step(refused));
             }
         }
+        errors.extend(todo.udp_ports.forget_stale_flows().map_err(Error::Flows).err());
         errors
     }
 

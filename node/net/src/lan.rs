@@ -65,6 +65,14 @@ pub fn plan(scope: Scope, wanted: &Wanted, observed: &Observed) -> Plan {
             Ok((place, join)) => {
                 let interface =
                     observed.named(&here.device).expect("places are made of interfaces that were observed");
+                if let Some(manager) = interface.1.manager.filter(|_| join) {
+                    // Guests may depend on a bridge that exists already.
+                    let is_taken = !lan.unmanaged_only || observed.named(&place.bridge).is_some();
+                    plan.problems.push(Problem::Managed { device: here.device.clone(), manager, is_taken });
+                    if !is_taken {
+                        continue;
+                    }
+                }
                 if join && joined.insert(place.bridge.clone()) {
                     plan.moves.push(moves(interface, &place.bridge, observed, true));
                 }
@@ -145,7 +153,7 @@ fn place(scope: Scope, lan: &Lan, observed: &Observed) -> Result<(Place, bool), 
     Ok((place, true))
 }
 
-fn is_permanent(address: &Address) -> bool {
+pub(crate) fn is_permanent(address: &Address) -> bool {
     let flags = address.message.attributes.iter().find_map(|one| match one {
         AddressAttribute::Flags(flags) => Some(*flags),
         _ => None,
@@ -154,7 +162,7 @@ fn is_permanent(address: &Address) -> bool {
 }
 
 /// Addresses other than those that the kernel derives from the MAC by itself.
-fn own_addresses(interface: &Interface) -> impl Iterator<Item = &Address> {
+pub(crate) fn own_addresses(interface: &Interface) -> impl Iterator<Item = &Address> {
     let is_link_local = |ip: IpAddr| matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
     interface.addresses.iter().filter(move |address| is_permanent(address) && !is_link_local(address.ip))
 }
@@ -239,7 +247,8 @@ mod tests {
 
     /// The bridge for guests on VLAN 5 of `eth0`, and the steps before it can be used.
     fn vlan_5(observed: &Observed) -> (String, Vec<Change>) {
-        let lan = Lan { device: "eth0".into(), vlan: Some(5), subnet: None, gateway: None };
+        let lan =
+            Lan { device: "eth0".into(), vlan: Some(5), subnet: None, gateway: None, unmanaged_only: true };
         let kind = NetworkKind::Lan(lan.clone());
         let network =
             Network { number: 2, name: "office".into(), kind, ports: Vec::new(), remote: Vec::new() };

@@ -2,14 +2,19 @@
 //! ([`observe`]); pure functions derive devices, firewall rules, DHCP answers and single steps from it; a thin shell
 //! talks with the kernel. [`Networks`] combines all of it for one daemon.
 
+mod bridge_config;
 pub mod devices;
 pub mod dhcp;
 mod dhcp_server;
 mod dns;
+mod firewall;
+mod flows;
 pub mod host;
+pub mod interfaces;
 pub mod lan;
 pub mod leases;
 mod listeners;
+pub mod managers;
 mod memory;
 pub mod names;
 pub mod netlink;

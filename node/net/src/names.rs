@@ -99,6 +99,11 @@ impl fmt::Debug for Scope {
     }
 }
 
+/// Whether some daemon's [`Scope::lan`] gives this name.
+pub fn is_lan_bridge(name: &str) -> bool {
+    name.starts_with("hb") && name.as_bytes().get(5) == Some(&b'-')
+}
+
 /// The longest name that Linux allows.
 const LONGEST: usize = 15;
 

@@ -1,24 +1,22 @@
 //! The networks of one daemon: the taps and bridges of its guests, and the servers that answer them there.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 use holm_model::ClusterId;
 
 use crate::devices::{Device, Kind};
+use crate::firewall::Firewall;
 use crate::host::{Error, Host, Todo};
 use crate::leases::leases;
+use crate::managers::Managers;
 use crate::memory::Memory;
-use crate::names::{BRIDGES, Scope};
+use crate::names::Scope;
 use crate::netlink::Netlink;
-use crate::nft::Nftables;
-use crate::nft::foreign::{self, ClosedChain};
 use crate::problems::{self, Problem};
 use crate::resolvers::Resolvers;
 use crate::servers::Servers;
-use crate::settings;
 use crate::wanted::Wanted;
 
 /// Settings that differ between daemons and hosts.
@@ -33,6 +31,7 @@ pub struct Settings {
     /// The address by which other nodes know this node.
     pub address: IpAddr,
     pub resolvers: Resolvers,
+    pub managers: Managers,
 }
 
 /// Keeps this host as the cluster's records want it.
@@ -60,7 +59,12 @@ impl Networks {
     pub fn open(settings: Settings) -> Self {
         let scope = Scope::of(&settings.run_dir);
         Self {
-            host: Host { scope, owner: settings.owner, address: settings.address },
+            host: Host {
+                scope,
+                owner: settings.owner,
+                address: settings.address,
+                managers: settings.managers.clone(),
+            },
             memory: Memory::read(&settings.run_dir, &settings.cluster.0.to_string()),
             servers: Servers::new(settings.resolvers.clone()),
             firewall: Firewall::default(),
@@ -113,14 +117,7 @@ impl Networks {
         let wanted = &self.memory.wanted;
         found.extend(now.problems.iter().cloned());
         found.extend(problems::taken_ports(wanted, now));
-        let mut bridges: Vec<String> = Vec::new();
-        if !wanted.gateways().is_empty() {
-            bridges.push(BRIDGES.to_owned());
-        }
-        if settings::filters_bridges() {
-            bridges.extend(now.lans.values().map(|place| place.bridge.clone()));
-        }
-        found.extend(problems::firewall(self.firewall.closed_to(bridges), &now.observed));
+        found.extend(self.firewall.problems(&self.host, wanted, now));
         found
     }
 
@@ -132,29 +129,5 @@ impl Networks {
             tracing::warn!(%error, "cannot write down which networks are made here");
         }
         self.memory = memory;
-    }
-}
-
-/// Chains of other programs' firewalls that are closed to guests. A host may have thousands of rules, so they are only
-/// read after a change.
-#[derive(Default)]
-struct Firewall {
-    generation: u32,
-    bridges: Vec<String>,
-    closed: Vec<ClosedChain>,
-}
-
-impl Firewall {
-    /// Chains that are closed to bridges whose names have one of these prefixes.
-    fn closed_to(&mut self, bridges: Vec<String>) -> &[ClosedChain] {
-        let Ok(generation) = Nftables::generation() else { return &[] };
-        if (generation, &bridges) != (self.generation, &self.bridges) {
-            let closed: io::Result<Vec<_>> = bridges.iter().map(|bridge| foreign::closed(bridge)).collect();
-            match closed {
-                Ok(closed) => *self = Self { generation, bridges, closed: closed.concat() },
-                Err(error) => tracing::debug!(%error, "the host's firewall rules cannot be read"),
-            }
-        }
-        &self.closed
     }
 }

@@ -2,8 +2,10 @@
 //! whole, in one transaction, so that no packet ever meets half of it.
 
 mod attributes;
+pub mod conntrack;
 pub mod expression;
 pub mod foreign;
+pub mod simulate;
 mod socket;
 pub mod table;
 

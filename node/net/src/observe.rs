@@ -1,5 +1,7 @@
 //! Observes this host: the devices of one daemon, and the other interfaces, addresses and routes that affect them.
 
+mod neighbours;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};
@@ -10,15 +12,15 @@ use netlink_packet_route::link::{
     InfoBridgePort, InfoData, InfoPortData, InfoTun, InfoVlan, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo,
     LinkMessage,
 };
-use netlink_packet_route::neighbour::{
-    NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage, NeighbourState,
-};
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 
+use self::neighbours::{guests, neighbours};
 use crate::devices::{Bridge, Device, Devices, Kind, Tunnel};
+use crate::managers::Manager;
 use crate::names::Scope;
 use crate::netlink::Netlink;
+use crate::perform::TUNNEL_PORT;
 use crate::settings;
 use crate::wanted::Mac;
 
@@ -44,7 +46,11 @@ pub struct Interface {
     pub bridge: Option<u32>,
     /// The VLAN of this interface, and the number of the interface that carries it.
     pub vlan: Option<(u16, u32)>,
+    /// The VXLAN id, if the interface is a tunnel on the same UDP port as Holm's.
+    pub vxlan_id: Option<u32>,
     pub addresses: Vec<Address>,
+    /// The program that configures the interface; see [`Managers::mark`](crate::managers::Managers::mark).
+    pub manager: Option<Manager>,
 }
 
 /// An address of an interface.
@@ -65,6 +71,12 @@ pub struct Route {
 }
 
 impl Observed {
+    /// Whether another program's tunnel has this VXLAN id on Holm's UDP port.
+    pub fn has_foreign_tunnel(&self, id: u32) -> bool {
+        let mut tunnels = self.interfaces.values().filter(|interface| interface.vxlan_id == Some(id));
+        tunnels.any(|tunnel| !self.devices.contains_key(&tunnel.name))
+    }
+
     /// The interface that has `address`.
     pub fn interface_with(&self, address: IpAddr) -> Option<&Interface> {
         self.interfaces.values().find(|interface| interface.addresses.iter().any(|has| has.ip == address))
@@ -148,14 +160,18 @@ fn link_of(link: &LinkMessage) -> (Interface, Option<Device>) {
         LinkInfo::Data(data) => Some(data),
         _ => None,
     });
-    let is_quiet = attribute(info, |one| match one {
-        LinkInfo::PortData(InfoPortData::BridgePort(port)) => Some(is_quiet(port)),
+    let port = attribute(info, |one| match one {
+        LinkInfo::PortData(InfoPortData::BridgePort(port)) => Some(port.as_slice()),
         _ => None,
     });
+    let port = port.unwrap_or_default();
     let kind = match data {
         Some(InfoData::Bridge(_)) => Some(Kind::Bridge(Bridge { mac: interface.mac, ..Bridge::default() })),
-        Some(InfoData::Vxlan(data)) => tunnel(data, is_quiet.unwrap_or(false)),
-        Some(InfoData::Tun(data)) => Some(Kind::Tap { owner: owner(data) }),
+        Some(InfoData::Vxlan(data)) => tunnel(data, is_quiet(port)),
+        Some(InfoData::Tun(data)) => Some(Kind::Tap {
+            owner: owner(data),
+            is_hairpin: port.contains(&InfoBridgePort::HairpinMode(true)),
+        }),
         Some(InfoData::Vlan(data)) => attribute(data, |one| match one {
             InfoVlan::Id(id) => Some(Kind::Vlan { id: *id, over: String::new() }),
             _ => None,
@@ -165,6 +181,9 @@ fn link_of(link: &LinkMessage) -> (Interface, Option<Device>) {
     interface.is_bridge = matches!(kind, Some(Kind::Bridge(_)));
     if let Some(Kind::Vlan { id, .. }) = &kind {
         interface.vlan = Some(*id).zip(under);
+    }
+    if let (Some(Kind::Tunnel(tunnel)), Some(InfoData::Vxlan(data))) = (&kind, data) {
+        interface.vxlan_id = data.contains(&InfoVxlan::Port(TUNNEL_PORT)).then_some(tunnel.number);
     }
     let device = kind.map(|kind| Device {
         is_in_use: matches!(kind, Kind::Tap { .. }) && link.header.flags.contains(LinkFlags::LowerUp),
@@ -266,84 +285,4 @@ fn routes(netlink: &mut Netlink, observed: &mut Observed) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-fn listed(
-    netlink: &mut Netlink,
-    family: AddressFamily,
-    flags: NeighbourFlags,
-) -> io::Result<Vec<NeighbourMessage>> {
-    let mut question = NeighbourMessage::default();
-    question.header.family = family;
-    question.header.flags = flags;
-    let found = netlink.list(RouteNetlinkMessage::GetNeighbour(question))?;
-    let neighbours = found.into_iter().filter_map(|message| match message {
-        RouteNetlinkMessage::NewNeighbour(neighbour) => Some(neighbour),
-        _ => None,
-    });
-    Ok(neighbours.collect())
-}
-
-fn mac_of(neighbour: &NeighbourMessage) -> Option<Mac> {
-    attribute(&neighbour.attributes, |one| match one {
-        NeighbourAttribute::LinkLayerAddress(bytes) => bytes.as_slice().try_into().ok(),
-        _ => None,
-    })
-}
-
-/// Reads the guests for whom the host answers: those on other nodes, and of other daemons here.
-fn neighbours(netlink: &mut Netlink, observed: &mut Observed) -> io::Result<()> {
-    for flags in [NeighbourFlags::empty(), NeighbourFlags::Proxy] {
-        for neighbour in listed(netlink, AddressFamily::Inet, flags)? {
-            let ip = attribute(&neighbour.attributes, |one| match one {
-                NeighbourAttribute::Destination(NeighbourAddress::Inet(ip)) => Some(*ip),
-                _ => None,
-            });
-            let Some(interface) = observed.interfaces.get(&neighbour.header.ifindex) else { continue };
-            let Some(bridge) = bridge_of(&mut observed.devices, &interface.name) else { continue };
-            match (ip, mac_of(&neighbour), neighbour.header.state) {
-                (Some(ip), ..) if neighbour.header.flags.contains(NeighbourFlags::Proxy) => {
-                    bridge.proxied.insert(ip);
-                }
-                (Some(ip), Some(mac), NeighbourState::Permanent) => {
-                    bridge.neighbours.insert(ip, mac);
-                }
-                _ => {}
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Reads the nodes to which tunnels and their bridges send frames for guests; only entries that both have count.
-fn guests(netlink: &mut Netlink, observed: &mut Observed) -> io::Result<()> {
-    let (mut nodes, mut known) = (Vec::new(), Vec::new());
-    for entry in listed(netlink, AddressFamily::Bridge, NeighbourFlags::empty())? {
-        let (Some(mac), number) = (mac_of(&entry), entry.header.ifindex) else { continue };
-        let node = attribute(&entry.attributes, |one| match one {
-            NeighbourAttribute::Destination(NeighbourAddress::Inet(ip)) => Some(IpAddr::V4(*ip)),
-            NeighbourAttribute::Destination(NeighbourAddress::Inet6(ip)) => Some(IpAddr::V6(*ip)),
-            // The family of a forwarding entry says nothing about its address.
-            NeighbourAttribute::Destination(NeighbourAddress::Other(bytes)) => ip_of(bytes),
-            _ => None,
-        });
-        match node {
-            Some(node) if entry.header.flags.contains(NeighbourFlags::Own) => nodes.push((number, mac, node)),
-            _ => known.push((number, mac)),
-        }
-    }
-    known.sort_unstable();
-    for (number, mac, node) in nodes {
-        let Some(interface) = observed.interfaces.get(&number) else { continue };
-        let Some(device) = observed.devices.get_mut(&interface.name) else { continue };
-        if let (Kind::Tunnel(tunnel), Ok(_)) = (&mut device.kind, known.binary_search(&(number, mac))) {
-            tunnel.guests.insert(mac, node);
-        }
-    }
-    Ok(())
-}
-
-fn ip_of(bytes: &[u8]) -> Option<IpAddr> {
-    let four = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-    four.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }

@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE};
 use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessage};
 use netlink_packet_route::link::{
-    InfoData, InfoKind, InfoPortData, InfoPortKind, InfoVlan, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo,
-    LinkMessage,
+    InfoBridgePort, InfoData, InfoKind, InfoPortData, InfoPortKind, InfoVlan, InfoVxlan, LinkAttribute,
+    LinkFlags, LinkInfo, LinkMessage,
 };
 use netlink_packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage, NeighbourState,
@@ -77,10 +77,9 @@ fn change(netlink: &mut Netlink, name: &str, change: &Change) -> io::Result<()> 
         Change::SetMac(mac) => set(netlink, number(name)?, LinkAttribute::Address(mac.to_vec())),
         Change::SetMtu(mtu) => set(netlink, number(name)?, LinkAttribute::Mtu(*mtu)),
         Change::PutInto { bridge } => set(netlink, number(name)?, LinkAttribute::Controller(number(bridge)?)),
-        Change::Quieten => {
-            let port = LinkInfo::PortData(InfoPortData::BridgePort(QUIET.to_vec()));
-            let info = LinkAttribute::LinkInfo(vec![LinkInfo::PortKind(InfoPortKind::Bridge), port]);
-            set(netlink, number(name)?, info)
+        Change::Quieten => set_bridge_port(netlink, number(name)?, QUIET.to_vec()),
+        Change::SetHairpin(on) => {
+            set_bridge_port(netlink, number(name)?, vec![InfoBridgePort::HairpinMode(*on)])
         }
         Change::Route => settings::make_router(name),
         Change::SwitchOn => {
@@ -138,6 +137,11 @@ fn set(netlink: &mut Netlink, number: u32, attribute: LinkAttribute) -> io::Resu
     let mut link = link(number);
     link.attributes.push(attribute);
     netlink.change(Message::NewLink(link), 0)
+}
+
+fn set_bridge_port(netlink: &mut Netlink, number: u32, settings: Vec<InfoBridgePort>) -> io::Result<()> {
+    let port = LinkInfo::PortData(InfoPortData::BridgePort(settings));
+    set(netlink, number, LinkAttribute::LinkInfo(vec![LinkInfo::PortKind(InfoPortKind::Bridge), port]))
 }
 
 fn make(

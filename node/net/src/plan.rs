@@ -42,6 +42,7 @@ pub enum Change {
     },
     /// Makes a port neither learn nor flood, while the host answers for the guests behind it.
     Quieten,
+    SetHairpin(bool),
     Route,
     SwitchOn,
     /// Takes the interface out of its bridge.
@@ -105,7 +106,7 @@ pub fn plan(wanted: &Devices, found: &Devices) -> Vec<Step> {
 fn is_same_device(one: &Device, other: &Device) -> bool {
     match (&one.kind, &other.kind) {
         (Kind::Bridge(_), Kind::Bridge(_)) => true,
-        (Kind::Tap { owner: one }, Kind::Tap { owner: other }) => one == other,
+        (Kind::Tap { owner: one, .. }, Kind::Tap { owner: other, .. }) => one == other,
         (Kind::Vlan { .. }, Kind::Vlan { .. }) => one.kind == other.kind,
         (Kind::Tunnel(one), Kind::Tunnel(other)) => (one.number, one.local) == (other.number, other.local),
         _ => false,
@@ -118,7 +119,7 @@ fn changes(wanted: &Device, there: Option<&Device>) -> Vec<Change> {
         changes.push(match &wanted.kind {
             Kind::Bridge(bridge) => Change::MakeBridge { mac: bridge.mac },
             Kind::Tunnel(tunnel) => Change::MakeTunnel { number: tunnel.number, local: tunnel.local },
-            Kind::Tap { owner } => Change::MakeTap { owner: *owner },
+            Kind::Tap { owner, .. } => Change::MakeTap { owner: *owner },
             Kind::Vlan { id, over } => Change::MakeVlan { id: *id, over: over.clone() },
         });
     }
@@ -138,7 +139,11 @@ fn changes(wanted: &Device, there: Option<&Device>) -> Vec<Change> {
             let empty = Tunnel { guests: [].into(), is_quiet: false, ..tunnel.clone() };
             tunnel_changes(tunnel, &empty)
         }
-        (Kind::Tap { .. } | Kind::Vlan { .. }, _) => Vec::new(),
+        (Kind::Tap { is_hairpin, .. }, there) => {
+            let was_hairpin = matches!(there, Some(Kind::Tap { is_hairpin: true, .. }));
+            (*is_hairpin != was_hairpin).then_some(Change::SetHairpin(*is_hairpin)).into_iter().collect()
+        }
+        (Kind::Vlan { .. }, _) => Vec::new(),
     };
     // Routes need an interface that is on; nothing may pass a tunnel before it stops flooding.
     let (before, after): (Vec<_>, Vec<_>) =
@@ -190,7 +195,7 @@ mod tests {
 
     fn tap(is_in_use: bool) -> Device {
         let bridge = Some("bridge".to_owned());
-        Device { kind: Kind::Tap { owner: 0 }, mtu: 1450, is_up: true, bridge, is_in_use }
+        Device { kind: Kind::Tap { owner: 0, is_hairpin: false }, mtu: 1450, is_up: true, bridge, is_in_use }
     }
 
     fn bridge() -> Device {
@@ -230,7 +235,7 @@ mod tests {
 
     #[test]
     fn a_tap_of_another_user_is_recreated() {
-        let other = Device { kind: Kind::Tap { owner: 7 }, ..tap(false) };
+        let other = Device { kind: Kind::Tap { owner: 7, is_hairpin: false }, ..tap(false) };
         let steps = plan(&devices([("a tap", other)]), &devices([("a tap", tap(false))]));
         assert_eq!(steps[0].change, Change::Remove);
         assert_eq!(steps[1].change, Change::MakeTap { owner: 7 });

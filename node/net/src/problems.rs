@@ -7,13 +7,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::Ipv4Net;
 use nix::libc;
 
-use crate::devices::Kind as DeviceKind;
 use crate::host::{Error, Todo};
+use crate::managers::Manager;
 use crate::names::{BRIDGES, Scope};
-use crate::nft::foreign::ClosedChain;
-use crate::nft::table::Point;
 use crate::observe::Observed;
-use crate::perform::TUNNEL_PORT;
 use crate::plan::Change;
 use crate::wanted::{Kind, Network, Protocol, Wanted};
 
@@ -26,10 +23,19 @@ pub enum Problem {
     KernelLacks {
         part: &'static str,
     },
-    /// Rules of another program drop packets of guests.
+    /// Rules of another program drop packets of guests, or of the tunnels between nodes.
     Firewall {
-        rules: String,
-        cure: String,
+        firewall: String,
+        blocked: &'static str,
+        /// The commands that open the firewall permanently.
+        advice: String,
+    },
+    /// A network manager configures the interface of a `bridge` network.
+    Managed {
+        device: String,
+        manager: Manager,
+        /// Whether Holm puts the interface into its bridge nevertheless.
+        is_taken: bool,
     },
     /// The host has an address in the subnet of a network.
     Overlap {
@@ -72,6 +78,7 @@ impl Problem {
                 | Self::KernelLacks { .. }
                 | Self::Overlap { .. }
                 | Self::NoDevice { .. }
+                | Self::Managed { is_taken: false, .. }
                 | Self::AddressByDhcp { .. }
         )
     }
@@ -82,7 +89,9 @@ impl Problem {
             Self::NoPermission
             | Self::KernelLacks { .. }
             | Self::NoDevice { .. }
+            | Self::Managed { is_taken: false, .. }
             | Self::AddressByDhcp { .. } => "NetworkMissing",
+            Self::Managed { is_taken: true, .. } => "InterfaceManaged",
             Self::Firewall { .. } => "NetworkBlocked",
             Self::Overlap { .. } | Self::AddressTaken { .. } => "NetworkOverlap",
             Self::TunnelPortTaken | Self::PortTaken { .. } => "PortTaken",
@@ -100,8 +109,17 @@ impl fmt::Display for Problem {
             Self::KernelLacks { part } => {
                 write!(f, "the kernel has no {part}, so VMs start here without a network: load it, or use another kernel")
             }
-            Self::Firewall { rules, cure } => {
-                write!(f, "the host's firewall cuts VMs off: {rules} drops what it does not know. Let them pass: `{cure}`")
+            Self::Firewall { firewall, blocked, advice } => write!(f, "{firewall} blocks {blocked}. {advice}"),
+            Self::Managed { device, manager, is_taken } => {
+                let effect = match is_taken {
+                    true => "Holm's bridge on it can break this host's DNS and can be undone by that service",
+                    false => "VMs start here without the network on it",
+                };
+                write!(
+                    f,
+                    "{manager} manages {device}, so {effect}. Put {device} into a bridge in the host's network \
+                     configuration, which `holm network bridge-config {device} --node NODE` prints"
+                )
             }
             Self::Overlap { network, subnet, interface, address, prefix } => write!(
                 f,
@@ -178,6 +196,7 @@ fn of_error(error: &Error) -> Problem {
     let (source, part) = match error {
         Error::Look(source) => (source, "netlink"),
         Error::Tables(source) => (source, "nftables (nf_tables, nft_fib_inet, nft_masq, nft_nat)"),
+        Error::Flows(_) => return other(),
         Error::Forward { source, .. } => (source, "IPv4 forwarding"),
         Error::Step(refused) => {
             let code = refused.source.raw_os_error();
@@ -209,59 +228,4 @@ fn of_error(error: &Error) -> Problem {
 fn chain(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(error.source(), |error| error.source());
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
-}
-
-/// Rules of other programs that block guests, with the commands that open them.
-pub fn firewall(closed: &[ClosedChain], observed: &Observed) -> Vec<Problem> {
-    let has_tunnel = observed.devices.values().any(|device| matches!(device.kind, DeviceKind::Tunnel(_)));
-    let problem = |chain: &ClosedChain| {
-        let rules = format!("chain {} of table {} {}", chain.name, chain.family, chain.table);
-        let commands: Vec<String> =
-            openings(chain, has_tunnel).iter().map(|rule| command(chain, rule)).collect();
-        Problem::Firewall { rules, cure: commands.join("; ") }
-    };
-    closed
-        .iter()
-        .filter(|chain| chain.point == Point::Forward || chain.closed_to == BRIDGES)
-        .map(problem)
-        .collect()
-}
-
-/// Traffic that a rule accepts.
-enum Opening<'a> {
-    From(&'a str),
-    To(&'a str),
-    NamesFrom(&'a str),
-    Tunnels,
-}
-
-fn openings(chain: &ClosedChain, has_tunnel: bool) -> Vec<Opening<'_>> {
-    let bridge = chain.closed_to.as_str();
-    match chain.point {
-        Point::Forward => vec![Opening::From(bridge), Opening::To(bridge)],
-        _ if has_tunnel => vec![Opening::NamesFrom(bridge), Opening::Tunnels],
-        _ => vec![Opening::NamesFrom(bridge)],
-    }
-}
-
-fn command(chain: &ClosedChain, opening: &Opening) -> String {
-    let ClosedChain { family, table, name, .. } = chain;
-    if *family == "ip" {
-        // Docker's chain for users, which Docker does not rewrite.
-        let name = if chain.has_docker_user && chain.point == Point::Forward { "DOCKER-USER" } else { name };
-        let what = match opening {
-            Opening::From(bridge) => format!("-i {bridge}+"),
-            Opening::To(bridge) => format!("-o {bridge}+"),
-            Opening::NamesFrom(bridge) => format!("-i {bridge}+ -p udp --dport 53"),
-            Opening::Tunnels => format!("-p udp --dport {TUNNEL_PORT}"),
-        };
-        return format!("iptables -I {name} {what} -j ACCEPT");
-    }
-    let what = match opening {
-        Opening::From(bridge) => format!("iifname \"{bridge}*\""),
-        Opening::To(bridge) => format!("oifname \"{bridge}*\""),
-        Opening::NamesFrom(bridge) => format!("iifname \"{bridge}*\" udp dport 53"),
-        Opening::Tunnels => format!("udp dport {TUNNEL_PORT}"),
-    };
-    format!("nft insert rule {family} {table} {name} {what} accept")
 }

@@ -5,9 +5,11 @@
 mod frames;
 mod matching;
 mod packets;
+mod tunnels;
 
 use std::collections::BTreeSet;
 
+pub use self::tunnels::Tunnels;
 use crate::listeners::Listeners;
 use crate::names::Scope;
 use crate::nft::table::Table;
@@ -20,6 +22,8 @@ pub struct Circumstances {
     pub listeners: Listeners,
     /// Interfaces that route packets only because Holm needs them to; no packet passes between them.
     pub routing_for_us: BTreeSet<String>,
+    /// This daemon's tunnels, which accept frames from members only.
+    pub tunnels: Option<Tunnels>,
 }
 
 /// The tables for frames and for packets.

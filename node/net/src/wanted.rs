@@ -20,6 +20,9 @@ pub struct Wanted {
     /// are kept out.
     #[serde(default)]
     pub services: Vec<Service>,
+    /// Addresses of the other nodes. Tunnels accept frames from these only.
+    #[serde(default)]
+    pub members: BTreeSet<IpAddr>,
 }
 
 /// A port on which a daemon listens.
@@ -63,6 +66,9 @@ pub struct Lan {
     /// Subnet from which Holm gives out addresses; none if the site's own DHCP gives them.
     pub subnet: Option<Ipv4Net>,
     pub gateway: Option<Ipv4Addr>,
+    /// Whether an interface that a network manager configures is left alone.
+    #[serde(default)]
+    pub unmanaged_only: bool,
 }
 
 /// One interface of a VM that this node holds.

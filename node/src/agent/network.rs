@@ -2,8 +2,7 @@
 //! every change of them, before a VM starts, and periodically. A host that may not make networks starts its VMs without
 //! one.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -17,6 +16,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::network_records::wanted;
+use super::peer_addresses::PeerAddresses;
 use crate::app::Shared;
 
 /// The host's networks are checked at least this often, even without a change.
@@ -174,7 +174,7 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
 /// State that is kept between checks.
 struct Keeper {
     networks: Networks,
-    addresses: Addresses,
+    addresses: PeerAddresses,
     /// The networks that were wanted at the latest check of the host, and its time.
     latest: Option<(Wanted, Instant)>,
     seen: Arc<Seen>,
@@ -183,7 +183,7 @@ struct Keeper {
 impl Keeper {
     fn new(settings: Settings) -> Self {
         let networks = Networks::open(settings);
-        Self { networks, addresses: Addresses::default(), latest: None, seen: Arc::default() }
+        Self { networks, addresses: PeerAddresses::default(), latest: None, seen: Arc::default() }
     }
 
     /// Compares the records, and checks the host if they changed or the last check is too old.
@@ -206,29 +206,4 @@ impl Keeper {
         self.latest = Some((wanted, at));
         self.seen = Arc::new(Seen { answers, scope: Ok(self.networks.scope()), outcome });
     }
-}
-
-/// Addresses of other nodes, whose records may give a host name.
-#[derive(Default)]
-struct Addresses(BTreeMap<String, IpAddr>);
-
-impl Addresses {
-    /// The address for `host:port`. A found address is never looked up again.
-    fn find(&mut self, peer: &str) -> Option<IpAddr> {
-        if let Ok(address) = peer.parse::<SocketAddr>() {
-            return Some(address.ip());
-        }
-        if let Some(known) = self.0.get(peer) {
-            return Some(*known);
-        }
-        let found = resolve(peer)?;
-        self.0.insert(peer.to_owned(), found);
-        Some(found)
-    }
-}
-
-/// The first address of `host:port`, an IPv4 one if there is any.
-pub fn resolve(peer: &str) -> Option<IpAddr> {
-    let all: Vec<IpAddr> = peer.to_socket_addrs().ok()?.map(|address| address.ip()).collect();
-    all.iter().find(|ip| ip.is_ipv4()).or(all.first()).copied()
 }

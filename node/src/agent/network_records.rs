@@ -10,9 +10,12 @@ use holm_model::{NetworkId, NodeId, State, VmId};
 use holm_net::perform::TUNNEL_PORT;
 use holm_net::wanted::{self, Kind, Lan, PublishedElsewhere, RemotePort, Service, Wanted};
 
-/// Networks with ports on `me`, and the routes to their ports on other nodes. `address` looks up the address of a node
-/// from the text in its record.
-pub fn wanted(state: &State, me: NodeId, mut address: impl FnMut(&str) -> Option<IpAddr>) -> Wanted {
+/// Networks with ports on `me`, and the routes to their ports on other nodes. `addresses` looks up the addresses of a
+/// node from the text in its record, the preferred one first.
+pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<IpAddr>) -> Wanted {
+    let others = state.nodes.values().filter(|node| node.id != me);
+    let members = others.flat_map(|node| addresses(&node.peer_addr)).collect();
+    let mut address = |peer: &str| addresses(peer).first().copied();
     let mut networks: BTreeMap<NetworkId, wanted::Network> = BTreeMap::new();
     for vm in state.vms_on(me) {
         for (index, port) in (0..).zip(state.ports_of(vm.id)) {
@@ -46,7 +49,7 @@ pub fn wanted(state: &State, me: NodeId, mut address: impl FnMut(&str) -> Option
     let published_elsewhere = elsewhere.collect();
     let services =
         state.nodes.values().flat_map(|node| services(node, node.id == me, &mut address)).collect();
-    Wanted { networks: networks.into_values().collect(), published_elsewhere, services }
+    Wanted { networks: networks.into_values().collect(), published_elsewhere, services, members }
 }
 
 /// Addresses at which the daemon of a node listens: for users, for other nodes, and for their tunnels.
@@ -75,6 +78,7 @@ fn network(record: &Network) -> wanted::Network {
             vlan: bridge.vlan,
             subnet: record.subnet(),
             gateway: record.gateway(),
+            unmanaged_only: bridge.unmanaged_only,
         }),
     };
     wanted::Network {
@@ -166,7 +170,7 @@ mod tests {
     #[test]
     fn node_configures_its_own_ports_and_routes_to_other_nodes() {
         let state = state();
-        let address = |peer: &str| Some(peer.split_once(':')?.0.parse().unwrap());
+        let address = |peer: &str| peer.parse().iter().map(std::net::SocketAddr::ip).collect();
         let [one, two] = [1, 2].map(|me| wanted(&state, NodeId(me), address));
         let ips = |wanted: &Wanted| {
             let network = &wanted.networks[0];
@@ -186,6 +190,7 @@ mod tests {
             node: Ipv4Addr::new(192, 0, 2, 2),
         };
         assert_eq!((one.published_elsewhere, two.published_elsewhere), (vec![far], vec![]));
+        assert_eq!(one.members, [IpAddr::from([192, 0, 2, 2])].into());
         let named = [(1, 7461), (1, 4789), (2, 7461), (2, 4789)];
         let services: Vec<_> = one.services.iter().map(|of| (of.node.octets()[3], of.port)).collect();
         assert_eq!(services, named, "guests are kept from the daemons of all nodes");

@@ -130,7 +130,7 @@ fn kind(body: &CreateNetwork) -> Result<Option<NetworkKind>> {
             Some(Addresses { subnet, gateway, first, last })
         }
     };
-    Ok(Some(NetworkKind::Bridge(Bridge { device, vlan: body.vlan, addresses })))
+    Ok(Some(NetworkKind::Bridge(Bridge { device, vlan: body.vlan, addresses, unmanaged_only: false })))
 }
 
 fn read_subnet(text: &str) -> Result<Ipv4Net> {

@@ -206,7 +206,7 @@ fn a_vm_keeps_its_address_when_its_networks_change() {
     tell(&mut state, Command::CreateVm(create(1))).unwrap();
     let before = port(&state, 1);
     let lan = NetworkId(Uuid::from_u128(9));
-    let bridge = Bridge { device: "br0".into(), vlan: None, addresses: None };
+    let bridge = Bridge { device: "br0".into(), vlan: None, addresses: None, unmanaged_only: false };
     let network = CreateNetwork { id: lan, name: "lan".into(), kind: NetworkKind::Bridge(bridge) };
     tell(&mut state, Command::CreateNetwork(network)).unwrap();
     let set = |ports| Command::SetVmPorts(SetVmPorts { vm: VmId(Uuid::from_u128(1)), ports, expected: None });
@@ -237,7 +237,12 @@ fn subnets_that_cannot_work_are_refused_by_field() {
     let lan = |first: [u8; 4], last: [u8; 4]| {
         let subnet = "192.168.1.0/24".parse().unwrap();
         let addresses = Addresses { subnet, gateway: None, first: first.into(), last: last.into() };
-        NetworkKind::Bridge(Bridge { device: "eth0".into(), vlan: None, addresses: Some(addresses) })
+        NetworkKind::Bridge(Bridge {
+            device: "eth0".into(),
+            vlan: None,
+            addresses: Some(addresses),
+            unmanaged_only: false,
+        })
     };
     for (kind, refusal) in [
         (nat("10.86.5.0/24"), "subnet: 10.86.5.0/24 overlaps 10.86.0.0/16 of network `default`"),

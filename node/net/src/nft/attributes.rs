@@ -49,6 +49,16 @@ pub fn read(mut bytes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     })
 }
 
+/// The value of the first attribute of this kind.
+pub fn find(bytes: &[u8], kind: u16) -> Option<&[u8]> {
+    read(bytes).find(|(found, _)| *found == kind).map(|(_, value)| value)
+}
+
+/// The value of the first attribute of this kind, as a 32-bit number.
+pub fn find_number(bytes: &[u8], kind: u16) -> Option<u32> {
+    find(bytes, kind)?.try_into().ok().map(u32::from_be_bytes)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

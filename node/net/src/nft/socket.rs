@@ -27,8 +27,8 @@ const NFTABLES: u16 = 10;
 const BATCH_BEGIN: u16 = 0x10;
 const BATCH_END: u16 = 0x11;
 const REQUEST: u16 = 1;
-const ACKNOWLEDGE: u16 = 4;
-const DUMP: u16 = 0x300;
+pub(super) const ACKNOWLEDGE: u16 = 4;
+pub(super) const DUMP: u16 = 0x300;
 const ERROR: u16 = 2;
 const DONE: u16 = 3;
 const GET_TABLE: u8 = 1;
@@ -83,7 +83,7 @@ impl Nftables {
     pub fn generation() -> io::Result<u32> {
         const GET_GENERATION: u8 = 16;
         let mut generation = 0;
-        ask(GET_GENERATION, ACKNOWLEDGE, ANY, &Attributes::default(), |_, _, body| {
+        ask(NFTABLES, GET_GENERATION, ACKNOWLEDGE, ANY, &Attributes::default(), |_, _, body| {
             let number = attributes::read(body).find(|(kind, _)| *kind == 1).map(|(_, number)| number);
             generation = number.and_then(|number| number.try_into().ok()).map_or(0, u32::from_be_bytes);
         })?;
@@ -139,10 +139,12 @@ pub(super) fn dump(
     filter: &Attributes,
     each: impl FnMut(u8, u8, &[u8]),
 ) -> io::Result<()> {
-    ask(kind, DUMP, family, filter, each)
+    ask(NFTABLES, kind, DUMP, family, filter, each)
 }
 
-fn ask(
+/// Sends one request to a subsystem of netfilter, and calls `each` for every answer.
+pub(super) fn ask(
+    subsystem: u16,
     kind: u8,
     flags: u16,
     family: u8,
@@ -151,7 +153,7 @@ fn ask(
 ) -> io::Result<()> {
     let socket = open()?;
     let mut bytes = Vec::new();
-    write(&mut bytes, NFTABLES << 8 | u16::from(kind), REQUEST | flags, 1, [family, 0, 0, 0], &filter.0);
+    write(&mut bytes, subsystem << 8 | u16::from(kind), REQUEST | flags, 1, [family, 0, 0, 0], &filter.0);
     send(&socket, &bytes)?;
     loop {
         let (answer, _) = socket.recv_from_full()?;

@@ -38,6 +38,7 @@ pub struct Set {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Type {
     Ipv4 = 7,
+    Ipv6 = 8,
     Mac = 9,
     Protocol = 12,
     Port = 13,
@@ -77,7 +78,7 @@ impl Type {
             Self::Mac => 6,
             Self::Protocol => 1,
             Self::Port => 2,
-            Self::Interface => 16,
+            Self::Ipv6 | Self::Interface => 16,
         }
     }
 }

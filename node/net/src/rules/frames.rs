@@ -42,6 +42,7 @@ const ADDRESSES: &str = "addresses";
 const ANY_ADDRESS: &str = "any_address";
 const ON_LAN: &str = "on_lan";
 const ANSWERED: &str = "answered";
+const HAIRPINS: &str = "hairpins";
 
 /// The table for frames that cross a bridge.
 pub fn frames(scope: Scope, wanted: &Wanted) -> Table {
@@ -61,7 +62,10 @@ pub fn frames(scope: Scope, wanted: &Wanted) -> Table {
     let macs = ports().map(|(_, port)| joined([&tap(port), &port.mac])).collect();
     let addresses =
         ports().filter_map(|(_, port)| Some(joined([&tap(port), &port.mac, &port.ip?.octets()]))).collect();
+    let hairpins = ports().filter(|(_, port)| !port.publish.is_empty());
+    let hairpins = hairpins.map(|(_, port)| joined([&tap(port), &tap(port)])).collect();
     let sets = vec![
+        set(HAIRPINS, &[Type::Interface, Type::Interface], hairpins),
         set(MACS, &[Type::Interface, Type::Mac], macs),
         set(ADDRESSES, &[Type::Interface, Type::Mac, Type::Ipv4], addresses),
         taps(ANY_ADDRESS, &|_, port| port.ip.is_none()),
@@ -80,9 +84,25 @@ pub fn frames(scope: Scope, wanted: &Wanted) -> Table {
         name: "passing",
         hook: Some(Hook { kind: "filter", point: Point::Forward, priority: -300 }),
         // Holm answers DHCP requests itself; no other server, of the site or a guest, should receive them.
-        rules: vec![rule([&tap_and(&[], ANSWERED), &ether_type(IPV4), &is_udp_to(67), &DROP])],
+        rules: vec![
+            rule([&tap_and(&[], ANSWERED), &ether_type(IPV4), &is_udp_to(67), &DROP]),
+            reflected_broadcasts(),
+        ],
     };
     Table { family: Family::Bridge, name: scope.table(), sets, chains: vec![from_guest, arriving, passing] }
+}
+
+/// Drops a guest's own broadcasts on their way back through its tap: the guest would take its ARP probes for those of
+/// another machine.
+fn reflected_broadcasts() -> Rule {
+    let to_group =
+        [load(Header::Link, 0, 1), Expression::Mask { register: REGISTER, mask: vec![1] }, compare(&[1])];
+    let reflected = [
+        Expression::Meta { key: Meta::InterfaceIn, to: REGISTER },
+        Expression::Meta { key: Meta::InterfaceOut, to: Register(4) },
+        Expression::Lookup { set: HAIRPINS, from: REGISTER, is_map: false },
+    ];
+    rule([&to_group, &reflected, &DROP])
 }
 
 /// Accepts the frames that a guest may send, and drops all others.

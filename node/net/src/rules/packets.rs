@@ -5,10 +5,10 @@ use std::net::Ipv4Addr;
 
 use ipnet::Ipv4Net;
 
-use super::Circumstances;
 use super::matching::{
     ACCEPT, DROP, REGISTER, Rule, comes_through, compare, differ, is_udp_to, leaves_through, load, rule,
 };
+use super::{Circumstances, tunnels};
 use crate::listeners::Listeners;
 use crate::names::{BRIDGES, Scope};
 use crate::nft::expression::{Connection, Expression, Header, Meta, Register};
@@ -75,7 +75,7 @@ pub fn packets(scope: Scope, wanted: &Wanted, circumstances: &Circumstances) -> 
         hook: Some(Hook { kind, point, priority }),
         rules,
     };
-    Table {
+    let mut table = Table {
         family: Family::Inet,
         name: scope.table(),
         sets: packet_sets(wanted, &nat, circumstances),
@@ -92,8 +92,14 @@ pub fn packets(scope: Scope, wanted: &Wanted, circumstances: &Circumstances) -> 
                 vec![rule([&comes_through(&scope.bridges()), &is_ipv4(), &is_udp_to(67), &DROP])],
             ),
             chain("forward", "filter", Point::Forward, 0, forward(scope, &nat, circumstances)),
+            chain("relayed_frames", "filter", Point::Forward, 0, tunnels::not_relayed(scope)),
         ],
+    };
+    if let Some(tunnels) = &circumstances.tunnels {
+        table.sets.push(tunnels.members());
+        table.chains.push(chain("tunnels", "filter", Point::Input, 0, tunnels.rules()));
     }
+    table
 }
 
 fn packet_sets(wanted: &Wanted, nat: &[(&Network, Ipv4Net)], circumstances: &Circumstances) -> Vec<Set> {

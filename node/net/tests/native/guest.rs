@@ -57,6 +57,12 @@ impl Guest {
         Self { namespace, cable: Some((cable, carrier)) }
     }
 
+    /// Gives the guest the address of port `n` of the network `default`, without DHCP.
+    pub fn configure(&self, n: u8) {
+        self.namespace
+            .sh(&format!("ip address add 10.86.0.{n}/16 dev eth0; ip route add default via 10.86.0.1"));
+    }
+
     /// Asks for an address once, takes it, and returns the answer; none if no answer came.
     pub fn ask_dhcp(&self) -> Option<String> {
         let dir = tempfile::tempdir().expect("a directory");

@@ -12,17 +12,17 @@ use crate::namespace::{Namespace, is_possible};
 use crate::node::{Node, port};
 
 /// A network on the LAN behind `eth0`; with a subnet, Holm gives out the addresses.
-fn lan(ports: Vec<Port>, subnet: Option<&str>) -> Wanted {
+pub fn lan(ports: Vec<Port>, subnet: Option<&str>) -> Wanted {
     let subnet = subnet.map(|subnet| subnet.parse().expect("a subnet"));
     let gateway = subnet.map(|_| [192, 0, 2, 100].into());
-    let lan = Lan { device: "eth0".into(), vlan: None, subnet, gateway };
+    let lan = Lan { device: "eth0".into(), vlan: None, subnet, gateway, unmanaged_only: true };
     let network =
         Network { number: 2, name: "office".into(), kind: Kind::Lan(lan), ports, remote: Vec::new() };
-    Wanted { networks: vec![network], published_elsewhere: Vec::new(), services: Vec::new() }
+    Wanted { networks: vec![network], ..Wanted::default() }
 }
 
 /// Port `n`. Its address is given by the site, or by Holm as 192.0.2.`n`.
-fn lan_port(n: u8, has_address: bool) -> Port {
+pub fn lan_port(n: u8, has_address: bool) -> Port {
     Port { ip: has_address.then(|| [192, 0, 2, n].into()), ..port(n) }
 }
 

@@ -2,11 +2,15 @@
 //! guest's tap open like a VM. Needs root, and `ip`, `ping` and `udhcpc`; the tests report a missing one and pass.
 
 mod deceit;
+mod firewalls;
 mod guest;
 mod interrupted;
 mod lan;
+mod managed;
 mod namespace;
 mod node;
 mod one_node;
+mod published;
 mod several_nodes;
 mod trouble;
+mod tunnels;

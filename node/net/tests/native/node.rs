@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use holm_model::VmId;
 use holm_net::host::{Host, Todo};
 use holm_net::leases::leases;
+use holm_net::managers::Managers;
 use holm_net::names::{Scope, tap_name};
 use holm_net::netlink::Netlink;
 use holm_net::resolvers::Resolvers;
@@ -32,7 +33,9 @@ impl Node {
     /// A node with this address on the underlay, which the caller connects.
     pub fn new(address: &str) -> Self {
         let scope = Scope::of(Path::new("/run/holm"));
-        let host = Host { scope, owner: 0, address: address.parse().expect("an address") };
+        // The state files of this machine's network manager describe other interfaces.
+        let managers = Managers("/nonexistent".into());
+        let host = Host { scope, owner: 0, address: address.parse().expect("an address"), managers };
         Self { namespace: Namespace::new(), host }
     }
 
@@ -73,6 +76,7 @@ impl Node {
             owner: 0,
             address: self.host.address,
             resolvers: Resolvers::default(),
+            managers: self.host.managers.clone(),
         })
     }
 
@@ -148,5 +152,5 @@ pub fn nat(ports: Vec<Port>) -> Wanted {
     let subnet = "10.86.0.0/16".parse().expect("a subnet");
     let network =
         Network { number: 1, name: "default".into(), kind: Kind::Nat { subnet }, ports, remote: Vec::new() };
-    Wanted { networks: vec![network], published_elsewhere: Vec::new(), services: Vec::new() }
+    Wanted { networks: vec![network], ..Wanted::default() }
 }

@@ -1,7 +1,6 @@
 //! Problems of a host are reported, with their remedies.
 
 use holm_net::Problem;
-use holm_net::resolvers::Resolvers;
 use holm_net::wanted::{Port, Protocol, Publish, RemotePort, Wanted};
 use nix::libc;
 
@@ -9,7 +8,7 @@ use crate::namespace::is_possible;
 use crate::node::{Node, nat, port};
 
 /// The problems that a daemon on this host reports.
-fn problems(node: &Node, wanted: &Wanted) -> Vec<String> {
+pub fn problems(node: &Node, wanted: &Wanted) -> Vec<String> {
     let run_dir = tempfile::tempdir().expect("a directory");
     node.namespace.run(|| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
@@ -19,53 +18,6 @@ fn problems(node: &Node, wanted: &Wanted) -> Vec<String> {
         networks.follow(2, Wanted::default());
         outcome.problems.iter().map(ToString::to_string).collect()
     })
-}
-
-#[test]
-fn a_firewall_that_cuts_guests_off_is_named_until_its_cure_is_typed() {
-    if !is_possible("a_firewall_that_cuts_guests_off_is_named_until_its_cure_is_typed") {
-        return;
-    }
-    let node = Node::new("192.0.2.1");
-    let site = node.site();
-    let wanted = nat(vec![port(2)]);
-    assert_eq!(problems(&node, &wanted), [""; 0]);
-    // The chain that Docker makes.
-    let docker = "nft add table ip filter; nft 'add chain ip filter FORWARD { type filter hook forward priority 0; policy drop; }'
-                  nft add chain ip filter DOCKER-USER; nft add rule ip filter FORWARD jump DOCKER-USER";
-    // The chain that firewalld makes.
-    let firewalld = "nft add table inet firewalld; nft 'add chain inet firewalld filter_FORWARD { type filter hook forward priority 10; }'
-                     nft add rule inet firewalld filter_FORWARD reject with icmpx admin-prohibited";
-    for (firewall, cure) in [
-        (docker, "iptables -I DOCKER-USER -i holm+ -j ACCEPT"),
-        (firewalld, "nft insert rule inet firewalld filter_FORWARD iifname \"holm*\" accept"),
-    ] {
-        node.namespace.sh("nft flush ruleset");
-        node.namespace.sh(firewall);
-        let found = problems(&node, &wanted);
-        assert!(found.len() == 1 && found[0].contains(cure), "{found:?}");
-        let daemon = node.run(&wanted, Resolvers::default());
-        let guest = node.guest(&port(2));
-        guest.ask_dhcp().expect("an answer, since DHCP passes any firewall");
-        assert!(guest.namespace.is_cut_off_from("192.0.2.100"));
-        let typed = found[0].split('`').nth(1).expect("a command");
-        // Use the rule that iptables makes of the command, if that program is missing.
-        let typed = typed
-            .replace(
-                "iptables -I DOCKER-USER -i holm+ -j ACCEPT",
-                "nft insert rule ip filter DOCKER-USER iifname \"holm*\" accept",
-            )
-            .replace(
-                "iptables -I DOCKER-USER -o holm+ -j ACCEPT",
-                "nft insert rule ip filter DOCKER-USER oifname \"holm*\" accept",
-            );
-        node.namespace.sh(&typed.replace("\"holm*\"", "'\"holm*\"'"));
-        assert!(guest.namespace.reaches("192.0.2.100"), "after {typed}");
-        drop((daemon, guest));
-        node.settle(&Wanted::default(), "without the network");
-        assert_eq!(problems(&node, &wanted), [""; 0], "after {typed}");
-    }
-    drop(site);
 }
 
 #[test]

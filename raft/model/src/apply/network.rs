@@ -103,7 +103,7 @@ impl Cx<'_> {
 
     /// Refuses a second network on one LAN: the addresses of a LAN are given out in one place.
     fn check_bridge(&self, bridge: &Bridge) -> Result<(), Reason> {
-        let Bridge { device, vlan, addresses } = bridge;
+        let Bridge { device, vlan, addresses, .. } = bridge;
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '@');
         if device.is_empty() || device.len() > DEVICE_MAX || !device.chars().all(allowed) {
             let message = format!(

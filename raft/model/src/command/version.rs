@@ -2,6 +2,7 @@
 //! knows only that version would stop at an unknown command, and silently skip an unknown field.
 
 use crate::command::{Command, CreateVm};
+use crate::records::network::NetworkKind;
 
 impl Command {
     /// The lowest cluster version that knows everything in this command. Each later addition has its own line: a
@@ -10,6 +11,9 @@ impl Command {
     pub fn needs_version(&self) -> u32 {
         match self {
             Self::RaiseVersion(raise) => raise.to,
+            Self::CreateNetwork(network) if matches!(&network.kind, NetworkKind::Bridge(bridge) if bridge.unmanaged_only) => {
+                6
+            }
             Self::AddCell(_)
             | Self::SetCellEnabled(_)
             | Self::RemoveCell(_)

@@ -53,6 +53,10 @@ pub struct Bridge {
     /// None if the site's own DHCP gives the addresses; Holm does not know them then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub addresses: Option<Addresses>,
+    /// Whether nodes leave the interface alone where systemd-networkd or NetworkManager manages it. Networks from
+    /// before version 6 have VMs that depend on Holm taking the interface over.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unmanaged_only: bool,
 }
 
 /// Addresses of a LAN that Holm may give to VMs.

@@ -23,7 +23,14 @@ fn lan() -> NetworkKind {
             first: [192, 168, 7, 100].into(),
             last: [192, 168, 7, 150].into(),
         }),
+        unmanaged_only: false,
     })
+}
+
+fn unmanaged_lan() -> Command {
+    let bridge = Bridge { device: "eth0".into(), vlan: None, addresses: None, unmanaged_only: true };
+    let kind = NetworkKind::Bridge(bridge);
+    Command::CreateNetwork(CreateNetwork { id: NetworkId(uuid(50)), name: "lan".into(), kind })
 }
 
 fn port(network: u128) -> NewPort {
@@ -96,6 +103,7 @@ fn entries_about_guests_are_read_and_written_unchanged() {
         ("CreateImage-disk", 3, disk_image()),
         ("CreateVm-guest", 3, guest()),
         ("CreateVm-off", 5, Command::CreateVm(off)),
+        ("CreateNetwork-unmanaged", 7, unmanaged_lan()),
     ] {
         let entry = Entry { rules, ..entry(command) };
         let bytes = rmp_serde::to_vec_named(&entry).unwrap();

@@ -1,0 +1,122 @@
+//! The commands that open a firewall for blocked traffic, written for the program that owns the rules so that they
+//! survive its reloads and a reboot. Pure.
+
+use super::Traffic;
+use crate::names::BRIDGES;
+use crate::nft::foreign::ForeignTable;
+use crate::perform::TUNNEL_PORT;
+use crate::problems::Problem;
+
+/// Blocked traffic, with the chain that drops it.
+type Blocked<'a> = (&'a Traffic, &'a str);
+
+/// The problem that `table` causes. `what` describes the blocked traffic.
+pub fn problem(table: &ForeignTable, what: &'static str, blocked: &[Blocked]) -> Problem {
+    let has_chain = |name: &str| table.chains.contains_key(name);
+    let own_name = || format!("table {} {} of the host's firewall", table.family, table.name);
+    let each =
+        |commands: &dyn Fn(&Blocked) -> Vec<String>| blocked.iter().flat_map(commands).collect::<Vec<_>>();
+    let (firewall, mut commands, afterwards) = if table.name == "firewalld" {
+        let mut commands = each(&|(traffic, _)| firewalld(traffic));
+        commands.push("firewall-cmd --reload".to_owned());
+        ("firewalld".to_owned(), commands, "")
+    } else if is_ufw(table) {
+        ("ufw".to_owned(), each(&|(traffic, _)| ufw(traffic)), "")
+    } else if table.name == "filter" && (has_chain("INPUT") || has_chain("FORWARD")) {
+        let afterwards =
+            ", then save the rules for the next boot, for example with `netfilter-persistent save`";
+        (own_name(), each(&|blocked| iptables(table, blocked)), afterwards)
+    } else {
+        let afterwards = ", then add the same rules to /etc/nftables.conf for the next boot";
+        (own_name(), each(&|blocked| nft(table, blocked)), afterwards)
+    };
+    let mut seen = std::collections::BTreeSet::new();
+    commands.retain(|command| seen.insert(command.clone()));
+    let advice = format!("To allow it, run `{}` on this node{afterwards}", commands.join("; "));
+    Problem::Firewall { firewall, blocked: what, advice }
+}
+
+/// Whether ufw is active. It leaves its top-level chains behind, empty, when it is disabled.
+fn is_ufw(table: &ForeignTable) -> bool {
+    let names = ["ufw-before-input", "ufw6-before-input"];
+    names.iter().any(|name| table.chains.get(*name).is_some_and(|rules| !rules.is_empty()))
+}
+
+fn firewalld(traffic: &Traffic) -> Vec<String> {
+    let zone_of = |interface: &str| {
+        format!(
+            "--zone=$(firewall-cmd --get-zone-of-interface={interface} 2>/dev/null || firewall-cmd --get-default-zone)"
+        )
+    };
+    let options = match traffic {
+        // The target lets guests be routed. The last rule still closes the host's own services to them.
+        Traffic::Routed | Traffic::Dns => vec![
+            "--new-zone=holm".to_owned(),
+            "--zone=holm --set-target=ACCEPT".to_owned(),
+            format!("--zone=holm --add-interface={BRIDGES}+"),
+            "--zone=holm --add-service=dns".to_owned(),
+            "--zone=holm --add-protocol=icmp".to_owned(),
+            "--zone=holm --add-rich-rule='rule priority=32767 reject'".to_owned(),
+        ],
+        Traffic::Relayed => {
+            return vec![
+                "sed -i s/^StrictForwardPorts=.*/StrictForwardPorts=no/ /etc/firewalld/firewalld.conf"
+                    .to_owned(),
+            ];
+        }
+        Traffic::Bridged { bridge } => {
+            let zone = zone_of(bridge);
+            vec![format!("{zone} --add-interface={bridge}"), format!("{zone} --add-forward")]
+        }
+        Traffic::Tunnel { interface } => vec![format!("{} --add-port={TUNNEL_PORT}/udp", zone_of(interface))],
+    };
+    options.iter().map(|options| format!("firewall-cmd --permanent {options}")).collect()
+}
+
+fn ufw(traffic: &Traffic) -> Vec<String> {
+    match traffic {
+        Traffic::Routed => ["in", "out"].map(|way| format!("ufw route allow {way} on {BRIDGES}+")).to_vec(),
+        Traffic::Dns => vec![format!("ufw allow in on {BRIDGES}+ to any port 53")],
+        // ufw's own commands cannot match translated connections.
+        Traffic::Relayed => vec![
+            "sed -i '/^# End required lines/a -A ufw-before-forward -m conntrack --ctstate DNAT -j ACCEPT' \
+             /etc/ufw/before.rules"
+                .to_owned(),
+            "ufw reload".to_owned(),
+        ],
+        Traffic::Bridged { bridge } => vec![format!("ufw route allow in on {bridge} out on {bridge}")],
+        Traffic::Tunnel { .. } => vec![format!("ufw allow {TUNNEL_PORT}/udp")],
+    }
+}
+
+fn iptables(table: &ForeignTable, (traffic, chain): &Blocked) -> Vec<String> {
+    let program = if table.family == "ip6" { "ip6tables" } else { "iptables" };
+    // Docker never rewrites its chain for the rules of users.
+    let chain =
+        if *chain == "FORWARD" && table.chains.contains_key("DOCKER-USER") { "DOCKER-USER" } else { chain };
+    let matches = match traffic {
+        Traffic::Routed => vec![format!("-i {BRIDGES}+"), format!("-o {BRIDGES}+")],
+        Traffic::Dns => {
+            ["udp", "tcp"].map(|protocol| format!("-i {BRIDGES}+ -p {protocol} --dport 53")).to_vec()
+        }
+        Traffic::Relayed => vec!["-m conntrack --ctstate DNAT".to_owned()],
+        Traffic::Bridged { bridge } => vec![format!("-i {bridge} -o {bridge}")],
+        Traffic::Tunnel { .. } => vec![format!("-p udp --dport {TUNNEL_PORT}")],
+    };
+    matches.iter().map(|matches| format!("{program} -I {chain} {matches} -j ACCEPT")).collect()
+}
+
+fn nft(table: &ForeignTable, (traffic, chain): &Blocked) -> Vec<String> {
+    let matches = match traffic {
+        Traffic::Routed => ["iifname", "oifname"].map(|key| format!("{key} \"{BRIDGES}*\"")).to_vec(),
+        Traffic::Dns => vec![format!("iifname \"{BRIDGES}*\" meta l4proto {{ tcp, udp }} th dport 53")],
+        Traffic::Relayed => vec!["ct status dnat".to_owned()],
+        Traffic::Bridged { bridge } => vec![format!("iifname \"{bridge}\" oifname \"{bridge}\"")],
+        Traffic::Tunnel { .. } => vec![format!("udp dport {TUNNEL_PORT}")],
+    };
+    let ForeignTable { family, name, .. } = table;
+    matches
+        .iter()
+        .map(|matches| format!("nft 'insert rule {family} {name} {chain} {matches} accept'"))
+        .collect()
+}

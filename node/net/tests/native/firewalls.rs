@@ -1,0 +1,156 @@
+//! Firewalls of other programs are reported with commands that open them.
+
+use std::io::Write;
+use std::net::{TcpListener, TcpStream};
+
+use holm_net::wanted::{Port, Protocol, Publish, PublishedElsewhere, Wanted};
+
+use crate::namespace::{PATIENCE, is_possible};
+use crate::node::{Node, port};
+use crate::several_nodes::wanted;
+use crate::trouble::problems;
+
+/// Two nodes with one guest each. Guest 2 on the first node publishes port 8002, and guest 3 publishes port 8003.
+fn publishing(nodes: &[Node; 2]) -> [Wanted; 2] {
+    let publish = |node_port| vec![Publish { protocol: Protocol::Tcp, node_port, guest_port: 80 }];
+    let ports = [(2, 8002), (3, 8003)].map(|(n, number)| vec![Port { publish: publish(number), ..port(n) }]);
+    let mut wanted = wanted(nodes, &ports);
+    let far = PublishedElsewhere { protocol: Protocol::Tcp, node_port: 8003, node: [192, 0, 2, 2].into() };
+    wanted[0].published_elsewhere = vec![far];
+    wanted
+}
+
+/// Starts a firewall on the first node with the script `start`, and follows the advice. `run` prepares a script for the
+/// node's shell, and `reboot` reloads the firewall from its files. Returns the problems.
+fn follow_advice(run: impl Fn(&str) -> String, start: &str, reboot: &str) -> Vec<String> {
+    let (nodes, site) = Node::connected(["192.0.2.1", "192.0.2.2"]);
+    site.sh("ip address add 192.0.2.100/24 dev switch");
+    let (node, wanted) = (&nodes[0], publishing(&nodes));
+    assert_eq!(problems(node, &wanted[0]), [""; 0]);
+    node.namespace.sh(&run(start));
+    let found = problems(node, &wanted[0]);
+    let [guests, tunnel] = &found[..] else {
+        panic!("guests and tunnels are reported separately: {found:#?}")
+    };
+    let (guests, tunnel) = if tunnel.contains("4789") { (guests, tunnel) } else { (tunnel, guests) };
+    let commands = |problem: &str| run(problem.split('`').nth(1).expect("commands"));
+    node.namespace.sh(&commands(guests));
+    assert_eq!(problems(node, &wanted[0]), [tunnel.as_str()]);
+    node.namespace.sh(&commands(tunnel));
+    node.namespace.sh(&run(reboot));
+    assert_eq!(problems(node, &wanted[0]), [""; 0]);
+
+    let running = [(0, 2), (1, 3)].map(|(index, n)| {
+        nodes[index].reconcile(&wanted[index]);
+        let guest = nodes[index].guest(&port(n));
+        guest.configure(n);
+        (guest.namespace.run(|| TcpListener::bind("0.0.0.0:80")).expect("a server"), guest)
+    });
+    let _resolver = node.namespace.run(|| TcpListener::bind("10.86.0.1:53")).expect("a server");
+    let _web = site.run(|| TcpListener::bind("0.0.0.0:80")).expect("a server");
+    let (guest, far_guest) = (&running[0].1.namespace, &running[1].1.namespace);
+    for (caller, address) in [
+        (guest, "192.0.2.100:80"),
+        (guest, "10.86.0.1:53"),
+        (far_guest, "10.86.0.2:80"),
+        (&site, "192.0.2.1:8002"),
+        (&site, "192.0.2.1:8003"),
+    ] {
+        let call = caller.run(|| TcpStream::connect_timeout(&address.parse().unwrap(), PATIENCE));
+        call.unwrap_or_else(|error| panic!("{address} after {found:#?}: {error}"));
+    }
+    vec![guests.clone(), tunnel.clone()]
+}
+
+const CLOSED: &str = "nft -f - <<END
+table inet filter {
+    chain input {
+        type filter hook input priority 0; policy drop
+        ct state vmap { established : accept, related : accept, invalid : drop }
+        iif lo accept
+        tcp dport { 22, 7460-7461 } accept
+    }
+    chain forward {
+        type filter hook forward priority 0
+        reject
+    }
+}
+END";
+
+#[test]
+fn advice_opens_plain_nftables() {
+    if is_possible("advice_opens_plain_nftables") {
+        let found = follow_advice(str::to_owned, CLOSED, "true");
+        assert!(found.iter().all(|problem| problem.contains("/etc/nftables.conf")), "{found:#?}");
+    }
+}
+
+#[test]
+fn advice_opens_ufw_across_a_reboot() {
+    let name = "advice_opens_ufw_across_a_reboot";
+    if !is_possible(name) {
+        return;
+    }
+    if !std::path::Path::new("/usr/sbin/ufw").exists() {
+        drop(writeln!(std::io::stderr(), "SKIPPED: {name}: needs the program ufw"));
+        return;
+    }
+    // ufw gets a copy of its configuration, without the kernel settings that it would apply.
+    let dir = tempfile::tempdir().expect("a directory");
+    let copy = dir.path().display();
+    let run = |script: &str| {
+        format!(
+            "[ -e {copy}/ufw ] || {{ cp -a /etc/ufw {copy}/ufw; : > {copy}/ufw/sysctl.conf; }}
+             unshare --mount sh -e <<'END'\nmount --bind {copy}/ufw /etc/ufw\n{script}\nEND"
+        )
+    };
+    let start = "ufw logging off; ufw --force enable";
+    let found = follow_advice(run, start, "nft flush ruleset; /lib/ufw/ufw-init start");
+    assert!(found[0].starts_with("ufw blocks the traffic of VMs"), "{found:#?}");
+    assert!(found[1].contains("`ufw allow 4789/udp`"), "{found:#?}");
+}
+
+#[test]
+fn rules_that_admit_the_tunnel_in_other_ways_are_not_reported() {
+    if !is_possible("rules_that_admit_the_tunnel_in_other_ways_are_not_reported") {
+        return;
+    }
+    let (nodes, _site) = Node::connected(["192.0.2.1", "192.0.2.2"]);
+    let [wanted, _] = publishing(&nodes);
+    for (rule, is_open) in [
+        ("ip saddr 192.0.2.0/24", true),
+        ("ip saddr 198.51.100.0/24", false),
+        ("udp dport { 53, 4000-5000 }", true),
+        ("udp dport { 53, 4000-4788 }", false),
+        ("tcp dport 4789", false),
+        ("iifname eth0", true),
+        ("iifname eth1 udp dport 4789", false),
+    ] {
+        nodes[0]
+            .namespace
+            .sh(&format!("nft flush ruleset; {CLOSED}\nnft 'add rule inet filter input {rule} accept'"));
+        let found = problems(&nodes[0], &wanted);
+        assert_eq!(!found.iter().any(|problem| problem.contains("4789")), is_open, "{rule}: {found:#?}");
+    }
+}
+
+#[test]
+fn advice_uses_the_permanent_configuration_of_docker_and_firewalld() {
+    if !is_possible("advice_uses_the_permanent_configuration_of_docker_and_firewalld") {
+        return;
+    }
+    let (nodes, _site) = Node::connected(["192.0.2.1", "192.0.2.2"]);
+    let [wanted, _] = publishing(&nodes);
+    let docker = "table ip filter { chain DOCKER-USER {}; \
+                  chain FORWARD { type filter hook forward priority 0; policy drop; jump DOCKER-USER; }; }";
+    let firewalld =
+        "table inet firewalld { chain filter_FORWARD { type filter hook forward priority 10; reject; }; }";
+    for (rules, command) in [
+        (docker, "iptables -I DOCKER-USER -i holm+ -j ACCEPT"),
+        (firewalld, "firewall-cmd --permanent --zone=holm --add-interface=holm+"),
+    ] {
+        nodes[0].namespace.sh(&format!("nft flush ruleset; nft '{rules}'"));
+        let found = problems(&nodes[0], &wanted);
+        assert!(found.len() == 1 && found[0].contains(command), "{found:#?}");
+    }
+}
