@@ -243,7 +243,11 @@ impl Client {
         }
     }
 
-    async fn write_matching<T: DeserializeOwned>(
+    /// As [`Client::write`], but only if the record still has the revision `matching`.
+    ///
+    /// # Errors
+    /// As [`Client::write`].
+    pub async fn write_matching<T: DeserializeOwned>(
         &self,
         matching: Option<u64>,
         method: Method,

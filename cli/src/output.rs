@@ -59,6 +59,23 @@ impl Output {
         }
     }
 
+    /// As [`Output::done`], for a change that removed items which the user did not name. Formats for programs get the
+    /// `losses` as warnings on stderr.
+    ///
+    /// # Errors
+    /// When stdout cannot be written.
+    pub fn done_with_losses<R: Record>(
+        &self,
+        record: &R,
+        sentence: &str,
+        losses: &[String],
+    ) -> Result<(), Error> {
+        if self.format != Format::Table {
+            warn(losses);
+        }
+        self.done(record, &losses.iter().fold(sentence.to_owned(), |text, loss| format!("{text}\n{loss}")))
+    }
+
     /// Prints that there is no record: a sentence for people, `null` for programs.
     ///
     /// # Errors

@@ -15,6 +15,17 @@ pub enum Verb {
     Show(Target),
     /// Deletes a network that no VM is connected to.
     Delete(Delete),
+    /// Prints the configuration that makes systemd-networkd, netplan or NetworkManager put an interface into a bridge.
+    BridgeConfig(BridgeConfig),
+}
+
+#[derive(Debug, Args)]
+pub struct BridgeConfig {
+    /// The interface, such as `eth0`.
+    pub device: String,
+    /// Name or id of the node whose host has the interface.
+    #[arg(long)]
+    pub node: String,
 }
 
 #[derive(Debug, Args)]
@@ -34,7 +45,7 @@ pub struct Create {
     #[arg(long)]
     pub subnet: Option<String>,
     /// Connect its VMs to the site's LAN through this bridge or interface of each node, `eth0`. Nodes keep their own
-    /// addresses there.
+    /// addresses there. An interface that systemd-networkd or NetworkManager manages must be in a bridge already.
     #[arg(long)]
     pub device: Option<String>,
     /// The number of a VLAN on --device.
@@ -46,6 +57,10 @@ pub struct Create {
     /// The address of the LAN's router.
     #[arg(long, requires = "device", requires = "subnet", value_name = "ADDRESS")]
     pub gateway: Option<String>,
+    /// Create the network even if it contains addresses of the nodes, or a network manager manages --device. For
+    /// administrators only.
+    #[arg(long)]
+    pub force: bool,
 }
 
 /// How the VMs of a network reach the world.

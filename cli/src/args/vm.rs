@@ -166,9 +166,13 @@ pub struct Networks {
     /// The VM's MAC address on its first network [default: a free address].
     #[arg(long, value_name = "ADDRESS")]
     pub mac: Option<String>,
-    /// Publish a port of the VM on all nodes, as NODE:GUEST: `8080:80`, `5353:53/udp`; may be repeated.
+    /// Publish a port of the VM on all nodes, as NODE:GUEST: `8080:80`, `5353:53/udp`; may be repeated. With `vm set`,
+    /// this replaces all published ports of the VM.
     #[arg(long, value_name = "NODE:GUEST")]
     pub publish: Vec<String>,
+    /// Allow publishing a port that the nodes need themselves, such as 22 or 7460. For administrators only.
+    #[arg(long)]
+    pub allow_reserved_ports: bool,
 }
 
 /// How a VM is kept running.
@@ -195,7 +199,7 @@ pub struct Keep {
 
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
-    .args(["availability", "disk_loss", "restart_policy", "start_order", "start_delay", "any_node", "names", "no_network", "ip", "mac", "publish"])))]
+    .args(["availability", "disk_loss", "restart_policy", "start_order", "start_delay", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish"])))]
 pub struct Set {
     /// Name or id.
     pub vm: String,
@@ -204,6 +208,12 @@ pub struct Set {
     pub any_node: bool,
     #[command(flatten)]
     pub networks: Networks,
+    /// Publish one more port and keep the others; may be repeated.
+    #[arg(long, value_name = "NODE:GUEST", conflicts_with_all = ["names", "no_network", "ip", "mac", "publish"])]
+    pub publish_add: Vec<String>,
+    /// Close a published port and keep the others: `8080`, `5353/udp`; may be repeated.
+    #[arg(long, value_name = "PORT", conflicts_with_all = ["names", "no_network", "ip", "mac", "publish"])]
+    pub unpublish: Vec<String>,
     #[command(flatten)]
     pub keep: Keep,
 }

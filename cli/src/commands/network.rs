@@ -1,5 +1,6 @@
 //! `holm network …`
 
+mod bridge_config;
 mod create;
 
 use holm_api::Network;
@@ -19,6 +20,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
             let network: Network = cx.client.get(&path::of("networks", &typed.network, "")?).await?;
             cx.output.one(&network)
         }
+        Verb::BridgeConfig(typed) => bridge_config::run(cx, &typed).await,
         Verb::Delete(typed) => named::delete(cx, "networks", "network", &typed).await,
     }
 }

@@ -13,6 +13,7 @@ mod manual;
 mod output;
 mod placement;
 mod program;
+mod published_ports;
 mod s3;
 mod ssh;
 mod vm_backup;

@@ -61,7 +61,10 @@ pub use image::{Image, ImageDisk, ImageKind, Upload};
 pub use keep::{Availability, DiskLoss, EvacuateVm, PatchVm, RestartPolicy};
 pub use keypair::{CreateKeypair, Keypair};
 pub use list::List;
-pub use network::{CreateNetwork, Network, NetworkKind, Port, PortRequest, SetVmNetworks};
+pub use network::{
+    CreateNetwork, HostInterface, HostInterfaces, Network, NetworkKind, PatchVmNetworks, Port, PortRequest,
+    SetVmNetworks,
+};
 pub use node::{
     Condition, DrainPinned, Fence, Hypervisor, HypervisorKind, Inventory, InventoryOverride, LostVm,
     Maintenance, Node, NodeDrain, NodeRef, Orphan, PatchInventory, PatchNode, PciDevice,

@@ -29,6 +29,9 @@ pub struct Network {
     pub vm_count: u64,
     pub created_at: Timestamp,
     pub revision: u64,
+    /// Only in the answer to the network's creation: nodes that it could not be checked against.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// How VMs on a network reach other machines.
@@ -84,6 +87,30 @@ pub struct CreateNetwork {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 4094)]
     pub vlan: Option<u16>,
+    /// Creates the network even if it contains addresses of the nodes, or if systemd-networkd or NetworkManager manages
+    /// `device`. For administrators only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
+}
+
+/// Answer of `GET /v1/nodes/{node}/interfaces`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HostInterfaces {
+    /// The interfaces that have an address or a manager, except the gateways of `nat` networks.
+    pub items: Vec<HostInterface>,
+}
+
+/// A network interface of a node's host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HostInterface {
+    pub name: String,
+    /// Addresses with their prefixes, such as `192.168.1.7/24`.
+    pub addresses: Vec<String>,
+    /// `systemd-networkd` or `NetworkManager`, if one of them configures the interface.
+    pub manager: Option<String>,
+    /// Instructions that make the manager put the interface into a bridge; null if a `bridge` network can use the
+    /// interface as it is.
+    pub bridge_config: Option<String>,
 }
 
 /// A network for a VM, with the address that the VM asks for.
@@ -109,6 +136,26 @@ pub struct SetVmNetworks {
     /// Published ports, written as when a VM is created.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publish: Vec<String>,
+    /// Allows ports that the nodes need themselves: 22, 7460, 7461, 4789/udp and the configured ports of their daemons.
+    /// For administrators only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_reserved_ports: bool,
+}
+
+/// Body of `PATCH /v1/vms/{vm}/networks`: publishes and closes single ports, and keeps the others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PatchVmNetworks {
+    /// Ports to publish, such as `8080:80` or `5353:53/udp`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub publish_add: Vec<String>,
+    /// Published ports to close, such as `8080`, `8080:80` or `5353/udp`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unpublish: Vec<String>,
+    /// Allows ports that the nodes need themselves: 22, 7460, 7461, 4789/udp and the configured ports of their daemons.
+    /// For administrators only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_reserved_ports: bool,
 }
 
 /// A network interface of a VM.

@@ -103,6 +103,10 @@ pub struct CreateVm {
     /// first network of the kind `nat`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publish: Vec<String>,
+    /// Allows ports that the nodes need themselves: 22, 7460, 7461, 4789/udp and the configured ports of their daemons.
+    /// For administrators only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_reserved_ports: bool,
     /// Public SSH keys that may log in, each a line of `authorized_keys`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ssh_keys: Vec<String>,
@@ -273,6 +277,9 @@ pub struct Vm {
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub revision: u64,
+    /// Only in the first answer to a change of the VM's networks: the published ports that the change closed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub closed_ports: Vec<String>,
     /// Only in the answer to the VM's creation, start or change: warnings about the cluster with this VM.
     #[serde(default)]
     pub warnings: Vec<String>,

@@ -109,6 +109,7 @@ fn vm() -> Vm {
         created_at: at(0),
         updated_at: at(4),
         revision: 9,
+        closed_ports: vec![],
         warnings: vec![],
     }
 }

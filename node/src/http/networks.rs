@@ -1,5 +1,8 @@
 //! `/v1/networks`: networks that VMs are connected to.
 
+mod conflicts;
+mod hosts;
+
 use std::net::Ipv4Addr;
 
 use axum::extract::State;
@@ -13,6 +16,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use uuid::Uuid;
 
+use self::hosts::Host;
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Basis, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Project,
@@ -24,10 +28,11 @@ use crate::http::server::{
 const SUBNET_TRIES: usize = 32;
 
 pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, delete))
+    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, delete)).merge(hosts::routes())
 }
 
-/// Create a network. With `kind: nat` it needs no more than a name.
+/// Create a network. With `kind: nat` it needs no more than a name. A network that conflicts with a host's own
+/// addresses or managed interfaces is refused, unless an administrator sets `force`.
 #[utoipa::path(post, path = "/v1/networks", tag = "networks", params(WriteHeaders),
     request_body = CreateNetwork,
     responses((status = 201, body = Network)))]
@@ -40,18 +45,34 @@ async fn create(State(app): State<Shared>, change: Change<CreateNetwork>) -> Res
         // The network changes a device of every host.
         intent.caller.require(AccessRole::Administrator, "a network of the kind `bridge`")?;
     }
+    if body.force {
+        intent.caller.require(AccessRole::Administrator, "`--force` (`force`)")?;
+    }
+    let hosts = hosts::survey(&app).await;
     let id = NetworkId(Uuid::now_v7());
     let build = |state: &Model| {
         let kind = match &wanted {
+            Some(NetworkKind::Bridge(bridge)) => {
+                // Creating a network must not raise the cluster's version, or wait for the upgrade of all nodes.
+                let unmanaged_only = !body.force && state.version() >= 6;
+                NetworkKind::Bridge(Bridge { unmanaged_only, ..bridge.clone() })
+            }
             Some(kind) => kind.clone(),
-            None => NetworkKind::Nat { subnet: free_subnet(state)? },
+            None => NetworkKind::Nat { subnet: free_subnet(state, &hosts)? },
         };
+        if !body.force {
+            conflicts::check(&kind, &hosts)?;
+        }
         Ok(Command::CreateNetwork(command::CreateNetwork { id, name: body.name.clone(), kind }))
     };
     let mut intent = intent;
     for _ in 0..SUBNET_TRIES {
         let refused = match attempt(&app.raft, &intent, Basis::Local, build).await {
-            Ok(Ok(accepted)) => return created(&app, &intent, "/v1/networks", &accepted),
+            Ok(Ok(accepted)) => {
+                let mut answer: Answer<Network> = created(&app, &intent, "/v1/networks", &accepted)?;
+                answer.body.warnings = conflicts::unchecked(&hosts);
+                return Ok(answer);
+            }
             Ok(Err(reason)) => Failure::from(reason),
             // The cluster refused it too, when it got the same request before.
             Err(failure) if failure.duplicate => failure,
@@ -152,15 +173,14 @@ fn read_range(text: &str) -> Result<(Ipv4Addr, Ipv4Addr)> {
     Ok((read_ip("range", first)?, read_ip("range", last)?))
 }
 
-/// The first /16 of 10.0.0.0/8 after that of `default` that no network uses.
-fn free_subnet(state: &Model) -> Result<Ipv4Net> {
-    let taken: Vec<Ipv4Net> = state.networks.values().filter_map(network::Network::subnet).collect();
+/// The first /16 of 10.0.0.0/8 after that of `default` that no network and no host uses.
+fn free_subnet(state: &Model, hosts: &[Host]) -> Result<Ipv4Net> {
+    let of_networks = state.networks.values().filter_map(network::Network::subnet);
+    let taken: Vec<Ipv4Net> = of_networks.chain(conflicts::node_subnets(hosts).map(|(_, own)| own)).collect();
     let second = network::DEFAULT_SUBNET.addr().octets()[1];
     let candidates = (second..=u8::MAX).chain(1..second);
     let subnets = candidates.filter_map(|second| Ipv4Net::new(Ipv4Addr::new(10, second, 0, 0), 16).ok());
-    let is_free = |subnet: &Ipv4Net| {
-        taken.iter().all(|taken| !taken.contains(&subnet.addr()) && !subnet.contains(&taken.addr()))
-    };
+    let is_free = |subnet: &Ipv4Net| taken.iter().all(|taken| !conflicts::overlap(*taken, *subnet));
     let free = subnets.into_iter().find(is_free);
     free.ok_or_else(|| Failure::invalid("subnet", "no /16 of 10.0.0.0/8 is free: give one, as 172.20.0.0/24"))
 }
@@ -185,6 +205,7 @@ fn shown(view: &View<'_>, network: &network::Network) -> Network {
         vm_count: vm_count as u64,
         created_at: timestamp(network.created_at),
         revision: network.revision.0,
+        warnings: Vec::new(),
     }
 }
 
@@ -284,6 +305,6 @@ mod tests {
 
     #[test]
     fn a_subnet_is_chosen_that_overlaps_no_other() {
-        assert_eq!(free_subnet(&Model::default()).expect("all are free").to_string(), "10.86.0.0/16");
+        assert_eq!(free_subnet(&Model::default(), &[]).expect("all are free").to_string(), "10.86.0.0/16");
     }
 }

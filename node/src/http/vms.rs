@@ -9,6 +9,8 @@ pub mod disk;
 pub mod flavors;
 pub mod guest;
 pub mod keypairs;
+mod networks;
+mod publish;
 pub mod recipe;
 pub mod records;
 pub mod recovery;
@@ -25,7 +27,7 @@ pub fn routes() -> OpenApiRouter<Shared> {
         .merge(recovery::routes())
         .merge(console::routes())
         .merge(tunnel::routes())
-        .merge(guest::routes())
+        .merge(networks::routes())
         .merge(backup::routes())
         .merge(disk::routes())
         .merge(flavors::routes())

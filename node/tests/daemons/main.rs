@@ -29,6 +29,7 @@ mod lease;
 mod loads;
 mod log;
 mod names;
+mod network_conflicts;
 mod networks;
 mod orphans;
 mod placement_cluster;

@@ -6,6 +6,7 @@ use hyper::Method;
 use crate::args::network::{Create, Kind};
 use crate::commands::Context;
 use crate::error::Error;
+use crate::output;
 
 pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let kind = match (typed.kind, &typed.device) {
@@ -20,9 +21,11 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         range: typed.range,
         device: typed.device,
         vlan: typed.vlan,
+        force: typed.force,
     };
     let look = format!("holm network show {}", body.name);
     let network: Network = cx.client.write(Method::POST, "/v1/networks", &body, &look).await?;
+    output::warn(&network.warnings);
     let addresses = match &network.subnet {
         Some(subnet) => format!("addresses of {subnet}"),
         None => "addresses from the site's DHCP".to_owned(),

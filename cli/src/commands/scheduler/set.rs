@@ -1,5 +1,6 @@
 //! `holm scheduler set`: changes the present policy by the typed options, and sends it back as a whole.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use holm_api::{NPlusOne, SchedulerPolicy, SetSchedulerPolicy};
@@ -14,7 +15,11 @@ use crate::output::{self, text};
 pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let revision = |policy: &SchedulerPolicy| policy.revision;
     let look = "holm scheduler show";
-    let change = |policy: &SchedulerPolicy| changed(policy, typed);
+    let replaced = RefCell::new(None);
+    let change = |policy: &SchedulerPolicy| {
+        replaced.replace(Some(policy.clone()));
+        changed(policy, typed)
+    };
     let policy: SchedulerPolicy =
         cx.client.amend(Method::PUT, "/v1/scheduler", look, revision, change).await?;
     output::warn(&policy.warnings);
@@ -26,7 +31,23 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let understood = times.strip_suffix(", ").map(|times| format!(": {times}")).unwrap_or_default();
     let sentence =
         format!("the scheduler's policy is changed{understood}; it applies from the next decision on");
-    cx.output.done(&policy, &sentence)
+    let losses = replaced.take().map(|before| removed(&before, &policy, typed)).unwrap_or_default();
+    cx.output.done_with_losses(&policy, &sentence, &losses)
+}
+
+/// Descriptions of the entries that the options for whole lists removed.
+fn removed(before: &SchedulerPolicy, after: &SchedulerPolicy, typed: &Set) -> Vec<String> {
+    let lists = [
+        ("filters", &typed.filters, &before.filters, &after.filters),
+        ("isolated images", &typed.isolated_images, &before.isolated_images, &after.isolated_images),
+        ("isolated nodes", &typed.isolated_nodes, &before.isolated_nodes, &after.isolated_nodes),
+    ];
+    let losses = lists.into_iter().filter_map(|(what, typed, before, after)| {
+        let gone: Vec<&str> =
+            before.iter().filter(|name| !after.contains(name)).map(String::as_str).collect();
+        (typed.is_some() && !gone.is_empty()).then(|| format!("removed {what}: {}", gone.join(", ")))
+    });
+    losses.collect()
 }
 
 fn changed(policy: &SchedulerPolicy, typed: &Set) -> Result<SetSchedulerPolicy, Error> {

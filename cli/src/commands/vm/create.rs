@@ -73,6 +73,7 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         memory_mib: typed.memory_mib,
         disk_gib: typed.disk_gib,
         networks: networks::request(&guest.networks),
+        allow_reserved_ports: guest.networks.allow_reserved_ports,
         publish: guest.networks.publish,
         ssh_keys,
         keypairs: guest.keypairs,

@@ -1,12 +1,15 @@
 //! `holm vm set --network …`, and the networks of a new VM.
 
-use holm_api::{Port, PortRequest, SetVmNetworks, Vm};
+use holm_api::{Code, PatchVmNetworks, Port, PortRequest, SetVmNetworks, Vm};
 use hyper::Method;
 
-use crate::args::vm::Networks;
+use crate::args::vm::{Networks, Set};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
+
+/// How often a change is sent again because another request changed the VM first.
+const TRIES: u32 = 50;
 
 /// The networks of a new VM as the API takes them; none if no option was given, which means the network `default`.
 pub fn request(typed: &Networks) -> Option<Vec<PortRequest>> {
@@ -15,7 +18,7 @@ pub fn request(typed: &Networks) -> Option<Vec<PortRequest>> {
 }
 
 /// Whether any of these options was given.
-pub fn is_given(typed: &Networks) -> bool {
+fn is_given(typed: &Networks) -> bool {
     request(typed).is_some() || !typed.publish.is_empty()
 }
 
@@ -48,15 +51,80 @@ fn change(typed: &Networks, ports: &[Port]) -> SetVmNetworks {
             [] => published.collect(),
             publish => publish.to_vec(),
         },
+        allow_reserved_ports: typed.allow_reserved_ports,
     }
 }
 
-/// Changes a VM's networks as typed.
-pub async fn set(cx: &Context, vm: &str, typed: &Networks) -> Result<Vm, Error> {
-    let before: Vm = cx.client.get(&path::of("vms", vm, "")?).await?;
-    let body = change(typed, &before.ports);
-    let look = format!("holm vm show {vm}");
-    cx.client.write(Method::PUT, &path::of("vms", &before.id.to_string(), "/networks")?, &body, &look).await
+/// Changes a VM's networks and published ports as typed; none if no such option was given.
+pub async fn set(cx: &Context, typed: &Set) -> Result<Option<Changed>, Error> {
+    let is_patch = !typed.publish_add.is_empty() || !typed.unpublish.is_empty();
+    if !is_patch && !is_given(&typed.networks) {
+        return Ok(None);
+    }
+    let look = format!("holm vm show {}", typed.vm);
+    let mut tries = TRIES;
+    loop {
+        let before: Vm = cx.client.get(&path::of("vms", &typed.vm, "")?).await?;
+        let target = path::of("vms", &before.id.to_string(), "/networks")?;
+        if is_patch {
+            return patch(cx, typed, &target, &before, &look).await.map(Some);
+        }
+        // The request repeats the settings that were not typed, so it must not overwrite a later change of them.
+        let body = change(&typed.networks, &before.ports);
+        tries -= 1;
+        match cx.client.write_matching(Some(before.revision), Method::PUT, &target, &body, &look).await {
+            Err(Error::Problem(problem)) if problem.code == Code::RevisionMismatch && tries > 0 => {}
+            outcome => return outcome.map(|after| Some(Changed::between(&before, after))),
+        }
+    }
+}
+
+async fn patch(cx: &Context, typed: &Set, target: &str, before: &Vm, look: &str) -> Result<Changed, Error> {
+    let body = PatchVmNetworks {
+        publish_add: typed.publish_add.clone(),
+        unpublish: typed.unpublish.clone(),
+        allow_reserved_ports: typed.networks.allow_reserved_ports,
+    };
+    match cx.client.write::<Vm>(Method::PATCH, target, &body, look).await {
+        // The answer to a request that had to be sent again does not list the closed ports.
+        Ok(vm) if vm.closed_ports.is_empty() && !body.unpublish.is_empty() => {
+            Ok(Changed::between(before, vm))
+        }
+        Ok(vm) => Ok(Changed { vm, left_networks: Vec::new() }),
+        Err(Error::Problem(problem)) if problem.code == Code::MethodNotAllowed => Err(Error::Failed {
+            detail: "this node's release does not support --publish-add and --unpublish".to_owned(),
+            hint: Some("upgrade the node, or give all ports of the VM with --publish".to_owned()),
+        }),
+        Err(error) => Err(error),
+    }
+}
+
+/// A VM after a change of its networks.
+pub struct Changed {
+    pub vm: Vm,
+    left_networks: Vec<String>,
+}
+
+impl Changed {
+    /// Compares the records, because nodes of earlier releases do not report closed ports.
+    fn between(before: &Vm, mut vm: Vm) -> Self {
+        let published = |vm: &Vm| vm.ports.iter().flat_map(|port| port.publish.clone()).collect::<Vec<_>>();
+        let open = published(&vm);
+        vm.closed_ports = published(before).into_iter().filter(|port| !open.contains(port)).collect();
+        let left =
+            before.ports.iter().filter(|old| vm.ports.iter().all(|port| port.network_id != old.network_id));
+        Self { left_networks: left.map(|port| port.network.clone()).collect(), vm }
+    }
+
+    /// Descriptions of the ports and networks that the VM lost.
+    pub fn losses(&self) -> Vec<String> {
+        let lists = [
+            ("closed published ports", &self.vm.closed_ports),
+            ("disconnected networks", &self.left_networks),
+        ];
+        let lists = lists.into_iter().filter(|(_, items)| !items.is_empty());
+        lists.map(|(what, items)| format!("{what}: {}", items.join(", "))).collect()
+    }
 }
 
 #[cfg(test)]
@@ -65,8 +133,14 @@ mod tests {
     use crate::output::record::fixtures::active;
 
     fn typed(change: impl FnOnce(&mut Networks)) -> Networks {
-        let mut typed =
-            Networks { names: Vec::new(), no_network: false, ip: None, mac: None, publish: Vec::new() };
+        let mut typed = Networks {
+            names: Vec::new(),
+            no_network: false,
+            ip: None,
+            mac: None,
+            publish: Vec::new(),
+            allow_reserved_ports: false,
+        };
         change(&mut typed);
         typed
     }

@@ -1,4 +1,4 @@
-//! `holm vm set`: changes how a VM is kept running.
+//! `holm vm set`: changes a VM's networks, and how it is kept running.
 
 use holm_api::vm::{Availability, DiskLoss, PatchVm, RestartPolicy, Vm};
 use hyper::Method;
@@ -14,15 +14,23 @@ use crate::output::record::vm::start_order;
 
 pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let body = PatchVm { any_node: typed.any_node, ..request(&typed.keep)? };
-    let connected = match networks::is_given(&typed.networks) {
-        true => Some(networks::set(cx, &typed.vm, &typed.networks).await?),
-        false => None,
-    };
-    if let Some(vm) = connected.filter(|_| body == PatchVm::default()) {
-        return cx.output.done(&vm, &format!("VM {} changed", vm.name));
+    let mut closed_ports = Vec::new();
+    if let Some(changed) = networks::set(cx, typed).await? {
+        let losses = changed.losses();
+        if body == PatchVm::default() {
+            return cx.output.done_with_losses(
+                &changed.vm,
+                &format!("VM {} changed", changed.vm.name),
+                &losses,
+            );
+        }
+        // Report them now, because the second request may fail.
+        output::warn(&losses);
+        closed_ports = changed.vm.closed_ports;
     }
     let look = format!("holm vm show {}", typed.vm);
     let vm: Vm = cx.client.write(Method::PATCH, &path::of("vms", &typed.vm, "")?, &body, &look).await?;
+    let vm = Vm { closed_ports, ..vm };
     output::warn(&vm.warnings);
     cx.output.done(&vm, &sentence(&vm))
 }

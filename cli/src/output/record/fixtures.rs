@@ -124,6 +124,7 @@ pub fn building() -> Vm {
         created_at: at("11:59:30"),
         updated_at: at("11:59:30"),
         revision: 40,
+        closed_ports: vec![],
         warnings: vec![],
     }
 }

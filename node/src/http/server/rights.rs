@@ -53,6 +53,8 @@ const TABLE: &[(&str, AccessRole, AccessRole, Scope)] = &[
     ("/v1/freeze", Reader, Administrator, Cluster),
     ("/v1/n-plus-one", Reader, Administrator, Cluster),
     ("/v1/nodes", Reader, Administrator, Cluster),
+    // This shows the host's own network configuration.
+    ("/v1/nodes/{node}/interfaces", Administrator, Administrator, Cluster),
     ("/v1/policy", Reader, Administrator, Cluster),
     ("/v1/rebalance", Reader, Administrator, Cluster),
     ("/v1/scheduler", Reader, Administrator, Cluster),

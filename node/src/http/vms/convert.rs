@@ -73,6 +73,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         created_at: timestamp(vm.created_at),
         updated_at: timestamp(vm.updated_at),
         revision: vm.revision.0,
+        closed_ports: Vec::new(),
         warnings: Vec::new(),
     }
 }
@@ -223,6 +224,7 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         pci_devices: Vec::new(),
         reserved_node: None,
         build_deadline: None,
+        closed_ports: Vec::new(),
         warnings: Vec::new(),
     }
 }

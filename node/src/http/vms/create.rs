@@ -5,6 +5,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use holm_api::{CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
+use holm_model::access::AccessRole;
 use holm_model::command::NewGuest;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::scheduling::Scheduling;
@@ -13,7 +14,7 @@ use holm_sched::ignored;
 use uuid::Uuid;
 
 use super::create_in_cell::{self, Destination, destination};
-use super::{convert, guest};
+use super::{convert, guest, publish};
 use crate::app::Shared;
 use crate::http::placement::convert::{to_requirement, to_toleration};
 use crate::http::placement::refusals::{none_created, refused_vm};
@@ -37,6 +38,7 @@ pub async fn create(
     intent.refuse_if_match()?;
     let names = names(&body)?;
     check(&body)?;
+    publish::check_override(&intent.caller, body.allow_reserved_ports)?;
     let ids: Vec<VmId> = names.iter().map(|_| new_id()).collect();
     // A cluster without cells, which is what a new node of it has, knows none to name.
     let destination = match (&body.cell, destination(&app.raft.state().state, &body)) {
@@ -54,9 +56,14 @@ pub async fn create(
 /// # Errors
 /// The refusal that [`create`] would give.
 pub async fn create_under(app: &Shared, id: VmId, change: Change<CreateVm>) -> Result<Response> {
-    let Change { body, intent } = change;
+    let Change { mut body, intent } = change;
     let names = names(&body)?;
     check(&body)?;
+    // The top has checked who may set `allow_reserved_ports`. It acts as an administrator only when it moves a VM.
+    if intent.caller.role == AccessRole::Administrator {
+        publish::refuse_for_move(&app.raft.state().state, &body.publish)?;
+        body.allow_reserved_ports = true;
+    }
     if body.count.is_some() {
         return Err(Failure::invalid("count", "several VMs cannot share one id"));
     }

@@ -8,7 +8,7 @@ use holm_model::image::Image;
 use holm_model::reply::Kind;
 use holm_model::{ClusterId, Command, State, VmId};
 
-use super::guest;
+use super::{guest, publish};
 use crate::http::server::{Failure, Project, Result};
 
 /// Where a VM is to run.
@@ -62,6 +62,9 @@ pub fn to_command(
     if body.atomic == Some(true) {
         return Err(Failure::invalid("atomic", "cells take VMs one by one")
             .hint("create such a batch in the cell itself, or leave `atomic` out"));
+    }
+    if !body.allow_reserved_ports {
+        publish::refuse_standard(&body.publish)?;
     }
     let flavor = match body.flavor.as_str() {
         "" => None,

@@ -1,50 +1,19 @@
 //! Resolves the size of a VM without a flavor, its networks, and the keys and user data for its guest: from the names
 //! in a request to the values that the cluster records.
 
-use axum::extract::State;
-use axum::http::StatusCode;
-use holm_api::{Code, CreateVm, PortRequest, SetVmNetworks, Vm, user_data};
-use holm_model::command::{NewGuest, NewPort, SetVmPorts};
+use holm_api::{Code, CreateVm, PortRequest, user_data};
+use holm_model::command::{NewGuest, NewPort};
 use holm_model::flavor::{Flavor, Size};
 use holm_model::guest::GuestSeed;
 use holm_model::image::{Image, ImageKind};
 use holm_model::network::{DEFAULT_NETWORK, NetworkKind};
-use holm_model::port::{Protocol, Publish};
+use holm_model::port::Publish;
 use holm_model::reply::Kind;
-use holm_model::{Command, State as Model, vm};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
+use holm_model::{State as Model, vm};
 
-use super::ssh_key;
-use crate::app::Shared;
+use super::{publish, ssh_key};
 use crate::http::networks::read_ip;
-use crate::http::server::{
-    Answer, Basis, Change, Failure, MatchHeader, Named, Result, WriteHeaders, changed, perform,
-};
-
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(set_networks))
-}
-
-/// Connect a VM that is off to other networks, or change the published ports of any VM.
-#[utoipa::path(put, path = "/v1/vms/{vm}/networks", tag = "vms",
-    params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
-    request_body = SetVmNetworks,
-    responses((status = 200, body = Vm)))]
-async fn set_networks(
-    State(app): State<Shared>,
-    name: Named,
-    change: Change<SetVmNetworks>,
-) -> Result<Answer<Vm>> {
-    let Change { body, intent } = change;
-    let accepted = perform(&app.raft, &intent, Basis::Fresh, |state| {
-        let vm = intent.project.find_vm(state, &name.0)?;
-        let ports = ports(state, &vm.project, Some(&body.networks), &body.publish)?;
-        Ok(Command::SetVmPorts(SetVmPorts { vm: vm.id, ports, expected: intent.expected }))
-    })
-    .await?;
-    changed(&app, &intent, StatusCode::OK, &accepted)
-}
+use crate::http::server::{Failure, Result};
 
 /// The sizes that the request gives in addition to the flavor, or without one; none if the flavor gives all.
 pub fn size(body: &CreateVm, flavor: Option<&Flavor>, image: &Image) -> Result<Option<Size>> {
@@ -85,6 +54,9 @@ pub fn keys(state: &Model, project: &str, body: &CreateVm) -> Result<Vec<String>
 /// The guest's networks, and its data for cloud-init.
 pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Result<NewGuest> {
     let ports = ports(state, project, body.networks.as_deref(), &body.publish)?;
+    if !body.allow_reserved_ports {
+        publish::refuse_reserved(state, ports.iter().flat_map(|port| &port.publish))?;
+    }
     let mut ssh_keys = keys(state, project, body)?;
     // Default keys are no reason to refuse the VM, nor to raise the version of the cluster: the user did not ask for
     // them.
@@ -115,13 +87,13 @@ pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
 }
 
 /// The requested networks; a request that names none gets the network `default`, if there is one.
-fn ports(
+pub fn ports(
     state: &Model,
     project: &str,
     networks: Option<&[PortRequest]>,
     publish: &[String],
 ) -> Result<Vec<NewPort>> {
-    let mut ports = match networks {
+    let ports = match networks {
         Some(networks) => {
             networks.iter().map(|wanted| port(state, project, wanted)).collect::<Result<_>>()?
         }
@@ -133,6 +105,11 @@ fn ports(
                 .collect::<Vec<_>>()
         }
     };
+    with_published(state, ports, publish::read_all("publish", publish)?)
+}
+
+/// Gives the published ports to the first interface on a `nat` network.
+pub fn with_published(state: &Model, mut ports: Vec<NewPort>, publish: Vec<Publish>) -> Result<Vec<NewPort>> {
     if publish.is_empty() {
         return Ok(ports);
     }
@@ -145,7 +122,7 @@ fn ports(
             "needs a network of the kind `nat`, since a VM on the site's LAN is reached by its own address";
         return Err(Failure::invalid("publish", message));
     };
-    port.publish = publish.iter().map(|text| read_publish(text)).collect::<Result<_>>()?;
+    port.publish = publish;
     Ok(ports)
 }
 
@@ -162,42 +139,9 @@ fn port(state: &Model, project: &str, wanted: &PortRequest) -> Result<NewPort> {
     })
 }
 
-/// Reads a published port: `8080:80`, `5353:53/udp`, or `80` for the same port on both sides.
-fn read_publish(text: &str) -> Result<Publish> {
-    let refuse = || {
-        let message =
-            format!("{text:?} is not a pair of ports: write it as 8080:80, the node's first, or 5353:53/udp");
-        Failure::invalid("publish", message)
-    };
-    let (ports, protocol) = match text.trim().rsplit_once('/') {
-        None => (text.trim(), Protocol::Tcp),
-        Some((ports, protocol)) if protocol.eq_ignore_ascii_case("tcp") => (ports, Protocol::Tcp),
-        Some((ports, protocol)) if protocol.eq_ignore_ascii_case("udp") => (ports, Protocol::Udp),
-        Some(_) => return Err(refuse()),
-    };
-    let (node, guest) = ports.split_once(':').unwrap_or((ports, ports));
-    let number = |text: &str| text.trim().parse::<u16>().ok().filter(|port| *port > 0).ok_or_else(refuse);
-    Ok(Publish { protocol, node_port: number(node)?, guest_port: number(guest)? })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn published_ports_are_read_as_people_write_them() {
-        for (text, meant) in [
-            ("8080:80", "8080:80"),
-            ("80", "80:80"),
-            ("5353:53/UDP", "5353:53/udp"),
-            (" 22 : 22/tcp", "22:22"),
-        ] {
-            assert_eq!(read_publish(text).expect(text).to_string(), meant);
-        }
-        for text in ["", "80:", "0:80", "70000:80", "8080:80/icmp", "127.0.0.1:8080:80", "http"] {
-            assert_eq!(read_publish(text).expect_err(text).field.as_deref(), Some("publish"));
-        }
-    }
 
     #[test]
     fn a_vm_without_a_flavor_says_how_much_memory_it_needs() {

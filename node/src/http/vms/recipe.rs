@@ -79,6 +79,7 @@ fn request(state: &State, project: &Project, vm: &Vm) -> CreateVm {
         preemptible: demands.preemptible,
         volumes: volume_names(state, &spec.volumes),
         publish: ports.iter().flat_map(|port| port.publish.iter().cloned()).collect(),
+        allow_reserved_ports: false,
         networks: Some(
             ports
                 .into_iter()

@@ -1,0 +1,94 @@
+//! Checks a new network against the hosts' own networks. Pure. Apply does not know the hosts, so stored networks are
+//! never checked again.
+
+use std::net::SocketAddrV4;
+
+use holm_model::network::{Bridge, NetworkKind};
+use ipnet::Ipv4Net;
+
+use super::hosts::Host;
+use crate::http::server::{Failure, Result};
+
+const OVERRIDE: &str = "an administrator can create the network anyway with `--force` (`force` in REST)";
+
+/// The IPv4 addresses of all nodes with their prefixes, by node name. Only the recorded addresses are known for a node
+/// that did not respond. The loopback interface is on no network.
+pub fn node_subnets(hosts: &[Host]) -> impl Iterator<Item = (&str, Ipv4Net)> {
+    hosts.iter().flat_map(|host| {
+        let interfaces = host.interfaces.iter().flatten().filter(|interface| interface.name != "lo");
+        let addresses = interfaces.flat_map(|interface| &interface.addresses);
+        let recorded = [&host.node.peer_addr, &host.node.api_addr].into_iter();
+        let recorded =
+            recorded.filter_map(|text| Some(Ipv4Net::from(*text.parse::<SocketAddrV4>().ok()?.ip())));
+        let subnets = addresses.filter_map(|text| text.parse().ok()).chain(recorded);
+        subnets.map(|subnet| (host.node.name.as_str(), subnet))
+    })
+}
+
+/// Whether two subnets have an address in common.
+pub fn overlap(one: Ipv4Net, other: Ipv4Net) -> bool {
+    one.contains(&other.network()) || other.contains(&one.network())
+}
+
+/// Refuses a network that would take addresses or an interface away from a host.
+pub fn check(kind: &NetworkKind, hosts: &[Host]) -> Result<()> {
+    match kind {
+        NetworkKind::Nat { subnet } => {
+            let mut subnets = node_subnets(hosts).filter(|(_, own)| !own.addr().is_loopback());
+            let Some((node, own)) = subnets.find(|(_, own)| overlap(*own, *subnet)) else { return Ok(()) };
+            let message = format!("{subnet} overlaps {}, the own network of node `{node}`", own.trunc());
+            Err(Failure::invalid("subnet", message)
+                .hint(format!("choose another `--subnet`, or omit it to get a free one; {OVERRIDE}")))
+        }
+        NetworkKind::Bridge(bridge) => check_range(bridge, hosts).and_then(|()| check_device(bridge, hosts)),
+    }
+}
+
+fn check_range(bridge: &Bridge, hosts: &[Host]) -> Result<()> {
+    let Some(range) = bridge.addresses.as_ref().map(|addresses| addresses.first..=addresses.last) else {
+        return Ok(());
+    };
+    let Some((node, own)) = node_subnets(hosts).find(|(_, own)| range.contains(&own.addr())) else {
+        return Ok(());
+    };
+    Err(Failure::invalid("range", format!("contains {}, an address of node `{node}`", own.addr()))
+        .hint(format!("choose a `--range` that no machine uses; {OVERRIDE}")))
+}
+
+fn check_device(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Result<()> {
+    // A VLAN gets an interface of its own, and a witness runs no VMs.
+    let hosts = hosts.iter().filter(|host| vlan.is_none() && !host.node.witness);
+    let managed = hosts.filter_map(|host| {
+        let interface = host.interfaces.as_ref().ok()?.iter().find(|interface| interface.name == *device)?;
+        Some((&host.node.name, interface.manager.as_ref()?, interface.bridge_config.as_ref()?))
+    });
+    let managed: Vec<_> = managed.collect();
+    let Some((first, _, config)) = managed.first() else { return Ok(()) };
+    let places: Vec<_> =
+        managed.iter().map(|(node, manager, _)| format!("{manager} on node `{node}`")).collect();
+    let message = format!(
+        "{device} is managed by {}. If Holm put it into a bridge, the host could lose its DNS servers, and a restart of \
+         that service would disconnect the VMs",
+        places.join(", ")
+    );
+    let others = match managed.len() {
+        1 => String::new(),
+        _ => format!("`holm network bridge-config {device} --node NODE` prints it for the other nodes. "),
+    };
+    Err(Failure::invalid("device", message).hint(format!(
+        "put {device} into a bridge in the host's own configuration, then repeat this command; {OVERRIDE}. {others}The \
+         configuration for node `{first}` is:\n\n{config}"
+    )))
+}
+
+/// A warning for each node whose interfaces could not be checked.
+pub fn unchecked(hosts: &[Host]) -> Vec<String> {
+    let warning = |host: &Host| {
+        let (node, why) = (&host.node.name, host.interfaces.as_ref().err()?);
+        Some(format!(
+            "the network was not checked against the interfaces of node `{node}`: {why}. Run `holm check` after a VM \
+             on this network has started there"
+        ))
+    };
+    hosts.iter().filter_map(warning).collect()
+}
