@@ -11,6 +11,7 @@ mod error;
 mod login;
 mod output;
 mod progress;
+mod proxy;
 mod store;
 
 use std::process::ExitCode;

@@ -15,6 +15,8 @@ mod placement;
 mod program;
 mod published_ports;
 mod s3;
+mod proxy;
 mod ssh;
 mod vm_backup;
 mod vms;
+mod web_server;

@@ -36,7 +36,7 @@ fn agent() -> Agent {
         .timeout_connect(Some(CONNECT_LIMIT))
         .timeout_recv_response(Some(CONNECT_LIMIT))
         .user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")));
-    config.build().into()
+    crate::proxy::agent(config)
 }
 
 fn failed(address: &str) -> impl Fn(ureq::Error) -> Error {

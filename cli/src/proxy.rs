@@ -1,0 +1,111 @@
+//! An HTTP client that uses the proxy variables as curl does. The proxy is chosen for each connection, so a redirect to
+//! another host or scheme gets its own choice.
+//!
+//! ureq alone takes one proxy for all schemes, and tunnels `http://` with `CONNECT`, which most proxies allow for port 443
+//! only.
+
+mod forward;
+mod settings;
+
+use std::io;
+use std::sync::Arc;
+
+use ureq::config::{Config, ConfigBuilder};
+use ureq::http::Uri;
+use ureq::typestate::AgentScope;
+use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
+use ureq::unversioned::transport::{ConnectionDetails, Connector, DefaultConnector, NextTimeout, Transport};
+use ureq::{Agent, Error, Proxy, ProxyProtocol};
+
+use self::forward::Forward;
+use self::settings::Settings;
+
+/// Builds an agent from `config` that follows the proxy variables of this process.
+pub fn agent(config: ConfigBuilder<AgentScope>) -> Agent {
+    let settings = Arc::new(Settings::read(|name| std::env::var(name).ok()));
+    let router = Router { settings, plain: Arc::new(DefaultConnector::new()) };
+    Agent::with_parts(config.proxy(None).build(), router.clone(), router)
+}
+
+/// Connects directly or through a proxy, as the settings require.
+#[derive(Clone, Debug)]
+struct Router {
+    settings: Arc<Settings>,
+    plain: Arc<DefaultConnector>,
+}
+
+impl Resolver for Router {
+    fn resolve(
+        &self,
+        uri: &Uri,
+        config: &Config,
+        timeout: NextTimeout,
+    ) -> Result<ResolvedSocketAddrs, Error> {
+        match self.settings.choose(uri)? {
+            // Behind a proxy, this machine often cannot resolve outside names.
+            Some((_, proxy)) if !proxy.resolve_target() => Ok(self.empty()),
+            _ => DefaultResolver::default().resolve(uri, config, timeout),
+        }
+    }
+}
+
+impl Connector for Router {
+    type Out = Box<dyn Transport>;
+
+    fn connect(&self, details: &ConnectionDetails, _: Option<()>) -> Result<Option<Self::Out>, Error> {
+        let Some((variable, proxy)) = self.settings.choose(details.uri)? else {
+            return self.plain.connect(details, None);
+        };
+        self.connect_through(&proxy, details).map_err(|error| match error {
+            Error::Tls(_) | Error::Rustls(_) => error,
+            error => {
+                let (host, port) = (proxy.host(), proxy.port());
+                io::Error::other(format!(
+                    "cannot connect through the proxy {host}:{port} ({variable}): {error}"
+                ))
+                .into()
+            }
+        })
+    }
+}
+
+impl Router {
+    fn connect_through(
+        &self,
+        proxy: &Proxy,
+        details: &ConnectionDetails,
+    ) -> Result<Option<Box<dyn Transport>>, Error> {
+        let forwards =
+            !details.needs_tls() && matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https);
+        let config = Agent::config_builder()
+            .proxy((!forwards).then(|| proxy.clone()))
+            .tls_config(details.config.tls_config().clone())
+            .user_agent(details.config.user_agent().clone())
+            .build();
+        let (resolver, plain) = (DefaultResolver::default(), Arc::clone(&self.plain));
+        let (uri, addrs) = match forwards {
+            true => (proxy.uri(), resolver.resolve(proxy.uri(), &config, details.timeout)?),
+            false => (details.uri, details.addrs.clone()),
+        };
+        let through = ConnectionDetails {
+            uri,
+            addrs,
+            config: &config,
+            request_level: details.request_level,
+            resolver: &resolver,
+            now: details.now,
+            timeout: details.timeout,
+            current_time: Arc::clone(&details.current_time),
+            // The connection to the proxy itself is always direct.
+            run_connector: Arc::new(move |details| {
+                plain.connect(details, None)?.ok_or(Error::ConnectionFailed)
+            }),
+            register_shutdown: Arc::clone(&details.register_shutdown),
+        };
+        let transport = self.plain.connect(&through, None)?;
+        Ok(transport.map(|transport| match forwards {
+            true => Box::new(Forward::new(transport, details.uri, proxy)),
+            false => transport,
+        }))
+    }
+}
