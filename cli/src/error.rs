@@ -8,6 +8,7 @@ use holm_api::{Code, Problem};
 use serde::Serialize;
 
 use crate::args::Format;
+use crate::secrets;
 
 /// Why a command did not do what the user asked.
 #[derive(Debug, thiserror::Error)]
@@ -112,7 +113,7 @@ impl Error {
     /// Prints the error for the operator, on stderr.
     pub fn print(&self, format: Format) {
         // If stderr is closed, nobody can read the error.
-        let _ = io::stderr().write_all(self.render(format).as_bytes());
+        let _ = io::stderr().write_all(secrets::hide_passwords(&self.render(format)).as_bytes());
     }
 
     fn render(&self, format: Format) -> String {

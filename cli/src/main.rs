@@ -12,21 +12,34 @@ mod login;
 mod output;
 mod progress;
 mod proxy;
+mod secrets;
 mod store;
+mod text_file;
 
+use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::args::Cli;
+use crate::args::{Cli, Format};
 use crate::error::Error;
 
 fn main() -> ExitCode {
     commands::completion::answer();
+    if let Err(error) = secrets::refuse_private_arguments(std::env::args_os()) {
+        error.print(Format::Table);
+        return ExitCode::from(error.exit_code());
+    }
     let cli = match Cli::typed() {
         Ok(cli) => cli,
         Err(error) => {
+            // A usage error quotes the argument, which may be an address with a password.
+            let message = error.to_string();
+            let hidden = secrets::hide_passwords(&message);
             // A closed pipe while help is printed is no failure.
-            let _ = error.print();
+            let _ = match error.use_stderr() && hidden != message {
+                true => std::io::stderr().write_all(hidden.as_bytes()),
+                false => error.print(),
+            };
             return ExitCode::from(if error.use_stderr() { 2 } else { 0 });
         }
     };

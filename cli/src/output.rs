@@ -180,7 +180,7 @@ pub fn print_bytes(bytes: &[u8]) -> Result<(), Error> {
 /// Prints a note for the operator on stderr, apart from the output.
 pub fn note(text: &str) {
     // If stderr is closed, nobody can read the note.
-    let _ = writeln!(io::stderr(), "{text}");
+    let _ = writeln!(io::stderr(), "{}", crate::secrets::hide_passwords(text));
 }
 
 /// Prints the cluster's warnings on stderr, so that stdout has the record alone.

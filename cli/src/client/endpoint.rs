@@ -39,7 +39,7 @@ impl Endpoint {
     pub fn parse_with(text: &str, credentials: Option<&Arc<Credentials>>) -> Result<Self, Error> {
         let wrong = |why: &str| {
             let hint = "write `host:port`, `http://host:port`, `https://host:port` or `unix:/path`";
-            Error::usage(format!("`{text}` is not an endpoint: {why}"), hint)
+            Error::usage(format!("`{}` is not an endpoint: {why}", crate::secrets::hide_password(text)), hint)
         };
         if let Some(path) = text.strip_prefix("unix:") {
             let path = PathBuf::from(path.strip_prefix("//").unwrap_or(path));

@@ -1,9 +1,11 @@
 //! Public SSH keys of the user: from a file, or their own in `~/.ssh`.
 
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use holm_api::ssh_key::{self, Refusal};
+
 use crate::error::Error;
+use crate::{output, secrets, text_file};
 
 /// Names of keys that `ssh` tries by itself, newest kind first.
 const NAMES: [&str; 5] =
@@ -11,16 +13,19 @@ const NAMES: [&str; 5] =
 /// Greatest size of a file; no public key is as large.
 const FILE_MAX: u64 = 64 * 1024;
 
-/// Reads the text of a file; `-` is standard input.
+/// Reads the public key in a file; `-` is standard input.
 ///
 /// # Errors
-/// When the file cannot be read, or is too large for a key.
+/// When the file cannot be read, or is anything but one public key.
 pub fn read(file: &Path) -> Result<String, Error> {
-    let read = if file == Path::new("-") { text(std::io::stdin()) } else { open(file) };
-    let name = file.display();
-    read.map_err(|error| {
-        Error::usage(format!("cannot read {name}: {error}"), "name the public key's file, which ends in .pub")
-    })
+    let text = if file == Path::new("-") { text_file::read(std::io::stdin(), FILE_MAX) } else { open(file) };
+    let (name, hint) = (file.display(), "name the public key's file, which ends in .pub");
+    let text = text.map_err(|error| Error::usage(format!("cannot read {name}: {error}"), hint))?;
+    let derive = format!(
+        "{hint}. `ssh-keygen -y -f FILE` prints the public key, and `puttygen -L FILE` does for a .ppk"
+    );
+    secrets::refuse_private_key(&name.to_string(), &text, &derive)?;
+    ssh_key::read(&text).map_err(|refusal| Error::failed(format!("{name} {refusal}")))
 }
 
 /// The first public key in `~/.ssh` that `ssh` would use by itself, else the first of any name.
@@ -34,20 +39,21 @@ fn first_in(folder: &Path) -> Option<String> {
     others.retain(|path| path.extension().is_some_and(|extension| extension == "pub"));
     others.sort();
     let usual = NAMES.iter().map(|name| folder.join(name));
-    usual.chain(others).find_map(|path| open(&path).ok()).map(|key| key.trim().to_owned())
+    others.retain(|path| !NAMES.iter().any(|name| path.ends_with(name)));
+    usual.chain(others).find_map(|path| {
+        let key = ssh_key::read(&open(&path).ok()?);
+        if key == Err(Refusal::Private) {
+            output::warn(&[format!(
+                "{} is a private key despite its name, so it was not sent",
+                path.display()
+            )]);
+        }
+        key.ok()
+    })
 }
 
 fn open(file: &Path) -> std::io::Result<String> {
-    text(std::fs::File::open(file)?)
-}
-
-fn text(from: impl Read) -> std::io::Result<String> {
-    let mut text = String::new();
-    from.take(FILE_MAX + 1).read_to_string(&mut text)?;
-    if text.len() as u64 > FILE_MAX {
-        return Err(std::io::Error::other("it is too large for a public key"));
-    }
-    Ok(text)
+    text_file::read(std::fs::File::open(file)?, FILE_MAX)
 }
 
 #[cfg(test)]
@@ -58,11 +64,14 @@ mod tests {
     fn the_key_that_ssh_uses_by_itself_comes_first() {
         let folder = tempfile::tempdir().unwrap();
         assert_eq!(first_in(folder.path()), None);
+        let key = |name: &str| {
+            format!("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILM+rvN+ot98qgEN796jTiQfZfG1KaT0PtFDJ/XFSqti {name}")
+        };
         let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
         write("id_ed25519", "PRIVATE");
-        write("a-server.pub", "ssh-ed25519 AAAA server\n");
-        assert_eq!(first_in(folder.path()).as_deref(), Some("ssh-ed25519 AAAA server"));
-        write("id_rsa.pub", "ssh-rsa AAAA anna\n");
-        assert_eq!(first_in(folder.path()).as_deref(), Some("ssh-rsa AAAA anna"));
+        write("a-server.pub", &key("server\n"));
+        assert_eq!(first_in(folder.path()), Some(key("server")));
+        write("id_rsa.pub", &key("anna\n"));
+        assert_eq!(first_in(folder.path()), Some(key("anna")));
     }
 }

@@ -31,6 +31,7 @@ pub mod quota;
 pub mod rebalance;
 pub mod scheduler;
 pub mod scheduling;
+pub mod ssh_key;
 pub mod time;
 pub mod user_data;
 pub mod vm;

@@ -3,10 +3,15 @@
 //!
 //! <https://docs.cloud-init.io/en/latest/explanation/format/index.html>
 
+mod accounts;
+
 use std::fmt;
 
 use serde::de::IgnoredAny;
 use serde_yaml_ng::Value;
+
+pub use self::accounts::{NO_DEFAULT_USER, omits_default_user};
+use crate::ssh_key;
 
 /// Largest user data of a VM.
 pub const MAX_BYTES: usize = 64 * 1024;
@@ -152,6 +157,8 @@ pub enum Refusal {
     Tab { line: usize },
     Yaml { line: Option<usize>, why: String },
     NotAMapping,
+    PrivateKey,
+    AuthorizesPrivateKey,
 }
 
 impl std::error::Error for Refusal {}
@@ -185,6 +192,15 @@ impl fmt::Display for Refusal {
             }
             Self::Yaml { line: Some(line), why } => write!(f, "line {line} is not valid YAML: {why}"),
             Self::Yaml { line: None, why } => write!(f, "is not valid YAML: {why}"),
+            Self::PrivateKey => {
+                write!(f, "is a private key, not user data: give the public key with --ssh-key")
+            }
+            Self::AuthorizesPrivateKey => {
+                write!(
+                    f,
+                    "has a private key in `ssh_authorized_keys`: use the line from the file that ends in .pub"
+                )
+            }
             Self::NotAMapping => {
                 write!(f, "has no keys under `{CLOUD_CONFIG}`: write lines as `packages: [htop]`")
             }
@@ -204,7 +220,11 @@ pub fn read(bytes: &[u8]) -> Result<UserData, Refusal> {
         _ => {}
     }
     match std::str::from_utf8(bytes) {
-        Ok(text) => check(text),
+        // Not a part of `check`, which also gets the user data of restored and moved VMs.
+        Ok(text) => check(text).and_then(|data| match accounts::authorizes_private_key(&data.text) {
+            true => Err(Refusal::AuthorizesPrivateKey),
+            false => Ok(data),
+        }),
         Err(error) => Err(Refusal::NotUtf8 { line: line_at(bytes, error.valid_up_to()) }),
     }
 }
@@ -222,10 +242,11 @@ pub fn check(text: &str) -> Result<UserData, Refusal> {
     if text.len() > MAX_BYTES {
         return Err(Refusal::TooLarge { bytes: text.len() });
     }
-    let warnings = match kind(&text)? {
+    let mut warnings = match kind(&text)? {
         Kind::CloudConfig => check_cloud_config(&text)?,
         Kind::Other => Vec::new(),
     };
+    warnings.extend(omits_default_user(&text).then(|| NO_DEFAULT_USER.to_owned()));
     Ok(UserData { text, warnings })
 }
 
@@ -249,6 +270,9 @@ fn kind(text: &str) -> Result<Kind, Refusal> {
         return Ok(Kind::Other);
     }
     Err(match first {
+        _ if ssh_key::is_private(text) && (first.starts_with("----") || first.starts_with("putty-")) => {
+            Refusal::PrivateKey
+        }
         _ if first.starts_with('#') && first.trim_start_matches(['#', ' ']) == "cloud-config" => {
             Refusal::SpaceAfterHash
         }

@@ -15,7 +15,7 @@ use crate::client::path;
 use crate::commands::{Context, ssh_keys};
 use crate::error::Error;
 use crate::output::record::vm::place;
-use crate::output::{self, text};
+use crate::output::text;
 
 const TARGET: &str = "/v1/vms";
 
@@ -35,7 +35,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         return many(cx, created, goal, start, limit).await;
     }
     let vm: Vm = ask(cx, TARGET, &body, &look).await?;
-    output::warn(&vm.warnings);
+    user_data::warn_of_others(&vm.warnings);
     let Some(limit) = limit else {
         return cx.output.done(&vm, &format!("VM {} accepted ({})", vm.name, vm.status));
     };
@@ -130,7 +130,7 @@ async fn many(
     start: Instant,
     limit: Option<Duration>,
 ) -> Result<(), Error> {
-    output::warn(&created.warnings);
+    user_data::warn_of_others(&created.warnings);
     let mut failed = refusals(&created);
     let mut ended = Vec::with_capacity(created.items.len());
     let mut limit = limit;

@@ -17,11 +17,25 @@ pub fn read(file: &Path) -> Result<String, Error> {
     let bytes = if file == Path::new("-") { bytes(std::io::stdin()) } else { open(file) };
     let bytes = bytes
         .map_err(|error| Error::usage(format!("cannot read {name}: {error}"), "name a readable text file"))?;
+    // Lines that end with a carriage return alone would be one long comment for the checks and for a shell.
+    let bytes = match bytes.contains(&b'\n') {
+        true => bytes,
+        false => bytes.into_iter().map(|byte| if byte == b'\r' { b'\n' } else { byte }).collect(),
+    };
     let hint =
         "cloud-init documents the formats: https://docs.cloud-init.io/en/latest/explanation/format.html";
     let read = user_data::read(&bytes).map_err(|error| Error::usage(format!("{name}: {error}"), hint))?;
     output::warn(&read.warnings);
+    if read.text.trim().is_empty() {
+        output::warn(&[format!("--user-data {name} is empty, so the VM gets no user data")]);
+    }
     Ok(read.text)
+}
+
+/// Prints the cluster's warnings, except the one that [`read`] has printed already.
+pub fn warn_of_others(warnings: &[String]) {
+    let others = warnings.iter().filter(|warning| *warning != user_data::NO_DEFAULT_USER);
+    output::warn(&others.cloned().collect::<Vec<_>>());
 }
 
 fn open(file: &Path) -> std::io::Result<Vec<u8>> {

@@ -76,7 +76,11 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
 /// A warning for a guest in which nobody can log in.
 pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
     let image = state.images.get(&vm.spec.image)?;
-    if state.seeds.contains_key(&vm.id) || image.kind == ImageKind::Kernel {
+    if let Some(seed) = state.seeds.get(&vm.id) {
+        let omits_default = seed.user_data.as_deref().is_some_and(user_data::omits_default_user);
+        return omits_default.then(|| user_data::NO_DEFAULT_USER.to_owned());
+    }
+    if image.kind == ImageKind::Kernel {
         return None;
     }
     let fix = match state.version() {

@@ -1,0 +1,81 @@
+//! Finds mistakes in the accounts and SSH keys of a cloud-config. The forms of `users` are those that cloud-init's
+//! `distros/ug_util.py` accepts.
+
+use serde_yaml_ng::Value;
+
+use crate::ssh_key;
+
+/// The warning for a list of users that replaces the image's default user.
+pub const NO_DEFAULT_USER: &str = "the user data has `users:` without `default`, so cloud-init does not create the image's default user, and the VM's SSH keys reach no account. Add `- default` to the list, or give a user its own `ssh_authorized_keys`";
+
+/// Whether `text` is a cloud-config whose `users` leaves out the default user, who gets the VM's SSH keys.
+pub fn omits_default_user(text: &str) -> bool {
+    let Some(config) = parse(text) else { return false };
+    // `user` renames the default user, and adds it to the list.
+    let has_user = config.get("user").is_some_and(|user| !user.is_null());
+    let includes_default = match config.get("users") {
+        None => true,
+        Some(Value::Sequence(users)) => users.iter().any(is_default),
+        Some(Value::Mapping(users)) => {
+            users.get("default").is_some_and(|value| value.as_bool() != Some(false))
+        }
+        Some(users) => is_default(users),
+    };
+    !has_user && !includes_default
+}
+
+fn is_default(user: &Value) -> bool {
+    match user {
+        Value::String(names) => names.split(',').any(|name| name.trim() == "default"),
+        Value::Sequence(users) => users.iter().any(is_default),
+        // An entry without a name configures the default user.
+        Value::Mapping(user) => user.get("name").is_none_or(|name| name == "default"),
+        _ => false,
+    }
+}
+
+/// Whether `text` has a private key where a public key belongs. Other places, such as `ssh_keys`, may have private keys.
+pub(super) fn authorizes_private_key(text: &str) -> bool {
+    let Some(config) = parse(text) else { return false };
+    let users = config["users"].as_sequence().into_iter().flatten();
+    let accounts = [&config, &config["user"]].into_iter().chain(users);
+    let mut lists =
+        accounts.flat_map(|account| [&account["ssh_authorized_keys"], &account["ssh-authorized-keys"]]);
+    lists.any(|list| {
+        let keys = list.as_sequence().map_or(std::slice::from_ref(list), Vec::as_slice);
+        keys.iter().filter_map(Value::as_str).any(ssh_key::is_private)
+    })
+}
+
+/// Parses a cloud-config, or a template of one that is valid YAML before it is filled in.
+fn parse(text: &str) -> Option<Value> {
+    let mut first_lines = text.trim_start().lines().take(2);
+    let is_config = first_lines.any(|line| line.trim_end().eq_ignore_ascii_case(super::CLOUD_CONFIG));
+    is_config.then(|| serde_yaml_ng::from_str(text).ok()).flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn users_without_default_are_found_in_every_form() {
+        let omits = |yaml: &str| omits_default_user(&format!("#cloud-config\n{yaml}\n"));
+        for yaml in
+            ["users: [{name: anna}]", "users: []", "users:", "users: anna,ben", "users: {default: false}"]
+        {
+            assert!(omits(yaml), "{yaml}");
+        }
+        for yaml in [
+            "hostname: a",
+            "users: [{name: anna}, default]",
+            "users: [{name: default}]",
+            "users: anna, default",
+            "users: {default: true}",
+            "user: ben\nusers: [anna]",
+        ] {
+            assert!(!omits(yaml), "{yaml}");
+        }
+        assert!(!omits_default_user("#!/bin/sh\nusers: []\n"));
+    }
+}
