@@ -10,19 +10,25 @@
 //! ```
 //!
 //! Files come from anywhere: sizes, tables and nesting are bounded, and damage gives a [`Refusal`].
+//! A new import is also checked for completeness ([`make_checked`]). A stored image never is.
 
 mod archive;
 mod assemble;
+mod boot;
 mod budget;
+mod file_system;
 mod guest_os;
 mod make;
+mod ova;
 mod part;
 mod partition;
+mod piece;
 mod qcow2;
 mod recognise;
 mod refusal;
 mod run;
 mod sparse;
+mod tar_member;
 mod unpack;
 mod vdi;
 mod vhd;
@@ -31,7 +37,7 @@ mod vmdk;
 mod zeros;
 
 pub use guest_os::{GuestOs, guest_os};
-pub use make::{Disk, Made, make};
+pub use make::{Disk, Made, make, make_checked};
 pub use recognise::{Format, Packing};
 pub use refusal::Refusal;
 pub(crate) use sparse::{next_data, write_sparse};

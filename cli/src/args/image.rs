@@ -38,6 +38,10 @@ pub struct Import {
     /// A file or web address with published checksums, such as SHA256SUMS or SHA512SUMS, to compare with.
     #[arg(long, value_name = "FILE", conflicts_with = "sha256")]
     pub checksum_file: Option<String>,
+    /// Imports a file that you edited or shortened on purpose, although it differs from its OVA manifest or is shorter than
+    /// its partition table or file system.
+    #[arg(long)]
+    pub allow_damaged: bool,
     /// Whether the file is a kernel or a disk [default: recognised by its first bytes].
     #[arg(long, value_enum)]
     pub kind: Option<Kind>,

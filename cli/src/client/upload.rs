@@ -196,6 +196,11 @@ impl Client {
         }
     }
 
+    /// Has the node that answered last delete an upload that was not finished.
+    pub async fn give_up_unfinished(&self, upload: &Upload) {
+        self.give_up(self.current.load(Ordering::Relaxed), upload).await;
+    }
+
     /// Has the node `at` delete an upload. Without this, the node deletes it after an hour.
     pub async fn give_up(&self, at: usize, upload: &Upload) {
         let endpoint = &self.endpoints[at];

@@ -1,6 +1,7 @@
 //! `holm image …`
 
 mod checksum;
+mod checksum_file;
 mod download;
 mod import;
 mod kind;

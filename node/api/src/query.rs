@@ -154,12 +154,15 @@ pub struct CreateImageQuery {
     /// `kernel`, or any other kind for a disk, whose format is recognised by its content.
     #[param(inline)]
     pub kind: ImageKind,
-    /// Name of the file, which tells the distribution if the disk does not.
+    /// Name of the file. It identifies the distribution, or a piece of a split disk, if the content does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_name: Option<String>,
     /// Uses the data sent to `/v1/uploads/{upload}` instead of the body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Uuid>,
+    /// Imports the file although it is shorter than its partition table or file system, or differs from its manifest.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_damaged: bool,
 }
 
 /// Query of a part of an upload.

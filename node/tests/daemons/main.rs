@@ -21,6 +21,7 @@ mod identity_cloned;
 mod identity_copied;
 mod image_deletions;
 mod images;
+mod imports_checked;
 mod keep_running;
 mod killed_among_three;
 mod killed_at_steps;

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::assemble::{self, LIMIT_BYTES};
 use super::part::Part;
-use super::recognise::{Content, doubt, recognise};
+use super::recognise::{Content, recognise};
 use super::run::{Data, Layout, Run};
-use super::{Format, Packing, Refusal, archive, qcow2, unpack, vdi, vhd, vhdx, vmdk};
+use super::{Format, Packing, Refusal, archive, boot, piece, qcow2, unpack, vdi, vhd, vhdx, vmdk};
 
 /// How often a disk may be packed: a `.zip` with an `.img.xz` in it counts 2. Archives that are read in place
 /// do not count.
@@ -32,6 +32,8 @@ pub struct Disk {
     pub digest: Option<String>,
     /// Why a VM may not boot from it, if there is a reason.
     pub doubt: Option<&'static str>,
+    /// Why the firmware cannot boot it.
+    pub boot_obstacles: Vec<&'static str>,
 }
 
 /// A disk, and whether a file was made for it.
@@ -40,29 +42,49 @@ pub struct Made {
     pub disk: Disk,
     /// Whether `target` was made. A plain raw file is itself the disk, and needs none.
     pub converted: bool,
+    /// Whether the disk was a sparse file in a PAX archive.
+    pub is_pax_sparse: bool,
+    /// Why the disk could not be verified against its archive's manifest.
+    pub unverified: Option<String>,
 }
 
 /// Makes the raw, sparse disk `target` of the file `source`. A failure leaves no file. Temporary files lie
 /// beside `target`.
 pub fn make(source: &Path, target: &Path) -> Result<Made, Refusal> {
+    convert(source, target, false, None)
+}
+
+/// As [`make`], but also refuses a file that is incomplete, is one piece of a disk, or differs from its manifest.
+/// `file_name` is the name that the user's file has.
+pub fn make_checked(source: &Path, target: &Path, file_name: Option<&str>) -> Result<Made, Refusal> {
+    convert(source, target, true, file_name.map(str::to_owned))
+}
+
+fn convert(
+    source: &Path,
+    target: &Path,
+    is_checked: bool,
+    mut name: Option<String>,
+) -> Result<Made, Refusal> {
     let file = File::open(source).map_err(Refusal::io("cannot open the image"))?;
     let mut part = Part::whole(file).map_err(Refusal::io("cannot look at the image"))?;
     let uploaded_bytes = part.len();
-    let mut packed = Vec::new();
+    let (mut packed, mut is_pax_sparse, mut unverified) = (Vec::new(), false, None);
     // The file that was unpacked last, and its size and digest.
     let mut unpacked: Option<(Scratch, assemble::Written)> = None;
     loop {
         match recognise(&part)? {
             Content::Packed(Packing::Tar) => {
-                let found = archive::find(&part)?;
-                packed.push(found.packing);
-                if let Some(number) = found.sparse {
+                let archive::Found { packing, disk, warning } = archive::find(&part, is_checked)?;
+                packed.push(packing);
+                (part, name, unverified) = (disk.stored, Some(disk.name), unverified.or(warning));
+                if let Some(map) = disk.sparse {
                     let scratch = Scratch::beside(target)?;
-                    let written = archive::unpack(&part, number, &scratch.file, &scratch.path)?;
+                    let written =
+                        assemble::assemble(&part, Format::Raw, map.layout(), &scratch.file, &scratch.path)?;
                     part = scratch.part()?;
                     unpacked = Some((scratch, written));
-                } else {
-                    part = found.disk;
+                    is_pax_sparse |= map.is_pax;
                 }
             }
             Content::Packed(packing) => {
@@ -82,35 +104,43 @@ pub fn make(source: &Path, target: &Path) -> Result<Made, Refusal> {
                 unpacked = Some((scratch, written));
             }
             Content::Disk(format) => {
-                let describe = |size_bytes, digest, disk: &Part| {
-                    Ok::<_, Refusal>(Disk {
-                        format,
-                        packed: packed.clone(),
-                        size_bytes,
-                        digest,
-                        doubt: doubt(disk)?,
-                    })
-                };
-                if format == Format::Raw && !part.len().is_multiple_of(SECTOR_BYTES) {
-                    return Err(Refusal::NoSectors { size_bytes: part.len() });
+                if is_checked {
+                    match format {
+                        Format::Raw => piece::refuse_marked(&part)?,
+                        Format::Vmdk => vmdk::refuse_extent(&part)?,
+                        _ => {}
+                    }
                 }
-                if format == Format::Raw && packed.is_empty() {
-                    return Ok(Made { disk: describe(part.len(), None, &part)?, converted: false });
-                }
-                let (scratch, written) = match unpacked {
-                    // The unpacked file is the disk.
-                    Some(whole) if format == Format::Raw && part.is_whole_file() => whole,
+                let (layout, sector_bytes) = open(&part, format)?;
+                let size_bytes = layout.size_bytes;
+                let written = match unpacked {
+                    // The uploaded or the unpacked file is the disk.
+                    whole if format == Format::Raw && part.is_whole_file() => whole,
                     _ => {
                         let scratch = Scratch::beside(target)?;
-                        let layout = open(&part, format)?;
                         let written =
                             assemble::assemble(&part, format, layout, &scratch.file, &scratch.path)?;
-                        (scratch, written)
+                        Some((scratch, written))
                     }
                 };
-                let disk = describe(written.size_bytes, Some(written.digest), &scratch.part()?)?;
-                scratch.publish(target)?;
-                return Ok(Made { disk, converted: true });
+                let guest =
+                    written.as_ref().map_or_else(|| Ok(part.clone()), |(scratch, _)| scratch.part())?;
+                if is_checked {
+                    piece::refuse_incomplete(&guest, format, name.as_deref())?;
+                }
+                if format == Format::Raw && !size_bytes.is_multiple_of(SECTOR_BYTES) {
+                    return Err(Refusal::NoSectors { size_bytes });
+                }
+                let disk = Disk {
+                    format,
+                    packed,
+                    size_bytes,
+                    digest: written.as_ref().map(|(_, written)| written.digest.clone()),
+                    doubt: boot::doubt(&guest)?,
+                    boot_obstacles: boot::obstacles(&guest, sector_bytes != SECTOR_BYTES)?,
+                };
+                let converted = written.map(|(scratch, _)| scratch.publish(target)).transpose()?.is_some();
+                return Ok(Made { disk, converted, is_pax_sparse, unverified });
             }
         }
         if packed.len() > 2 * MAX_PACKINGS {
@@ -123,18 +153,20 @@ fn is_archive(packing: Packing) -> bool {
     matches!(packing, Packing::Tar | Packing::Ova)
 }
 
-fn open(part: &Part, format: Format) -> Result<Layout<'_>, Refusal> {
-    match format {
+/// The places of the disk's data, and the size of its sectors.
+fn open(part: &Part, format: Format) -> Result<(Layout<'_>, u64), Refusal> {
+    let layout = match format {
         Format::Raw => {
             let run = Run { at: 0, len: part.len(), data: Data::Plain(0) };
-            Ok(Layout { size_bytes: part.len(), runs: Box::new(std::iter::once(Ok(run))) })
+            Layout { size_bytes: part.len(), runs: Box::new(std::iter::once(Ok(run))) }
         }
-        Format::Qcow2 => qcow2::open(part),
-        Format::Vmdk => vmdk::open(part),
-        Format::Vdi => vdi::open(part),
-        Format::Vhd => vhd::open(part),
-        Format::Vhdx => vhdx::open(part),
-    }
+        Format::Qcow2 => qcow2::open(part)?,
+        Format::Vmdk => vmdk::open(part)?,
+        Format::Vdi => vdi::open(part)?,
+        Format::Vhd => vhd::open(part)?,
+        Format::Vhdx => return vhdx::open(part),
+    };
+    Ok((layout, SECTOR_BYTES))
 }
 
 /// A temporary file, removed when this is dropped unless it was published.

@@ -3,12 +3,15 @@
 use std::fmt;
 
 use super::part::{Part, number};
-use super::{Refusal, is_zero};
+use super::{Refusal, piece};
 
 /// Bytes at the beginning of a file that are looked at.
 const HEAD: usize = 4096;
 /// The identification of a fixed VHD is its last sector.
 const SECTOR: u64 = 512;
+
+/// The first line of the text that lists the files of a vmdk.
+pub(super) const VMDK_DESCRIPTOR: &[u8] = b"# Disk DescriptorFile";
 
 /// A disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,16 +130,11 @@ fn refuse(head: &[u8]) -> Result<(), Refusal> {
         (0, b"\xed\xab\xee\xdb", "an RPM package", ISO_OR_DISK),
         (0, b"!<arch>\n", "a Debian package or ar archive", ISO_OR_DISK),
         (0, b"LUKS\xba\xbe", "encrypted with LUKS as a whole", "import the decrypted disk"),
-        (0, b"COWD", "a vmdk of the old kind vmfsSparse", CONVERT),
+        (0, b"COWD", "one piece of a vmdk of the old kind vmfsSparse", piece::JOIN_VMDK),
         (0, b"QED\0", "a disk of the format QED", CONVERT),
         (0, b"WithoutFreeSpace", "a disk of Parallels", CONVERT),
         (0, b"WithouFreSpacExt", "a disk of Parallels", CONVERT),
-        (
-            0,
-            b"# Disk DescriptorFile",
-            "the text that describes a vmdk",
-            "import the file that it names on its line `RW`, or an export as a single file (.ova)",
-        ),
+        (0, VMDK_DESCRIPTOR, "the text that describes a vmdk", piece::JOIN_VMDK),
         (0, b"-----BEGIN PGP", "a signature (PGP)", DOWNLOAD),
         (0, b"#!", "a script", ISO_OR_DISK),
     ];
@@ -176,28 +174,6 @@ fn is_program(head: &[u8]) -> bool {
     let at = head.get(0x3c..0x40).map(|at| number::le32(at, 0) as usize);
     let mark = at.and_then(|at| head.get(at..at.checked_add(4)?));
     head.starts_with(b"MZ") && mark == Some(b"PE\0\0")
-}
-
-/// Why a VM may not boot from the guest's disk that begins with `head`, if there is a reason.
-pub(super) fn doubt(disk: &Part) -> Result<Option<&'static str>, Refusal> {
-    let has = |at: u64, magic: &[u8]| Ok::<_, Refusal>(disk.up_to(at, magic.len())? == magic);
-    if has(0x8001, b"CD001")? {
-        let head = disk.up_to(0, 512)?;
-        return Ok(Some(match is_zero(&head) {
-            true => "it is a CD or DVD without a boot sector for disks: VMs may not boot from it",
-            false => {
-                "it is an installer or live medium (ISO): VMs boot it, but install nothing by themselves"
-            }
-        }));
-    }
-    let partitioned = has(510, &[0x55, 0xaa])? || has(512, b"EFI PART")? || has(4096, b"EFI PART")?;
-    let file_system = has(1080, &[0x53, 0xef])?
-        || has(0, b"XFSB")?
-        || has(0x10040, b"_BHRfS_M")?
-        || has(0, b"hsqs")?
-        || has(1024, &0xe0f5_e1e2_u32.to_le_bytes())?;
-    Ok((!partitioned && !file_system)
-        .then_some("it has neither a partition table nor a file system: VMs may not boot from it"))
 }
 
 #[cfg(test)]

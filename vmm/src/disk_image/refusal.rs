@@ -19,9 +19,15 @@ pub enum Refusal {
     /// The file is a disk that cannot be used as it is.
     #[error("the {format} disk {why}: {advice}")]
     Unusable { format: Format, why: String, advice: &'static str },
+    /// The file is one of several that make up a disk or an archive.
+    #[error("the file is {what}: {advice}")]
+    Piece { what: String, advice: &'static str },
+    /// The file contradicts its own manifest, partition table or file system. The user may have changed it on purpose.
+    #[error("{why}: {advice}")]
+    Inconsistent { why: String, advice: &'static str },
     /// The file ends before its data does.
     #[error(
-        "the {what} is cut short: it refers to byte {needed_bytes} and has {got_bytes} bytes: download or copy it again"
+        "the {what} is cut short: it refers to byte {needed_bytes} and has {got_bytes} bytes: download or copy it again, or join its pieces if it was split"
     )]
     CutShort { what: String, needed_bytes: u64, got_bytes: u64 },
     /// The file's tables contradict themselves.

@@ -30,7 +30,7 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
         4 => Err(Refusal::Unusable {
             format: FORMAT,
             why: "is a differencing disk, which needs its parent".to_owned(),
-            advice: "merge it with its parent in Hyper-V, or convert both with `qemu-img convert`",
+            advice: "merge it with its parent in Hyper-V (`Merge-VHD`), and import the result",
         }),
         _ => Err(damaged("its disk type is unknown")),
     }

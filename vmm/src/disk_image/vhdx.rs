@@ -32,8 +32,8 @@ fn damaged(why: &str) -> Refusal {
     Refusal::damaged(format!("{FORMAT} disk"), why)
 }
 
-/// Finds the disk's data in the file.
-pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
+/// Finds the disk's data in the file, and the size of its logical sectors.
+pub(super) fn open(part: &Part) -> Result<(Layout<'_>, u64), Refusal> {
     refuse_log(part)?;
     let regions = REGIONS.iter().find_map(|at| checked(part, *at, b"regi", TABLE_BYTES));
     let regions = regions.ok_or_else(|| damaged("its region table is"))?;
@@ -56,7 +56,7 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
         return Err(Refusal::Unusable {
             format: FORMAT,
             why: "is a differencing disk, which needs its parent".to_owned(),
-            advice: "merge it with its parent in Hyper-V, or convert both with `qemu-img convert`",
+            advice: "merge it with its parent in Hyper-V (`Merge-VHD`), and import the result",
         });
     }
     let blocks =
@@ -84,7 +84,7 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
             _ => None,
         }
     });
-    Ok(Layout { size_bytes, runs: Box::new(runs) })
+    Ok((Layout { size_bytes, runs: Box::new(runs) }, sector))
 }
 
 /// Changes that were on their way to the disk when its host crashed lie in a log, which only Hyper-V and QEMU

@@ -4,7 +4,7 @@
 use super::budget::Budget;
 use super::part::{Part, number::*};
 use super::run::{Data, Layout, Method, Run};
-use super::{Format, Refusal};
+use super::{Format, Refusal, piece};
 
 const FORMAT: Format = Format::Vmdk;
 const SECTOR: u64 = 512;
@@ -88,18 +88,34 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
     Ok(Layout { size_bytes, runs: Box::new(runs) })
 }
 
+fn one_of_several() -> Refusal {
+    Refusal::Unusable { format: FORMAT, why: "is one of several files".to_owned(), advice: piece::JOIN_VMDK }
+}
+
+/// The description that is embedded in the file, if the header has a place for one.
+fn description(part: &Part, header: &[u8]) -> Result<Option<String>, Refusal> {
+    let (at, len) = (le64(header, 28).saturating_mul(SECTOR), le64(header, 36).saturating_mul(SECTOR));
+    let text = part.up_to(at, len.min(MAX_DESCRIPTION) as usize)?;
+    Ok((at != 0).then(|| String::from_utf8_lossy(&text).into_owned()))
+}
+
+/// Number of files that a description lists.
+pub(super) fn count_extents(description: &str) -> usize {
+    let access = description.lines().filter_map(|line| line.split_whitespace().next());
+    access.filter(|access| matches!(*access, "RW" | "RDONLY" | "NOACCESS")).count()
+}
+
+/// Refuses a file whose description does not list exactly one extent. `qemu-img` leaves it empty in a split disk.
+pub(super) fn refuse_extent(part: &Part) -> Result<(), Refusal> {
+    match description(part, &part.bytes(FORMAT, 0, SECTOR as usize)?)? {
+        Some(text) if count_extents(&text) == 1 => Ok(()),
+        _ => Err(one_of_several()),
+    }
+}
+
 /// Refuses a file that is only a part of its disk: the description names the other parts.
 fn refuse_parts(part: &Part, header: &[u8]) -> Result<(), Refusal> {
-    let (at, len) = (le64(header, 28).saturating_mul(SECTOR), le64(header, 36).saturating_mul(SECTOR));
-    if at == 0 {
-        return Err(Refusal::Unusable {
-            format: FORMAT,
-            why: "is one of several files".to_owned(),
-            advice: "export the VM as .ova, or put them into one with `qemu-img convert` on the .vmdk that names them",
-        });
-    }
-    let text = part.up_to(at, len.min(MAX_DESCRIPTION) as usize)?;
-    let text = String::from_utf8_lossy(&text);
+    let text = description(part, header)?.ok_or_else(one_of_several)?;
     let value = |key: &str| {
         let lines = text.lines().filter_map(|line| line.split_once('='));
         lines

@@ -31,13 +31,17 @@ impl ImageStore {
     /// equal one.
     pub fn make_disk(&self, sha256: &str) -> Result<Made, DiskError> {
         let image = self.path(sha256).ok_or_else(|| DiskError::NotHere(sha256.to_owned()))?;
-        Ok(self.make_disk_of(&image, sha256)?)
+        Ok(self.make_disk_with(sha256, |disk| disk_image::make(&image, disk))?)
     }
 
-    /// As [`make_disk`](Self::make_disk), of an image that is not stored under its name yet.
-    pub(super) fn make_disk_of(&self, image: &Path, sha256: &str) -> Result<Made, Refusal> {
+    /// Has `make` write the raw disk of an image at its path, and makes that file durable.
+    pub(super) fn make_disk_with(
+        &self,
+        sha256: &str,
+        make: impl FnOnce(&Path) -> Result<Made, Refusal>,
+    ) -> Result<Made, Refusal> {
         let disk = self.disk_path(sha256);
-        let made = disk_image::make(image, &disk)?;
+        let made = make(&disk)?;
         if made.converted {
             let kept = std::fs::set_permissions(&disk, std::fs::Permissions::from_mode(0o444));
             kept.and_then(|()| durable::sync_parent(&disk)).map_err(Refusal::io("cannot keep the disk"))?;

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::{Error, ImageStore, Sink, Stored, blocking, check_name, hex, io_error};
 use crate::disk_floor;
-use crate::disk_image::{Made, Refusal};
+use crate::disk_image::{self, Made, Refusal};
 
 impl ImageStore {
     /// Begins an upload, unless there is no room for any.
@@ -101,7 +101,14 @@ impl Verified {
     /// Makes the image's raw disk, as [`ImageStore::make_disk`] does of a stored image. Takes as long as
     /// reading the image.
     pub fn make_disk(&self) -> Result<Made, Refusal> {
-        self.store.make_disk_of(self.path(), &self.stored.sha256)
+        self.store.make_disk_with(&self.stored.sha256, |disk| disk_image::make(self.path(), disk))
+    }
+
+    /// As [`make_disk`](Self::make_disk), with the checks of [`disk_image::make_checked`].
+    pub fn make_checked_disk(&self, file_name: Option<&str>) -> Result<Made, Refusal> {
+        self.store.make_disk_with(&self.stored.sha256, |disk| {
+            disk_image::make_checked(self.path(), disk, file_name)
+        })
     }
 
     /// Stores the image.

@@ -1,4 +1,4 @@
-//! Checksums as distributions publish them, and the checksums of bytes that were read.
+//! The checksum that a file must have, and the checksums of bytes that were read.
 
 use std::fmt::{self, Write as _};
 
@@ -15,7 +15,7 @@ pub enum Expected {
 
 impl Expected {
     /// Recognises the kind of checksum by its length.
-    fn new(hex: &str) -> Option<Self> {
+    pub(super) fn new(hex: &str) -> Option<Self> {
         let hex = hex.to_ascii_lowercase();
         let is_hex = hex.bytes().all(|byte| byte.is_ascii_hexdigit());
         match hex.len() {
@@ -37,50 +37,6 @@ impl Expected {
             )
         })
     }
-
-    /// Finds the checksum of `name` in `text`, a file such as `SHA256SUMS`: lines `HEX  NAME`, `HEX *NAME` or `SHA256
-    /// (NAME) = HEX`.
-    ///
-    /// # Errors
-    /// When the text has none for this name.
-    pub fn find(text: &str, name: &str) -> Result<Self, Error> {
-        let lines: Vec<_> = text.trim_start_matches('\u{feff}').lines().filter_map(line).collect();
-        let found = lines.iter().find(|(of, _)| of.is_some_and(|of| base_name(of) == name));
-        match (found, lines.as_slice()) {
-            (Some((_, expected)), _) | (None, [(None, expected)]) => Ok(expected.clone()),
-            (None, []) => Err(Error::usage(
-                "the checksum file has no SHA-256 or SHA-512 in it",
-                "give the distribution's SHA256SUMS, SHA512SUMS or CHECKSUM",
-            )),
-            (None, lines) => {
-                let names: Vec<_> = lines.iter().filter_map(|(of, _)| *of).take(3).collect();
-                let detail =
-                    format!("the checksum file has no checksum for {name:?}, but for {} …", names.join(", "));
-                Err(Error::usage(
-                    &detail,
-                    "check that both are of the same release, and that the file still has its published name",
-                ))
-            }
-        }
-    }
-}
-
-/// Reads one line: the name of the file, if given, and the checksum.
-fn line(line: &str) -> Option<(Option<&str>, Expected)> {
-    let line = line.trim();
-    if let Some((of, hex)) = line.rsplit_once(") = ") {
-        let (_, name) = of.split_once('(')?;
-        return Some((Some(name), Expected::new(hex)?));
-    }
-    let (hex, name) = line.split_once([' ', '\t']).unwrap_or((line, ""));
-    // An asterisk marks a file that was read as binary.
-    let name = name.trim_start();
-    let name = name.strip_prefix('*').unwrap_or(name);
-    Some((Some(name).filter(|name| !name.is_empty()), Expected::new(hex)?))
-}
-
-fn base_name(name: &str) -> &str {
-    name.rsplit(['/', '\\']).next().unwrap_or(name)
 }
 
 /// Checksums of the bytes that were read so far.
@@ -157,29 +113,6 @@ pub fn hex(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn checksum_files_of_distributions_are_understood() {
-        let (a, b) = ("a".repeat(64), "B".repeat(128));
-        for text in [
-            format!("{a}  disk.img\n{b}  other.img\n"),
-            format!("\u{feff}{a} *disk.img\r\n"),
-            format!("{a}\t./x86_64/disk.img"),
-            format!(
-                "-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n# disk.img: 5 bytes\nSHA256 (disk.img) = {a}\n"
-            ),
-            a.clone(),
-        ] {
-            assert_eq!(Expected::find(&text, "disk.img").unwrap(), Expected::Sha256(a.clone()), "{text}");
-        }
-        let sha512 = Expected::find(&format!("{b}  disk.img"), "disk.img").unwrap();
-        assert_eq!(sha512, Expected::Sha512("b".repeat(128)));
-        let other = Expected::find(&format!("{a}  other.img"), "disk.img").unwrap_err().to_string();
-        assert!(other.contains("no checksum for \"disk.img\", but for other.img"), "{other}");
-        let md5 =
-            Expected::find(&format!("{}  disk.img", "c".repeat(32)), "disk.img").unwrap_err().to_string();
-        assert!(md5.contains("no SHA-256 or SHA-512"), "{md5}");
-    }
 
     #[test]
     fn a_checksum_counts_bytes_that_are_read_again_once() {

@@ -1,137 +1,153 @@
-//! Downloads a file from a web address. Follows redirects, and resumes after a lost connection.
+//! Downloads a file from a web address. After a lost connection the download resumes only if the server confirms that the
+//! file is unchanged, so the bytes of two files are never joined.
+
+mod request;
+mod version;
 
 use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ureq::http::header::{CONTENT_LENGTH, ETAG, IF_RANGE, LAST_MODIFIED, RANGE};
-use ureq::http::{Response, StatusCode};
-use ureq::tls::{RootCerts, TlsConfig};
-use ureq::{Agent, Body, ResponseExt};
+use parking_lot::Mutex;
+use ureq::http::StatusCode;
+use ureq::http::header::{IF_RANGE, RANGE};
 
+use self::request::{Address, Reply};
+use self::version::{Verdict, Version};
 use crate::error::Error;
 
-const CONNECT_LIMIT: Duration = Duration::from_secs(30);
 /// After this long without a connection, in the middle of a file, the download fails.
 const CUT_LIMIT: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_secs(2);
-/// Greatest length of a text; checksum files are shorter.
-const MAX_TEXT: u64 = 4 << 20;
 
-#[derive(Clone)]
+type Body = Box<dyn Read + Send>;
+
 pub struct Download {
-    agent: Agent,
-    /// The address after redirects.
-    address: String,
-    size_bytes: Option<u64>,
-    /// Identifies this version of the file, if the server names it.
-    version: Option<String>,
+    address: Address,
+    version: Version,
+    /// Name of the file after redirects.
+    pub final_name: Option<String>,
+    has_checksum: bool,
+    /// Why the download is interrupted now. Errors of readers reach the caller only as a broken upload.
+    interruption: Mutex<Option<Interruption>>,
 }
 
-fn agent() -> Agent {
-    // Use the host's own certificate authorities: a site's mirror may have a certificate of the site.
-    let tls = TlsConfig::builder().root_certs(RootCerts::PlatformVerifier).build();
-    let config = Agent::config_builder()
-        .tls_config(tls)
-        .timeout_connect(Some(CONNECT_LIMIT))
-        .timeout_recv_response(Some(CONNECT_LIMIT))
-        .user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")));
-    crate::proxy::agent(config)
+/// Why a download does not continue.
+#[derive(Clone, Debug)]
+enum Interruption {
+    /// The download is being retried.
+    Retrying(String),
+    Lost(String),
+    Replaced,
+    /// The download can only start again from its beginning.
+    NotResumable(&'static str),
 }
 
-fn failed(address: &str) -> impl Fn(ureq::Error) -> Error {
-    let address = address.to_owned();
-    move |error| {
-        let hint = match &error {
-            ureq::Error::StatusCode(404) => "check the address: the server has no such file",
-            ureq::Error::StatusCode(401 | 403) => {
-                "the server demands a login: download the file yourself, and import it"
-            }
-            ureq::Error::Tls(_) | ureq::Error::Rustls(_) => {
-                "check this machine's clock, and that its certificates are installed (package ca-certificates)"
-            }
-            _ => "check the address and this machine's network; a proxy is taken from HTTPS_PROXY",
-        };
-        Error::Failed { detail: format!("cannot download {address}: {error}"), hint: Some(hint.into()) }
+/// Requests `address`, and returns the response if it is the whole file.
+fn get_whole(address: &Address) -> Result<Reply, Error> {
+    let reply = address.get(&[]).map_err(|error| address.failed(&error))?;
+    match reply.response.status() {
+        StatusCode::OK | StatusCode::NON_AUTHORITATIVE_INFORMATION => Ok(reply),
+        status => Err(address.failed(&ureq::Error::StatusCode(status.as_u16()))),
     }
 }
 
-/// Downloads a short text, such as a checksum file.
+/// Opens a short file, such as a checksum file, without resuming it.
 ///
 /// # Errors
 /// When the server does not send it.
-pub fn text(address: &str) -> Result<String, Error> {
-    let mut response = agent().get(address).call().map_err(failed(address))?;
-    response.body_mut().with_config().limit(MAX_TEXT).read_to_string().map_err(failed(address))
+pub fn open(address: &str) -> Result<impl Read + use<>, Error> {
+    Ok(get_whole(&Address::parse(address)?)?.response.into_body().into_reader())
 }
 
 impl Download {
-    /// Requests the file, and returns it with its body.
+    /// Requests the file, and returns it with its body. `has_checksum` promises that the caller verifies the whole file.
     ///
     /// # Errors
     /// When the server does not send it.
-    pub fn begin(address: &str) -> Result<(Self, Resumed), Error> {
-        let agent = agent();
-        let response = agent.get(address).call().map_err(failed(address))?;
-        let header =
-            |name| response.headers().get(name).and_then(|value| value.to_str().ok()).map(str::to_owned);
-        let download = Self {
-            agent,
-            address: response.get_uri().to_string(),
-            size_bytes: header(CONTENT_LENGTH).and_then(|length| length.parse().ok()),
-            version: header(ETAG).filter(|tag| !tag.starts_with("W/")).or_else(|| header(LAST_MODIFIED)),
-        };
-        let body = download.body(0, Some(response));
+    pub fn begin(address: &str, has_checksum: bool) -> Result<(Arc<Self>, Resumed), Error> {
+        let address = Address::parse(address)?;
+        let Reply { url, response } = get_whole(&address)?;
+        let download = Arc::new(Self {
+            address,
+            version: Version::new(&url, response.status(), response.headers()),
+            final_name: request::file_name(&url),
+            has_checksum,
+            interruption: Mutex::new(None),
+        });
+        let body =
+            Resumed { body: Some(Box::new(response.into_body().into_reader())), ..download.body_from(0) };
         Ok((download, body))
     }
 
     pub fn size_bytes(&self) -> Option<u64> {
-        self.size_bytes
+        self.version.size_bytes
     }
 
-    /// The last part of the address.
+    /// The name of the file in the typed address, or else after redirects.
     pub fn name(&self) -> Option<String> {
-        let path = self.address.split(['?', '#']).next()?;
-        path.split_once("://")?
-            .1
-            .split_once('/')?
-            .1
-            .rsplit('/')
-            .next()
-            .filter(|name| !name.is_empty())
-            .map(str::to_owned)
+        self.address.file_name().or_else(|| self.final_name.clone())
     }
 
-    pub fn body_from(&self, at: u64) -> Resumed {
-        self.body(at, None)
+    pub fn body_from(self: &Arc<Self>, at: u64) -> Resumed {
+        Resumed { download: Arc::clone(self), at, size_bytes: self.size_bytes(), body: None }
     }
 
-    fn body(&self, at: u64, response: Option<Response<Body>>) -> Resumed {
-        let reader =
-            response.map(|response| Box::new(response.into_body().into_reader()) as Box<dyn Read + Send>);
-        Resumed { download: Arc::new(self.clone()), at, reader, moved: Instant::now() }
+    /// Whether the download has failed, and will not be retried.
+    pub fn has_ended(&self) -> bool {
+        !matches!(*self.interruption.lock(), None | Some(Interruption::Retrying(_)))
     }
 
-    /// Requests the bytes from `at` on.
-    fn ask(&self, at: u64) -> io::Result<Box<dyn Read + Send>> {
-        let mut request = self.agent.get(&self.address).header(RANGE, format!("bytes={at}-"));
-        if let Some(version) = &self.version {
-            request = request.header(IF_RANGE, version);
+    /// The reason why the download must start again from its beginning, if it must.
+    pub fn restart_reason(&self) -> Option<&'static str> {
+        if let Some(Interruption::NotResumable(why)) = *self.interruption.lock() { Some(why) } else { None }
+    }
+
+    /// The error of a download that is interrupted now.
+    pub fn failure(&self) -> Option<Error> {
+        let (why, hint) = match self.interruption.lock().clone()? {
+            Interruption::Retrying(why) | Interruption::Lost(why) => (
+                format!("the download was interrupted ({why})"),
+                "check this machine's network, and run the command again",
+            ),
+            Interruption::Replaced => (
+                "the file changed on the server during the download".to_owned(),
+                "run the command again to import the new file",
+            ),
+            Interruption::NotResumable(why) => (
+                format!("the download was interrupted, and {why}"),
+                "use another mirror, or download the file yourself and import it with --sha256 or --checksum-file",
+            ),
+        };
+        let detail = format!("cannot download {}: {why}. Nothing was imported", self.address.shown);
+        Some(Error::Failed { detail, hint: Some(hint.into()) })
+    }
+
+    /// Records the state of the download. The first final failure is kept.
+    fn record(&self, interruption: Option<Interruption>) {
+        let mut current = self.interruption.lock();
+        if matches!(*current, None | Some(Interruption::Retrying(_))) {
+            *current = interruption;
         }
-        let response = request.call().map_err(io::Error::other)?;
-        let is_rest = response.status() == StatusCode::PARTIAL_CONTENT;
-        let mut reader = response.into_body().into_reader();
-        if !is_rest && at > 0 {
-            if self.version.is_none() {
-                return Err(io::Error::new(
-                    io::ErrorKind::Unsupported,
-                    "the server cannot resume a download",
-                ));
+    }
+
+    /// Requests the bytes from `at` on, and returns them with the file's size.
+    fn resume(&self, at: u64) -> Result<(Body, Option<u64>), Interruption> {
+        let mut headers = vec![(RANGE, format!("bytes={at}-"))];
+        headers.extend(self.version.validator().map(|validator| (IF_RANGE, validator.to_owned())));
+        let Reply { url, response } = self.address.get(&headers).map_err(|error| match error {
+            ureq::Error::StatusCode(412 | 416) => {
+                Interruption::NotResumable("the server refused to resume it")
             }
-            // The server sends the whole file again; if it has changed, the checksum shows that.
-            io::copy(&mut reader.by_ref().take(at), &mut io::sink())?;
+            ureq::Error::StatusCode(400..=407 | 410) => Interruption::Lost(error.to_string()),
+            error => Interruption::Retrying(error.to_string()),
+        })?;
+        let later = Version::new(&url, response.status(), response.headers());
+        match self.version.judge(&later, at, self.has_checksum) {
+            Verdict::Continues => Ok((Box::new(response.into_body().into_reader()), later.size_bytes)),
+            Verdict::Replaced => Err(Interruption::Replaced),
+            Verdict::Unproven(why) => Err(Interruption::NotResumable(why)),
         }
-        Ok(Box::new(reader))
     }
 }
 
@@ -139,33 +155,50 @@ impl Download {
 pub struct Resumed {
     download: Arc<Download>,
     at: u64,
-    reader: Option<Box<dyn Read + Send>>,
-    moved: Instant,
+    size_bytes: Option<u64>,
+    body: Option<Body>,
+}
+
+impl Resumed {
+    fn read_once(&mut self, bytes: &mut [u8]) -> Result<usize, Interruption> {
+        let mut body = match self.body.take() {
+            Some(body) => body,
+            None => {
+                let (body, size_bytes) = self.download.resume(self.at)?;
+                self.size_bytes = self.size_bytes.or(size_bytes);
+                body
+            }
+        };
+        let read = body.read(bytes).map_err(|error| Interruption::Retrying(error.to_string()))?;
+        if read == 0 && self.size_bytes.is_some() {
+            return Err(Interruption::Retrying("the server closed the connection".to_owned()));
+        }
+        self.at += read as u64;
+        self.body = Some(body);
+        Ok(read)
+    }
 }
 
 impl Read for Resumed {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        if bytes.is_empty() || self.size_bytes.is_some_and(|size_bytes| self.at >= size_bytes) {
+            return Ok(0);
+        }
+        let (started, mut pause) = (Instant::now(), Duration::ZERO);
         loop {
-            let read = match &mut self.reader {
-                Some(reader) => reader.read(bytes),
-                None => self.download.ask(self.at).and_then(|reader| self.reader.insert(reader).read(bytes)),
-            };
-            let error = match read {
-                Ok(0) if self.download.size_bytes.is_some_and(|size_bytes| self.at < size_bytes) => {
-                    io::ErrorKind::UnexpectedEof.into()
-                }
+            let interruption = match self.read_once(bytes) {
                 Ok(read) => {
-                    self.at += read as u64;
-                    self.moved = Instant::now();
+                    self.download.record(None);
                     return Ok(read);
                 }
-                Err(error) => error,
+                Err(Interruption::Retrying(why)) if started.elapsed() > CUT_LIMIT => Interruption::Lost(why),
+                Err(interruption) => interruption,
             };
-            if error.kind() == io::ErrorKind::Unsupported || self.moved.elapsed() > CUT_LIMIT {
-                return Err(error);
+            self.download.record(Some(interruption));
+            if self.download.has_ended() {
+                return Err(io::Error::other("the download failed"));
             }
-            self.reader = None;
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(std::mem::replace(&mut pause, PAUSE));
         }
     }
 }

@@ -9,8 +9,9 @@ use parking_lot::Mutex;
 use tokio::time::interval;
 
 use super::checksum::{Expected, Sums};
-use super::source::{Source, is_address};
-use super::{download, kind};
+use super::download::Download;
+use super::source::Source;
+use super::{checksum_file, kind};
 use crate::args::image::{Import, Kind};
 use crate::client::path;
 use crate::client::upload::{Upload, counted};
@@ -25,6 +26,9 @@ const ENDINGS: [&str; 17] = [
     "bz2", "zip", "tar",
 ];
 
+/// How often a download that cannot be resumed is started.
+const MAX_STARTS: usize = 5;
+
 /// Whether a node that is up has the image's bytes. After a restore none has, and an import of the same file brings them back.
 pub async fn is_held(cx: &Context, image: &Image) -> bool {
     let nodes = cx.client.list::<Node>("/v1/nodes", &ListQuery::default()).await;
@@ -33,14 +37,31 @@ pub async fn is_held(cx: &Context, image: &Image) -> bool {
 }
 
 pub async fn run(cx: &Context, typed: &Import) -> Result<(), Error> {
-    let given = typed.source.clone();
-    let mut source = blocking(move || Source::open(&given)).await?;
+    let mut starts = 1;
+    loop {
+        let (given, has_checksum) =
+            (typed.source.clone(), typed.sha256.is_some() || typed.checksum_file.is_some());
+        let mut source = blocking(move || Source::open(&given, has_checksum)).await?;
+        let outcome = run_once(cx, typed, &mut source).await;
+        match source.download().and_then(Download::restart_reason) {
+            Some(why) if outcome.is_err() && starts < MAX_STARTS => {
+                output::note(&format!(
+                    "the download was interrupted, and {why}. Starting it again from the beginning"
+                ));
+                starts += 1;
+            }
+            _ => return outcome,
+        }
+    }
+}
+
+async fn run_once(cx: &Context, typed: &Import, source: &mut Source) -> Result<(), Error> {
     let name = match (&typed.name, &source.name) {
         (Some(name), _) => name.clone(),
         (None, Some(file)) => default_name(file),
         (None, None) => return Err(Error::usage("the image has no name", "give one with --name")),
     };
-    let expected = expected(typed, source.name.as_deref()).await?;
+    let expected = expected(typed, source).await?;
     let image_path = path::of("images", &name, "")?;
     // The node would report this only after it has received all bytes.
     if let Some(image) = cx.client.find::<Image>(&image_path).await?
@@ -49,17 +70,13 @@ pub async fn run(cx: &Context, typed: &Import) -> Result<(), Error> {
         let hint = format!("choose another with --name, or `holm image delete {name}` first");
         return Err(Error::Failed { detail: format!("the image name `{name}` is taken"), hint: Some(hint) });
     }
-    let image =
-        import(cx, typed, &name, &mut source, expected.as_ref()).await.map_err(|error| match error {
-            Error::Problem(mut problem)
-                if typed.name.is_none() && problem.field.as_deref() == Some("name") =>
-            {
-                problem.hint =
-                    Some("the image is named after its file; give another name with --name".into());
-                Error::Problem(problem)
-            }
-            other => other,
-        })?;
+    let image = import(cx, typed, &name, source, expected.as_ref()).await.map_err(|error| match error {
+        Error::Problem(mut problem) if typed.name.is_none() && problem.field.as_deref() == Some("name") => {
+            problem.hint = Some("the image is named after its file; give another name with --name".into());
+            Error::Problem(problem)
+        }
+        other => other,
+    })?;
     output::warn(&image.warnings);
     cx.output.done(&image, &imported(&image))
 }
@@ -114,17 +131,15 @@ async fn blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await.map_err(|error| Error::failed(error.to_string()))?
 }
 
-async fn expected(typed: &Import, file_name: Option<&str>) -> Result<Option<Expected>, Error> {
+async fn expected(typed: &Import, source: &Source) -> Result<Option<Expected>, Error> {
     let Some(sums) = &typed.checksum_file else {
         return typed.sha256.as_deref().map(Expected::typed).transpose();
     };
     let sums = sums.clone();
-    let text = blocking(move || match is_address(&sums) {
-        true => download::text(&sums),
-        false => std::fs::read_to_string(&sums).map_err(Error::file("read", &sums)),
-    });
-    let text = text.await?;
-    Expected::find(&text, file_name.unwrap_or_default()).map(Some)
+    // A name such as `latest` may be listed only under the name that it redirects to.
+    let redirected = source.download().and_then(|download| download.final_name.clone());
+    let names: Vec<String> = source.name.clone().into_iter().chain(redirected).collect();
+    blocking(move || checksum_file::find(&checksum_file::read(&sums)?, &names)).await.map(Some)
 }
 
 /// The file's name without the endings of formats and packings.
@@ -161,7 +176,15 @@ async fn upload(
         (Some(total), done) => progress.bar("uploading", done, total),
         (None, done) => progress.step(&format!("uploading: {}", text::bytes(done))),
     });
-    let node = node.await?;
+    let node = match node.await.map_err(|error| (error, source.failure())) {
+        Ok(node) => node,
+        // A failed download breaks the upload, but the node is not to blame.
+        Err((error, Some(failure))) if !matches!(error, Error::Problem(_)) => {
+            cx.client.give_up_unfinished(&upload).await;
+            return Err(failure);
+        }
+        Err((error, _)) => return Err(error),
+    };
     // A node that has all bytes from an earlier try was sent none.
     read_rest(source, &sums, upload.size_bytes).await?;
     let compared = expected.map_or(Ok(()), |expected| sums.lock().compare(expected));
@@ -169,18 +192,30 @@ async fn upload(
         cx.client.give_up(node, &upload).await;
         return Err(error);
     }
-    let query = CreateImageQuery {
+    let mut query = CreateImageQuery {
         name: name.into(),
         kind: typed.kind.map_or_else(|| kind::guess(&source.head), ImageKind::from),
         file_name: source.name.clone(),
         upload: Some(upload.id),
+        allow_damaged: typed.allow_damaged,
     };
     let properties: Vec<_> = typed.properties.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let properties: Vec<_> = properties.iter().map(|property| ("property", property.as_str())).collect();
-    let target = path::with_query("/v1/images", &query, &properties);
     let (sha256, look) = (sums.lock().sha256(), format!("holm image show {name}"));
-    let making = cx.client.use_upload(node, &target, &sha256, &look);
-    show_while(making, |progress| progress.step("uploaded; the node is converting the image")).await
+    loop {
+        let target = path::with_query("/v1/images", &query, &properties);
+        let making = cx.client.use_upload(node, &target, &sha256, &look);
+        match show_while(making, |progress| progress.step("uploaded; the node is converting the image")).await
+        {
+            // A node of an earlier release knows neither the parameter nor the checks that it turns off.
+            Err(Error::Problem(problem))
+                if query.allow_damaged && problem.field.as_deref() == Some("allow_damaged") =>
+            {
+                query.allow_damaged = false;
+            }
+            outcome => return outcome,
+        }
+    }
 }
 
 /// Reads the bytes that `sums` does not include yet.

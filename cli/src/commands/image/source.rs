@@ -18,6 +18,7 @@ use super::download::Download;
 use super::kind;
 use crate::error::Error;
 use crate::store::Store;
+use crate::{secrets, text_file};
 
 /// Number of bytes in one read.
 const CHUNK: usize = 256 << 10;
@@ -40,7 +41,7 @@ pub struct Source {
 enum Origin {
     File(PathBuf),
     Input,
-    Address(Download),
+    Address(Arc<Download>),
     /// A file beside backups.
     Kept(Arc<dyn Store>, String),
 }
@@ -52,15 +53,15 @@ pub fn is_address(typed: &str) -> bool {
 }
 
 impl Source {
-    /// Opens the source that was typed, and reads its beginning.
+    /// Opens the source that was typed, and reads its beginning. `has_checksum` promises that the caller verifies it.
     ///
     /// # Errors
-    /// When the source cannot be read.
-    pub fn open(typed: &str) -> Result<Self, Error> {
+    /// When the source cannot be read, or is a private key.
+    pub fn open(typed: &str, has_checksum: bool) -> Result<Self, Error> {
         let (origin, name, size_bytes, mut reader): (_, _, _, Reader) = match typed {
             "-" => (Origin::Input, None, None, Box::new(io::stdin())),
             typed if is_address(typed) => {
-                let (download, body) = Download::begin(typed)?;
+                let (download, body) = Download::begin(typed, has_checksum)?;
                 let (name, size_bytes) = (download.name(), download.size_bytes());
                 (Origin::Address(download), name, size_bytes, Box::new(body))
             }
@@ -78,12 +79,28 @@ impl Source {
         };
         let mut head = Vec::new();
         let read = reader.by_ref().take(kind::LOOKED_AT as u64).read_to_end(&mut head);
-        read.map_err(Error::file("read", typed))?;
-        if head.is_empty() {
-            let detail = format!("{typed} is empty");
-            return Err(Error::Failed { detail, hint: Some("give a kernel or a disk image".into()) });
+        let source = Self { origin, name, size_bytes, head, rest: Some(reader) };
+        let shown = secrets::hide_password(typed);
+        read.map_err(|error| source.failure().unwrap_or_else(|| Error::file("read", &shown)(error)))?;
+        let hint = "give a kernel or a disk image";
+        if source.head.is_empty() {
+            return Err(Error::Failed { detail: format!("{shown} is empty"), hint: Some(hint.into()) });
         }
-        Ok(Self { origin, name, size_bytes, head, rest: Some(reader) })
+        let head = text_file::decode(&source.head);
+        if !head.contains('\0') {
+            secrets::refuse_private_key(&shown, &head, hint)?;
+        }
+        Ok(source)
+    }
+
+    /// The download, if the source is a web address.
+    pub fn download(&self) -> Option<&Download> {
+        if let Origin::Address(download) = &self.origin { Some(download) } else { None }
+    }
+
+    /// The error of a download that is interrupted now.
+    pub fn failure(&self) -> Option<Error> {
+        self.download()?.failure()
     }
 
     /// Opens a file of a store, and reads its beginning.
@@ -143,6 +160,11 @@ impl Source {
         from: u64,
         sums: &Arc<Mutex<Sums>>,
     ) -> Result<impl Stream<Item = io::Result<Bytes>> + Send + use<>, Error> {
+        if let Some(failure) =
+            self.download().filter(|download| download.has_ended()).and_then(Download::failure)
+        {
+            return Err(failure);
+        }
         let known = sums.lock().read_bytes();
         let mut at = from.min(known);
         let mut reader = self.reader(at).map_err(|error| Error::failed(error.to_string()))?;

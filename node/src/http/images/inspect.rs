@@ -14,6 +14,8 @@ use crate::http::server::{Failure, Result};
 
 /// The first cluster version whose records describe the disk of an image.
 const DISKS_SINCE: u32 = 2;
+/// The first cluster version in which every node reads sparse files in PAX archives.
+const PAX_SPARSE_SINCE: u32 = 6;
 
 /// An uploaded file that is ready to become an image.
 pub(super) struct Inspected {
@@ -29,7 +31,15 @@ pub(super) struct Inspected {
 /// Inspects an upload. A refused one is removed.
 pub(super) async fn inspect(app: &App, query: &CreateImageQuery, verified: Verified) -> Result<Inspected> {
     let kind = query.kind;
-    let records_disks = app.raft.state().state.version() >= DISKS_SINCE;
+    let state = &app.raft.state().state;
+    let (records_disks, reads_pax_sparse) =
+        (state.version() >= DISKS_SINCE, state.version() >= PAX_SPARSE_SINCE);
+    // After a restore of the cluster, the same file brings back the bytes of an image that was accepted earlier.
+    let is_recorded = state
+        .images
+        .values()
+        .any(|image| image.name == query.name && image.sha256 == verified.stored().sha256);
+    let (is_checked, file_name) = (!query.allow_damaged && !is_recorded, query.file_name.clone());
     let names: Vec<String> = query.file_name.iter().chain([&query.name]).cloned().collect();
     let store = app.images.clone();
     let looked_at = tokio::task::spawn_blocking(move || {
@@ -51,7 +61,17 @@ pub(super) async fn inspect(app: &App, query: &CreateImageQuery, verified: Verif
             // Disks are recognised by their content, whose refusals say more.
             _ => {}
         }
-        let made = verified.make_disk().map_err(refused)?;
+        let made =
+            if is_checked { verified.make_checked_disk(file_name.as_deref()) } else { verified.make_disk() };
+        let made = made.map_err(refused)?;
+        if made.is_pax_sparse && !reads_pax_sparse && !is_recorded {
+            let _ = std::fs::remove_file(store.disk_path(&verified.stored().sha256));
+            let why =
+                "the disk is a sparse file in a PAX tar archive, which nodes of earlier releases misread";
+            let hint =
+                "unpack the archive and import the disk, or upgrade all nodes and run `holm cluster upgrade`";
+            return Err(Failure::new(Code::InvalidField, why).field("body").hint(hint));
+        }
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let disk = if made.converted {
             store.disk_path(&verified.stored().sha256)
@@ -64,8 +84,11 @@ pub(super) async fn inspect(app: &App, query: &CreateImageQuery, verified: Verif
             Format::Qcow2 if is_plain => ImageKind::Qcow2Disk,
             _ => ImageKind::RawDisk,
         };
-        let warnings =
-            made.disk.doubt.map(|doubt| format!("the disk may not boot: {doubt}")).into_iter().collect();
+        let reasons = made.disk.doubt.iter().chain(&made.disk.boot_obstacles);
+        let warnings = reasons
+            .map(|why| format!("the disk may not boot: {why}"))
+            .chain(made.unverified.clone())
+            .collect();
         // A cluster with older nodes accepts the disks that they can boot, as it always did.
         let as_before = !records_disks && is_plain && matches!(made.disk.format, Format::Raw | Format::Qcow2);
         if as_before && made.converted {
@@ -105,6 +128,9 @@ fn refused(refusal: Refusal) -> Failure {
     match refusal {
         Refusal::NoSpace(_) => Failure::new(Code::StorageFull, refusal.to_string()),
         Refusal::Io { .. } => Failure::new(Code::Internal, chain(&refusal)),
+        Refusal::Inconsistent { .. } => Failure::new(Code::InvalidField, refusal.to_string()).field("body").hint(
+            "only if you edited or shortened a whole image on purpose, add --allow-damaged (REST: `allow_damaged=true`)",
+        ),
         refusal => Failure::new(Code::InvalidField, refusal.to_string()).field("body"),
     }
 }

@@ -43,6 +43,8 @@ pub async fn ensure(cx: &Context, root: Option<&str>, image: &BackupImage) -> Re
         name: Some(name.clone()),
         sha256: None,
         checksum_file: None,
+        // A VM was made from this image, whatever a new import would refuse.
+        allow_damaged: true,
         kind: Some(match image.kind {
             ImageKind::Kernel => Kind::Kernel,
             ImageKind::RawDisk => Kind::RawDisk,

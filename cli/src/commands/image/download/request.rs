@@ -1,0 +1,121 @@
+//! Requests a web address and follows its redirects. Its password goes only to the server that the user named.
+
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use percent_encoding::percent_decode_str;
+use ureq::http::header::{AUTHORIZATION, LOCATION};
+use ureq::http::{HeaderName, Response};
+use ureq::tls::{RootCerts, TlsConfig};
+use ureq::{Agent, Body};
+use url::Url;
+
+use crate::error::Error;
+use crate::{proxy, secrets};
+
+/// Time limit for connecting, and for each wait for the server.
+const WAIT_LIMIT: Duration = Duration::from_secs(30);
+const MAX_REDIRECTS: usize = 10;
+
+/// An address that the user typed.
+pub struct Address {
+    agent: Agent,
+    url: Url,
+    /// The address for messages, without its password.
+    pub shown: String,
+}
+
+/// A response, and the address that gave it after redirects.
+pub struct Reply {
+    pub url: Url,
+    pub response: Response<Body>,
+}
+
+impl Address {
+    /// # Errors
+    /// When `typed` is not a valid address.
+    pub fn parse(typed: &str) -> Result<Self, Error> {
+        let shown = secrets::hide_password(typed);
+        let url = Url::parse(typed).map_err(|error| Error::Failed {
+            detail: format!("cannot download {shown}: {error}"),
+            hint: Some(
+                "check the address. In a password, write `/` as %2F, `?` as %3F and `#` as %23".into(),
+            ),
+        })?;
+        // Use the host's own certificate authorities: a site's mirror may have a certificate of the site.
+        let tls = TlsConfig::builder().root_certs(RootCerts::PlatformVerifier).build();
+        let config = Agent::config_builder()
+            .tls_config(tls)
+            .timeout_connect(Some(WAIT_LIMIT))
+            .timeout_recv_response(Some(WAIT_LIMIT))
+            .timeout_per_read(Some(WAIT_LIMIT))
+            .max_redirects(0)
+            .user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")));
+        Ok(Self { agent: proxy::agent(config), url, shown })
+    }
+
+    /// The name of the file in the typed address.
+    pub fn file_name(&self) -> Option<String> {
+        file_name(&self.url)
+    }
+
+    /// Sends a GET with `headers`. Each call starts at the typed address, because the target of a redirect may expire.
+    pub fn get(&self, headers: &[(HeaderName, String)]) -> Result<Reply, ureq::Error> {
+        let mut url = self.url.clone();
+        for _ in 0..=MAX_REDIRECTS {
+            let inherited = || authorization(&self.url).filter(|_| url.origin() == self.url.origin());
+            let login = authorization(&url).or_else(inherited);
+            // These fail only for an address without a host, which the request refuses too.
+            let _ = (url.set_username(""), url.set_password(None));
+            url.set_fragment(None);
+            let mut request = self.agent.get(url.as_str());
+            for (name, value) in headers.iter().cloned().chain(login.map(|login| (AUTHORIZATION, login))) {
+                request = request.header(name, value);
+            }
+            let response = request.call()?;
+            if !response.status().is_redirection() {
+                return Ok(Reply { url, response });
+            }
+            let location =
+                response.headers().get(LOCATION).map(|value| String::from_utf8_lossy(value.as_bytes()));
+            let next = location.and_then(|location| url.join(&location).ok());
+            url = next
+                .filter(|next| matches!(next.scheme(), "http" | "https"))
+                .ok_or(ureq::Error::RedirectFailed)?;
+        }
+        Err(ureq::Error::TooManyRedirects)
+    }
+
+    /// The error for a failed request.
+    pub fn failed(&self, error: &ureq::Error) -> Error {
+        let hint = match error {
+            ureq::Error::StatusCode(404) => "check the address: the server has no such file",
+            ureq::Error::StatusCode(401 | 403) => {
+                "the server or the proxy refuses access. Check the user and the password in the address, or download the file yourself and import it"
+            }
+            ureq::Error::StatusCode(407) => {
+                "the proxy requires a login: set http_proxy=http://USER:PASSWORD@HOST:PORT"
+            }
+            ureq::Error::Tls(_) | ureq::Error::Rustls(_) => {
+                "check this machine's clock, and that its certificates are installed (package ca-certificates)"
+            }
+            _ => {
+                "check the address, this machine's network, and the variables http_proxy, https_proxy and no_proxy"
+            }
+        };
+        Error::Failed { detail: format!("cannot download {}: {error}", self.shown), hint: Some(hint.into()) }
+    }
+}
+
+/// The last part of the path of `url`, decoded.
+pub fn file_name(url: &Url) -> Option<String> {
+    let name = url.path_segments()?.next_back().filter(|name| !name.is_empty())?;
+    Some(percent_decode_str(name).decode_utf8_lossy().into_owned())
+}
+
+fn authorization(url: &Url) -> Option<String> {
+    let login = format!("{}:{}", url.username(), url.password().unwrap_or_default());
+    (login != ":")
+        .then(|| format!("Basic {}", STANDARD.encode(percent_decode_str(&login).collect::<Vec<_>>())))
+}
