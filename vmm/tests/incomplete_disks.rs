@@ -18,7 +18,8 @@ impl Folder {
     fn new(test: &str, programs: &[&str]) -> Option<Self> {
         let is_missing = |program: &&&str| Command::new(program).arg("--version").output().is_err();
         if let Some(program) = programs.iter().chain(&["sfdisk"]).find(is_missing) {
-            writeln!(std::io::stderr(), "SKIPPED: {test}: there is no `{program}`").unwrap();
+            // Written past the test harness, which hides the output of tests that pass.
+            let _ = writeln!(std::io::stderr(), "SKIPPED: {test}: there is no `{program}`");
             return None;
         }
         let folder = Self(tempfile::tempdir().unwrap());

@@ -20,11 +20,11 @@ fn seen(proxy: &WebServer) -> Vec<String> {
 async fn proxy_gets_the_same_requests_from_holm_as_from_curl() {
     let has_curl = Command::new("curl").arg("--version").output().await.is_ok();
     if !has_curl {
-        writeln!(
+        // Written past the test harness, which hides the output of tests that pass.
+        let _ = writeln!(
             std::io::stderr(),
             "SKIPPED: the comparison of proxy requests with curl: there is no `curl`"
-        )
-        .unwrap();
+        );
     }
     let proxy = WebServer::start(|_, _| response(403, "", b"")).await;
     let mirror = WebServer::start(|_, head| match head.request().strip_prefix("GET /to/") {
