@@ -57,7 +57,9 @@ impl Connector for Router {
             return self.plain.connect(details, None);
         };
         self.connect_through(&proxy, details).map_err(|error| match error {
+            // Callers give their own advice about certificates.
             Error::Tls(_) | Error::Rustls(_) => error,
+            Error::Io(ref inner) if inner.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) => error,
             error => {
                 let (host, port) = (proxy.host(), proxy.port());
                 io::Error::other(format!(

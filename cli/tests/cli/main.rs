@@ -17,6 +17,7 @@ mod program;
 mod published_ports;
 mod s3;
 mod proxy;
+mod s3;
 mod secrets;
 mod ssh;
 mod vm_backup;

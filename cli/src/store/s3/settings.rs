@@ -54,7 +54,7 @@ pub fn client(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result
         // A signature is valid for one host only, and the redirect itself names the bucket's region.
         .max_redirects(0)
         .user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")));
-    Ok(Client::new(config.build().into(), bucket, credentials, retry_for))
+    Ok(Client::new(crate::proxy::agent(config), bucket, credentials, retry_for))
 }
 
 /// The certificates of `AWS_CA_BUNDLE`. As in the AWS CLI, they replace those of the host.
