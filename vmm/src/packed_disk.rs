@@ -1,16 +1,19 @@
 //! Disks as they are in a backup: raw, packed with zstd. Each piece is a frame of its own, so that a hole costs a frame
 //! that was packed before; `zstd -d` and `holm image import` read the file too.
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, Read};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::{Path, PathBuf};
+mod unpack;
 
-use crate::disk_floor::{self, Shortage};
-use crate::disk_image::{is_zero, next_data, write_sparse};
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+
+pub use self::unpack::{Error, Unpacked, unpack};
+use crate::disk_image::{is_zero, next_data};
 
 /// Bytes of the disk in one frame.
 const PIECE: u64 = 4 << 20;
+/// Greatest number of frames of a hole that are returned together, about 600 KiB.
+const HOLE_FRAMES: u64 = 4096;
 /// The level at which one processor packs faster than most disks are written.
 const LEVEL: i32 = 1;
 
@@ -51,7 +54,7 @@ impl Packer {
         self.at
     }
 
-    /// The next frame; none at the end.
+    /// The next frame, or several frames of one hole; none at the end.
     ///
     /// # Errors
     /// When the disk cannot be read.
@@ -59,15 +62,18 @@ impl Packer {
         if self.at >= self.len {
             return Ok(None);
         }
-        let (at, length) = (self.at, (self.len - self.at).min(PIECE));
-        self.at += length;
+        let at = self.at;
         if self.data.is_some_and(|(_, end)| end <= at) {
             self.data = next_data(&self.disk, at, self.len)?;
         }
-        let has_data = self.data.is_some_and(|(start, _)| start < at + length);
-        if !has_data && length == PIECE {
-            return Ok(Some(self.hole.clone()));
+        let hole_bytes = self.data.map_or(self.len, |(start, _)| start).saturating_sub(at);
+        let hole_frames = (hole_bytes / PIECE).min(HOLE_FRAMES);
+        if hole_frames > 0 {
+            self.at += hole_frames * PIECE;
+            return Ok(Some(self.hole.repeat(hole_frames as usize)));
         }
+        let length = (self.len - at).min(PIECE);
+        self.at += length;
         let piece = &mut self.buffer[..length as usize];
         self.disk.read_exact_at(piece, at)?;
         if length == PIECE && is_zero(piece) {
@@ -75,83 +81,6 @@ impl Packer {
         }
         self.packer.compress(piece).map(Some)
     }
-}
-
-/// Why a packed disk was not unpacked.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("the packed disk is damaged")]
-    Damaged(#[source] io::Error),
-    #[error(transparent)]
-    NoSpace(#[from] Shortage),
-    #[error("the disk cannot be written")]
-    Io(#[from] io::Error),
-}
-
-/// An unpacked disk under a temporary name, which is removed with this value unless it is renamed.
-#[derive(Debug)]
-pub struct Unpacked {
-    path: PathBuf,
-}
-
-impl Unpacked {
-    /// Path of the file.
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
-}
-
-impl Drop for Unpacked {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_file(&self.path);
-    }
-}
-
-/// Unpacks what `packed` gives into a new sparse file of `disk_bytes` at `path`. A larger disk is refused.
-///
-/// # Errors
-/// See [`Error`]. Nothing is left then.
-pub fn unpack(packed: impl Read, path: PathBuf, disk_bytes: u64) -> Result<Unpacked, Error> {
-    let dir = path.parent().unwrap_or(&path).to_owned();
-    std::fs::create_dir_all(&dir)?;
-    let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
-    let unpacked = Unpacked { path };
-    let mut at = 0;
-    let mut unpacker = zstd::stream::read::Decoder::new(packed)?;
-    let mut buffer = vec![0; PIECE as usize];
-    loop {
-        let length = fill(&mut unpacker, &mut buffer).map_err(Error::Damaged)?;
-        if length == 0 {
-            break;
-        }
-        let piece = &buffer[..length];
-        if at + length as u64 > disk_bytes {
-            let why = format!("it is larger than the VM's disk, which has {disk_bytes} bytes");
-            return Err(Error::Damaged(io::Error::other(why)));
-        }
-        if !is_zero(piece) {
-            disk_floor::admit(&dir, length as u64)?;
-            write_sparse(&file, piece, at)?;
-        }
-        at += length as u64;
-    }
-    file.set_len(disk_bytes)?;
-    file.sync_all()?;
-    Ok(unpacked)
-}
-
-/// Reads until `buffer` is full or `from` ends.
-fn fill(from: &mut impl Read, buffer: &mut [u8]) -> io::Result<usize> {
-    let mut filled = 0;
-    while filled < buffer.len() {
-        match from.read(&mut buffer[filled..]) {
-            Ok(0) => break,
-            Ok(length) => filled += length,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(filled)
 }
 
 #[cfg(test)]
@@ -195,7 +124,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("directory");
         let packed = zstd::bulk::compress(&[7; 1000], LEVEL).expect("packed");
         let cut = &packed[..packed.len() - 1];
-        for (packed, most) in [(&b"no zstd"[..], 1000), (cut, 1000), (&packed[..], 999)] {
+        for (packed, most) in [(&b"no zstd"[..], 1000), (&[][..], 1000), (cut, 1000), (&packed[..], 999)] {
             let refused = unpack(packed, dir.path().join("new"), most);
             assert!(matches!(refused, Err(Error::Damaged(_))), "{refused:?}");
         }
