@@ -154,7 +154,10 @@ pub async fn running(hypervisor: &Arc<dyn Hypervisor>) -> Result<Vec<Guest>> {
             let Observation::Known(instance) = hypervisor.observe(vm).await else { return None };
             match instance.state {
                 InstanceState::Prepared | InstanceState::Ended(_) => None,
-                InstanceState::Running | InstanceState::Paused | InstanceState::Unresponsive { .. } => {
+                InstanceState::Running
+                | InstanceState::Paused
+                | InstanceState::Frozen { .. }
+                | InstanceState::Unresponsive { .. } => {
                     Some((hypervisor.start_order(vm).await, vm, instance.run))
                 }
             }

@@ -9,6 +9,7 @@ mod host_devices;
 pub mod landlock;
 mod observe;
 mod pause;
+mod pause_recovery;
 pub mod settings;
 mod start;
 mod stop;
@@ -49,6 +50,7 @@ pub struct CloudHypervisor {
     boot_id: BootId,
     finder: Arc<program::Finder>,
     watches: Arc<watch::Watches>,
+    pause_recovery: pause_recovery::PauseRecovery,
     changes: Arc<Mutex<Option<mpsc::UnboundedReceiver<VmId>>>>,
 }
 
@@ -90,6 +92,7 @@ impl CloudHypervisor {
             settings: Arc::new(settings),
             boot_id: host::boot_id().map_err(NewError::BootId)?,
             finder: Arc::default(),
+            pause_recovery: pause_recovery::PauseRecovery::new(sender.clone()),
             watches: Arc::new(watch::Watches::new(sender)),
             changes: Arc::new(Mutex::new(Some(receiver))),
         })

@@ -2,6 +2,7 @@
 //! of a VM, the other calls move the VM one step, and each may be repeated or cut short (by dropping its future)
 //! without harm. A call that fails or times out leaves the VM *unknown*, never *absent*.
 
+use std::os::fd::AsRawFd;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -9,6 +10,8 @@ use futures::future::BoxFuture;
 use holm_model::node::HypervisorFacts;
 use holm_model::vm::StopMode;
 use holm_model::{BootId, ClusterId, Epoch, VmId};
+use nix::errno::Errno;
+use nix::sys::socket::{MsgFlags, recv};
 use serde::{Deserialize, Serialize};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
@@ -111,8 +114,8 @@ impl Pause {
     /// Lets the guest run on. False if it did already.
     pub fn end(self) -> bool {
         self.0.is_none_or(|connection| {
-            let heard = connection.try_read(&mut [0]);
-            heard.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock)
+            // Tokio's `try_read` would miss a message that its reactor has not noticed yet.
+            recv(connection.as_raw_fd(), &mut [0], MsgFlags::MSG_DONTWAIT) == Err(Errno::EAGAIN)
         })
     }
 }
@@ -238,6 +241,10 @@ pub enum InstanceState {
     Prepared,
     Running,
     Paused,
+    /// The guest does not run, because a pause has failed or takes long. The driver resumes it as soon as it can.
+    Frozen {
+        reason: String,
+    },
     /// The VMM process does not answer; it may be busy. A VM is never restarted for that.
     Unresponsive {
         reason: String,
@@ -260,6 +267,9 @@ pub enum Error {
     /// The lease of the start has ended; the run was not begun, and may begin with another lease.
     #[error("no lease to run under: {0}")]
     NoLease(String),
+    /// A pause was tried and did not succeed. The guest may be [`InstanceState::Frozen`] for a while.
+    #[error("{0}")]
+    PauseFailed(String),
     /// There is no such VM here.
     #[error("no such VM on this host")]
     NotHere,

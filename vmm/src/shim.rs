@@ -16,6 +16,7 @@ mod ending;
 mod lease_guard;
 mod log_writer;
 mod pause;
+pub(crate) mod pause_state;
 mod poll;
 pub mod protocol;
 mod reset_counter;

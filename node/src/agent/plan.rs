@@ -232,7 +232,10 @@ fn lags(ahead: bool) -> bool {
 /// Whether the VM has a VMM process.
 pub fn alive(state: &InstanceState) -> bool {
     match state {
-        InstanceState::Running | InstanceState::Paused | InstanceState::Unresponsive { .. } => true,
+        InstanceState::Running
+        | InstanceState::Paused
+        | InstanceState::Frozen { .. }
+        | InstanceState::Unresponsive { .. } => true,
         InstanceState::Prepared | InstanceState::Ended(_) => false,
     }
 }

@@ -322,6 +322,33 @@ fn a_host_that_was_down_starts_its_vms_in_turn() {
 }
 
 #[test]
+fn frozen_guest_is_reported_as_paused_once_per_reason_and_can_be_stopped() {
+    let frozen = |reason: &str| here(10, 1, InstanceState::Frozen { reason: reason.into() });
+    let noted = |state, note: &str| {
+        Step::Report(Report { epoch: epoch(10), run: 1, state, armed_for: None, note: Some(note.into()) })
+    };
+    assert_eq!(plan(on(), Some(&active()), &frozen("slow")), noted(ObservedState::Paused, "slow"));
+
+    let fault = holm_model::vm::Fault { message: "slow".into(), node: Some(ME), at: Timestamp(0) };
+    let mut paused = Vm { status: VmStatus::Paused, fault: Some(fault), ..active() };
+    paused.observed.as_mut().expect("a report").state = ObservedState::Paused;
+    assert_eq!(plan(on(), Some(&paused), &frozen("slow")), Step::Nothing);
+    assert_eq!(plan(on(), Some(&paused), &frozen("failed")), noted(ObservedState::Paused, "failed"));
+    assert_eq!(
+        plan(on(), Some(&paused), &here(10, 1, InstanceState::Running)),
+        report(ObservedState::Running)
+    );
+
+    assert!(matches!(plan(on(), Some(&deleting()), &frozen("slow")), Step::Stop(_)));
+    (paused.power.want, paused.task_state) = (WantPower::Off, Some(TaskState::PoweringOff));
+    assert!(matches!(plan(on(), Some(&paused), &frozen("slow")), Step::Stop(_)));
+    assert_eq!(
+        plan(on(), Some(&paused), &here(10, 1, ended(ExitCause::Requested))),
+        noted(ObservedState::Stopped, "the guest was frozen by a pause when it was stopped")
+    );
+}
+
+#[test]
 fn unchanged_vm_state_is_not_reported_again() {
     let told = |state: ObservedState, task_state| {
         let mut vm = active();

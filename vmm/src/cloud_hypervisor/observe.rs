@@ -13,6 +13,7 @@ use crate::shim::client::{self, TIMEOUT};
 use crate::shim::protocol::{Op, Status};
 use crate::vm_dir::{EpochRecord, ShimRecord, VmDir};
 use crate::vm_state::Phase;
+use crate::vmm_process::client::Call;
 
 /// How long a lock may outlast its shim's socket: both end with the process, within microseconds.
 const LOCK_PATIENCE: Duration = Duration::from_secs(1);
@@ -50,7 +51,7 @@ impl CloudHypervisor {
         // Begun before the question, so that no change after the answer is missed.
         self.watches.begin(vm, &record.control_socket);
         let (state, armed) = match client::call(&record.control_socket, Op::Status, TIMEOUT).await {
-            Ok(status) => match running_state(&status) {
+            Ok(status) => match running_state(&self.with_pause_recovery(vm, &record, status.clone())) {
                 Ok(state) => (state, status.armed),
                 Err(reason) => return Ok(Some(Observation::Unknown { reason })),
             },
@@ -64,6 +65,16 @@ impl CloudHypervisor {
             Err(_) => return Ok(None),
         };
         Ok(Some(Observation::Known(instance(mark, &record, armed, state))))
+    }
+
+    /// Continues the recovery from a failed pause for a shim that does not do so itself, and adds it to the status.
+    fn with_pause_recovery(&self, vm: VmId, record: &ShimRecord, mut status: Status) -> Status {
+        if !status.recovers_pause
+            && self.pause_recovery.continue_if_needed(vm, &self.run_dir(vm), &record.control_socket)
+        {
+            status.pause_failure = Some("vm.pause did not succeed".to_owned());
+        }
+        status
     }
 }
 
@@ -89,6 +100,9 @@ fn instance(
 
 /// The VM's state by the shim's phase; an error text for a phase in which the state is unknown.
 fn running_state(status: &Status) -> Result<InstanceState, String> {
+    if let Some(reason) = frozen_reason(status) {
+        return Ok(InstanceState::Frozen { reason });
+    }
     if let Some(unanswered) = &status.unanswered {
         // The text leaves out how long the call has taken: each new text would be one more report to the
         // cluster.
@@ -102,6 +116,23 @@ fn running_state(status: &Status) -> Result<InstanceState, String> {
         Phase::Paused => Ok(InstanceState::Paused),
         Phase::Ending(_) => Err("Cloud Hypervisor is being ended".to_owned()),
         Phase::Ended(cause) => Ok(InstanceState::Ended(cause.clone())),
+    }
+}
+
+/// Why the guest does not run, if a pause has failed or takes long. Cloud Hypervisor parks the vCPUs first.
+fn frozen_reason(status: &Status) -> Option<String> {
+    if !matches!(status.phase, Phase::Running | Phase::Paused | Phase::Stopping(_)) {
+        return None;
+    }
+    let is_slow = status.unanswered.as_ref().is_some_and(|waiting| waiting.call == Call::Pause.name());
+    match &status.pause_failure {
+        Some(failure) => Some(format!(
+            "the pause for a backup failed and left the guest frozen. Holm keeps trying to resume it. \
+             Check the storage of its disk and volumes. Cause: {failure}"
+        )),
+        None => {
+            is_slow.then(|| "the guest is being paused for a backup, which waits for its disks".to_owned())
+        }
     }
 }
 
@@ -135,6 +166,8 @@ mod tests {
                 resets: 0,
                 unanswered,
                 armed: None,
+                recovers_pause: true,
+                pause_failure: None,
                 error: None,
             })
         };

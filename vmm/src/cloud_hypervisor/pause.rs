@@ -1,47 +1,74 @@
-//! Pauses a guest by its shim, which lets it run on when the connection is closed: also when this daemon is killed.
+//! Pauses a guest through its shim, which resumes it when the connection is closed, also when this daemon is killed.
 
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use holm_model::VmId;
 
 use super::CloudHypervisor;
 use crate::hypervisor::{Error, Pause};
-use crate::shim::client::{Connection, TIMEOUT};
-use crate::shim::protocol::Op;
+use crate::shim::client::{self, Connection, TIMEOUT};
+use crate::shim::protocol::{Op, Status};
 use crate::vm_files::io_error;
 use crate::vm_state::Phase;
+
+/// The beginning of the error of a shim that is too old to pause a guest.
+pub(super) const NOT_UNDERSTOOD: &str = "request not understood";
 
 impl CloudHypervisor {
     pub(super) async fn pause_vm(&self, vm: VmId, limit: Duration) -> Result<Pause, Error> {
         let dir = self.dir(vm);
         let record = dir.shim().map_err(io_error("cannot read", dir.path()))?.ok_or(Error::NotHere)?;
-        let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
-        let answered = async {
-            let mut connection = Connection::open(&record.control_socket, Op::Pause { limit_ms }).await?;
-            let status = connection.next().await?;
-            Ok::<_, std::io::Error>((connection, status))
+        let no_answer = |error: io::Error| {
+            Error::Unknown(format!("its shim (process {}) does not answer: {error}", record.shim.pid))
         };
-        let no_answer = |why: String| {
-            Error::Unknown(format!("its shim (process {}) does not answer: {why}", record.shim.pid))
+        // The first line of a watch comes at once, whereas a status request waits for the VMM.
+        let status = client::call(&record.control_socket, Op::Watch, TIMEOUT).await.map_err(no_answer)?;
+        let attempt = match status.phase {
+            Phase::Running if !status.recovers_pause => {
+                Some(self.pause_recovery.attempt(vm, &self.run_dir(vm))?)
+            }
+            _ => None,
         };
-        let answered = tokio::time::timeout(TIMEOUT, answered).await;
-        let (connection, status) = answered
-            .map_err(|_| no_answer("it takes too long".to_owned()))?
-            .map_err(|error| no_answer(error.to_string()))?;
-        match status {
-            None => Err(Error::Refused("the VM does not run".to_owned())),
-            Some(status) => match (status.error, status.phase) {
-                (None, Phase::Paused) => {
-                    let connection = connection.into_stream();
-                    connection.map(Pause::until_closed).ok_or_else(|| no_answer("it runs on".to_owned()))
-                }
-                (Some(why), _) if why.starts_with("request not understood") => Err(Error::Refused(
-                    "the VM was started by an earlier version of Holm, which cannot pause it: stop and start it once"
-                        .to_owned(),
-                )),
-                (Some(why), _) => Err(Error::Refused(why)),
-                (None, _) => Err(Error::Refused("the VM is being stopped".to_owned())),
-            },
+        // Cloud Hypervisor may drain each disk for 30 s. The shim responds at the end of `limit` at the latest.
+        let answered =
+            tokio::time::timeout(limit.saturating_add(TIMEOUT), request(&record.control_socket, limit));
+        let answered = answered.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        let (connection, status) = answered.map_err(no_answer)?;
+        let outcome = outcome(status);
+        if let Some(attempt) = attempt.filter(|_| !matches!(outcome, Err(Error::PauseFailed(_)))) {
+            attempt.needs_no_recovery();
         }
+        outcome?;
+        let ended = || Error::Refused("the pause ended as soon as it had begun".to_owned());
+        connection.into_stream().map(Pause::until_closed).ok_or_else(ended)
+    }
+}
+
+/// Requests a pause and waits for the shim's first response, which is `None` if the shim has ended.
+pub(super) async fn request(socket: &Path, limit: Duration) -> io::Result<(Connection, Option<Status>)> {
+    let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+    let mut connection = Connection::open(socket, Op::Pause { limit_ms }).await?;
+    let status = connection.next().await?;
+    Ok((connection, status))
+}
+
+/// Interprets the response of a shim of any release. The beginnings of its errors are part of the protocol.
+fn outcome(status: Option<Status>) -> Result<(), Error> {
+    let Some(status) = status else { return Err(Error::Refused("the VM does not run".to_owned())) };
+    match (status.error, status.phase) {
+        (None, Phase::Paused) => Ok(()),
+        (Some(why), _) if why.starts_with("vm.pause") => Err(Error::PauseFailed(why)),
+        (Some(why), _) if why.starts_with(NOT_UNDERSTOOD) => Err(Error::Refused(
+            "the VM was started by an earlier version of Holm, which cannot pause it: stop and start it once"
+                .to_owned(),
+        )),
+        (Some(why), _) => Err(Error::Refused(why)),
+        // A shim of an earlier release reports the end of the time limit without an error.
+        (None, Phase::Running) => {
+            Err(Error::PauseFailed("vm.pause: no response within the time limit of the pause".to_owned()))
+        }
+        (None, _) => Err(Error::Refused("the VM is being stopped".to_owned())),
     }
 }

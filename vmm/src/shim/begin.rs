@@ -12,6 +12,7 @@ use super::control::Control;
 use super::ending::{clean_up, exit_of, record_exit};
 use super::lease_guard::LeaseGuard;
 use super::log_writer::LogWriter;
+use super::pause_state::PauseState;
 use super::reset_counter::ResetCounter;
 use super::run::{LOCK_MEMORY_DELAY, Run};
 use super::setup::{self, note};
@@ -109,8 +110,8 @@ impl Run {
             kill_at: None,
             lost_at: None,
             last_word: None,
-            paused: None,
-            resume_at: None,
+            pause: PauseState::default(),
+            slow_pause_at: None,
             lock_memory_at: needed.is_none().then(|| now + LOCK_MEMORY_DELAY),
         })
     }

@@ -1,86 +1,79 @@
-//! A guest that stands still while somebody copies its disk. It runs on when the client that asked is gone, however that
-//! ended, and when the time that it gave is over: a guest is never left paused.
+//! Pauses the guest while a client copies its disk, by the steps of [`PauseState`](super::pause_state::PauseState). The
+//! guest is resumed when the client is gone, when its time is over, and after a failed pause. None of this needs the daemon.
 
 use std::time::{Duration, Instant};
 
+use super::pause_state::Effect;
 use super::protocol::Status;
-use super::run::Run;
+use super::run::{Run, SLOW_CALL};
 use super::setup::note;
-use crate::vm_state::{Input, Phase};
+use crate::vm_state::Phase;
 use crate::vmm_process::client::{Call, CallError};
 
-/// The client for which the guest is paused.
-pub struct Paused {
-    client: u64,
-    pub until: Instant,
-}
-
-/// Pause before a guest that the VMM did not let run on is asked for again.
-const RESUME_PERIOD: Duration = Duration::from_secs(1);
-
 impl Run {
-    /// Notes that the VMM did not let the guest run on.
-    pub(super) fn resume_failed(&mut self, error: &CallError, now: Instant) {
-        note(&format!("vm.resume: {error}"));
-        // A guest that runs needs nothing; one that is to power off may stand still.
-        let may_stand = matches!(self.phase, Phase::Paused | Phase::Stopping(_));
-        self.resume_at = may_stand.then(|| now + RESUME_PERIOD);
-    }
-
-    /// Asks the VMM to pause the guest.
+    /// Begins a pause for `client`, or refuses it.
     pub(super) fn pause_for(&mut self, client: u64, limit: Duration, now: Instant) {
-        // The late answer to an earlier client would count for this one, and the guest would run on while its disk is copied.
-        let is_late = self.api.is_pending(&Call::Pause) || self.api.is_pending(&Call::Resume);
-        let refusal = match (&self.phase, &self.paused) {
-            (Phase::Running, None) if is_late => {
-                Some("Cloud Hypervisor has not yet ended an earlier pause of the guest: try again")
+        let refusal = match self.phase {
+            Phase::Running if self.pause.is_idle() => {
+                let effects = self.pause.begin(client, now + limit);
+                return self.perform(effects, now);
             }
-            (Phase::Running, None) => None,
-            (Phase::Running | Phase::Paused, _) => Some("the guest is paused already"),
-            _ => Some("the guest does not run"),
+            Phase::Running | Phase::Paused if self.pause.is_idle() || self.pause.is_held() => {
+                "the guest is paused already"
+            }
+            Phase::Running | Phase::Paused => {
+                "Cloud Hypervisor has not yet ended an earlier pause of the guest: try again"
+            }
+            _ => "the guest does not run",
         };
-        if let Some(refusal) = refusal {
-            let status = Status { error: Some(refusal.to_owned()), ..self.status(now) };
-            return self.control.answer(client, &status);
-        }
-        self.resume_at = None;
-        self.paused = Some(Paused { client, until: now + limit });
-        self.api.submit(Call::Pause, now);
+        self.perform(vec![Effect::Answer { client, error: Some(refusal.to_owned()) }], now);
     }
 
-    /// Tells the client whether the guest stands still.
-    pub(super) fn pause_answered(&mut self, failed: Option<CallError>, now: Instant) {
-        if failed.is_none() {
-            self.step(Input::Paused);
+    /// Takes the response to `vm.pause` or `vm.resume`.
+    pub(super) fn pause_answered(&mut self, call: Call, error: Option<CallError>, now: Instant) {
+        let earlier = self.pause.failure().map(str::to_owned);
+        let effects = self.pause.answered(call, error.map(|error| error.to_string()), now);
+        if self.pause.failure() != earlier.as_deref() {
+            note(self.pause.failure().unwrap_or("the guest runs again"));
         }
-        let Some(Paused { client, .. }) = self.paused else { return };
-        if let Some(failed) = &failed {
-            self.paused = None;
-            if !matches!(failed, CallError::Refused(_)) {
-                // The connection to the VMM broke, which may have paused the guest before.
-                self.api.submit(Call::Resume, now);
+        self.perform(effects, now);
+    }
+
+    /// Ends the pause if its client is gone, its time is over or the guest is to power off, and repeats a failed call.
+    pub(super) fn continue_pause(&mut self, now: Instant) {
+        let mut effects = match (&self.phase, self.pause.client()) {
+            (Phase::Ending(_) | Phase::Ended(_), _) => self.pause.abandon(),
+            // The guest must run in order to power off.
+            (Phase::Stopping(_), _) => self.pause.release("the VM is being stopped"),
+            (_, Some(client)) if !self.control.has(client) => self.pause.release("the client is gone"),
+            _ => Vec::new(),
+        };
+        effects.extend(self.pause.tick(now));
+        if self.slow_pause_at.take_if(|at| now >= *at).is_some() && self.pause.is_pausing() {
+            effects.push(Effect::Publish);
+        }
+        self.perform(effects, now);
+    }
+
+    pub(super) fn perform(&mut self, effects: Vec<Effect>, now: Instant) {
+        for effect in effects {
+            match effect {
+                Effect::Call(call) => {
+                    if call == Call::Pause {
+                        self.slow_pause_at = Some(now + SLOW_CALL);
+                    }
+                    self.api.submit(call, now);
+                }
+                Effect::Phase(input) => self.step(input),
+                Effect::Answer { client, error } => {
+                    let status = Status { error, ..self.status(now) };
+                    self.control.answer(client, &status);
+                }
+                Effect::Publish => {
+                    let status = self.status(now);
+                    self.control.publish(&status);
+                }
             }
         }
-        let error = failed.map(|error| format!("vm.pause: {error}"));
-        let status = Status { error, ..self.status(now) };
-        self.control.answer(client, &status);
-    }
-
-    /// Lets the guest run on if its client is gone or its time is over, or if it is to power off, for which it must run. Tries again
-    /// if the VMM refused.
-    pub(super) fn end_pause(&mut self, now: Instant) {
-        if self.resume_at.is_some_and(|at| now >= at) {
-            self.resume_at = None;
-            self.api.submit(Call::Resume, now);
-        }
-        let Some(Paused { client, until }) = &self.paused else { return };
-        let (client, is_there) = (*client, self.control.has(*client));
-        if is_there && now < *until && matches!(self.phase, Phase::Running | Phase::Paused) {
-            return;
-        }
-        self.paused = None;
-        self.api.submit(Call::Resume, now);
-        let status = self.status(now);
-        self.control.answer(client, &status);
     }
 }

@@ -42,7 +42,7 @@ pub enum Op {
     /// Frees the run from its lease.
     Disarm,
     /// Pauses the guest until this connection is closed, or for `limit_ms` at most; then a second status says that it runs
-    /// on. Answers once the guest stands still.
+    /// on. Answers once the guest is paused. An error that begins with `vm.pause` means that the pause was tried and failed.
     Pause { limit_ms: u64 },
 }
 
@@ -61,6 +61,12 @@ pub struct Status {
     /// The lease the run ends with.
     #[serde(default)]
     pub armed: Option<LeaseId>,
+    /// Whether this shim makes the guest run again after a failed pause. Shims of earlier releases leave it frozen.
+    #[serde(default)]
+    pub recovers_pause: bool,
+    /// The failed `vm.pause` or `vm.resume` that the shim is repeating. The guest does not run meanwhile.
+    #[serde(default)]
+    pub pause_failure: Option<String>,
     /// Why the request was not understood or refused; the other fields are true all the same.
     #[serde(default)]
     pub error: Option<String>,
@@ -102,6 +108,7 @@ mod tests {
         .expect("status");
         assert_eq!(status.phase, Phase::Ending(ExitCause::GuestOff));
         assert_eq!(status.armed, None, "an older shim says nothing of leases");
+        assert_eq!((status.recovers_pause, status.pause_failure), (false, None));
         let failed = ExitCause::Failed { reason: "why".into() };
         let phases = [
             (r#""starting""#, Phase::Starting),

@@ -13,7 +13,7 @@ use super::control::{Control, Demand, PROBE_PATIENCE};
 use super::ending::{clean_up, describe_exit, exit_of, record_exit};
 use super::lease_guard::LeaseGuard;
 use super::log_writer::LogWriter;
-use super::pause::Paused;
+use super::pause_state::PauseState;
 use super::poll::{PollSet, Token};
 use super::protocol::{Status, Unanswered, VERSION};
 use super::reset_counter::ResetCounter;
@@ -26,7 +26,7 @@ use crate::vmm_process::events::Parser;
 use crate::vmm_process::process::Vmm;
 
 /// A call is reported as unanswered after this long.
-const SLOW_CALL: Duration = Duration::from_secs(1);
+pub(super) const SLOW_CALL: Duration = Duration::from_secs(1);
 /// An answer of the VMM counts as fresh for this long.
 const FRESH: Duration = Duration::from_secs(1);
 /// Time between SIGTERM and SIGKILL of a VMM that is being ended, to write its disks.
@@ -73,10 +73,9 @@ pub struct Run {
     pub(super) last_word: Option<Instant>,
     /// When memory is to be locked; `None` once it is.
     pub(super) lock_memory_at: Option<Instant>,
-    /// The client for which the guest stands still.
-    pub(super) paused: Option<Paused>,
-    /// When the VMM is asked again to let the guest run on.
-    pub(super) resume_at: Option<Instant>,
+    pub(super) pause: PauseState,
+    /// When watching clients are notified that `vm.pause` takes long, since the guest does not run meanwhile.
+    pub(super) slow_pause_at: Option<Instant>,
 }
 
 impl Run {
@@ -122,8 +121,8 @@ impl Run {
             self.kill_at,
             self.lost_at,
             self.lock_memory_at,
-            self.paused.as_ref().map(|paused| paused.until),
-            self.resume_at,
+            self.pause.deadline(),
+            self.slow_pause_at,
             self.control.deadline(),
         ];
         let now = Instant::now();
@@ -184,7 +183,7 @@ impl Run {
             let status = self.status(now);
             self.control.answer_probes(&status, now, false);
         }
-        self.end_pause(now);
+        self.continue_pause(now);
         if self.lock_memory_at.is_some_and(|at| now >= at) {
             self.lock_memory_at = None;
             setup::lock_memory();
@@ -291,7 +290,7 @@ impl Run {
                 }
                 (Call::Info, result) => {
                     if let Some(state) = result.ok().and_then(|body| client::state_of(&body)) {
-                        self.observed(state);
+                        self.observed(state, now);
                     }
                     let status = self.status(now);
                     self.control.answer_probes(&status, now, true);
@@ -301,9 +300,7 @@ impl Run {
                     note(&format!("{}: {e}", call.name()));
                     self.lost_at = Some(now + LOST_PATIENCE);
                 }
-                (Call::Pause, result) => self.pause_answered(result.err(), now),
-                (Call::Resume, Ok(_)) => self.step(Input::Resumed),
-                (Call::Resume, Err(e)) => self.resume_failed(&e, now),
+                (call @ (Call::Pause | Call::Resume), result) => self.pause_answered(call, result.err(), now),
                 (Call::PowerButton, Err(e)) => note(&format!("vm.power-button: {e}")),
                 (Call::PowerButton, Ok(_)) => {}
             }
@@ -311,14 +308,15 @@ impl Run {
     }
 
     /// Takes over the state that the VMM reports.
-    fn observed(&mut self, state: State) {
-        match state {
-            State::Running => self.step(Input::Resumed),
-            State::Paused => self.step(Input::Paused),
+    fn observed(&mut self, state: State, now: Instant) {
+        let effects = match state {
+            State::Running => self.pause.reported_running(),
+            State::Paused => self.pause.reported_paused(),
             // With --no-shutdown a VM that was on and is `Created` again has powered itself off.
-            State::Created | State::Shutdown => self.step(Input::GuestOff),
-            State::BreakPoint => {}
-        }
+            State::Created | State::Shutdown => return self.step(Input::GuestOff),
+            State::BreakPoint => return,
+        };
+        self.perform(effects, now);
     }
 
     fn read_events(&mut self) {
@@ -342,6 +340,10 @@ impl Run {
                 ("vm", "rebooting") => {
                     if let Some(reason) = self.resets.count(now) {
                         self.step(Input::ResetLoop { reason });
+                    }
+                    // A reset makes a paused guest run.
+                    if !self.pause.is_idle() {
+                        self.api.submit(Call::Info, now);
                     }
                 }
                 // Before the boot is answered, `vm.info` would report a VM that was never on.
@@ -387,6 +389,8 @@ impl Run {
                 call: call.to_owned(),
                 for_ms: u64::try_from(waited.as_millis()).unwrap_or(u64::MAX),
             }),
+            recovers_pause: true,
+            pause_failure: self.pause.failure().map(str::to_owned),
             error: None,
         }
     }

@@ -128,11 +128,6 @@ impl Client {
         self.begin_next(now);
     }
 
-    /// Whether such a call is queued, or sent and not yet answered.
-    pub fn is_pending(&self, call: &Call) -> bool {
-        self.waiting.contains(call) || self.current.as_ref().is_some_and(|current| current.call == *call)
-    }
-
     /// The call that waits for its answer, and for how long.
     pub fn unanswered(&self, now: Instant) -> Option<(&'static str, Duration)> {
         self.current.as_ref().map(|c| (c.call.name(), now.saturating_duration_since(c.since)))

@@ -3,6 +3,7 @@
 
 mod console;
 mod disks;
+mod failed_pause;
 mod leases;
 mod lifecycle;
 mod misbehaviour;

@@ -2,7 +2,7 @@
 //! simulated hypervisor is marked too.
 
 use holm_api::vm::{HostReason, ObservedState, Power, TaskState};
-use holm_api::{Advice, Decision, Vm};
+use holm_api::{Advice, Decision, Vm, VmStatus};
 
 use super::{Record, amounts, field, hypervisor, hypervisor_in_full, network, optional, project, simulated};
 use crate::output::table;
@@ -106,7 +106,10 @@ impl Record for Vm {
     }
 
     fn footer(records: &[Self]) -> Vec<String> {
-        simulated(records.iter().map(|vm| (vm.node.as_deref(), vm.hypervisor.as_ref())))
+        let mut lines = simulated(records.iter().map(|vm| (vm.node.as_deref(), vm.hypervisor.as_ref())));
+        let frozen = records.iter().filter(|vm| vm.status == VmStatus::Paused && vm.fault.is_some());
+        lines.extend(frozen.map(|vm| format!("{} is paused: {}", vm.name, reason(vm))));
+        lines
     }
 }
 

@@ -143,5 +143,11 @@ impl Host {
 
 /// Whether the instance has a VMM process.
 pub fn alive(state: &InstanceState) -> bool {
-    matches!(state, InstanceState::Running | InstanceState::Paused | InstanceState::Unresponsive { .. })
+    matches!(
+        state,
+        InstanceState::Running
+            | InstanceState::Paused
+            | InstanceState::Frozen { .. }
+            | InstanceState::Unresponsive { .. }
+    )
 }

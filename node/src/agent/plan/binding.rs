@@ -117,7 +117,9 @@ fn noted(vm: &Vm, epoch: Epoch, instance: &Instance, next: Step) -> Step {
 fn state_to_tell(vm: &Vm, here: Option<&Instance>) -> Option<(u64, ObservedState)> {
     match here.map(|instance| (instance.run, &instance.state)) {
         Some((run, InstanceState::Running)) => Some((run, ObservedState::Running)),
-        Some((run, InstanceState::Paused)) => Some((run, ObservedState::Paused)),
+        Some((run, InstanceState::Paused | InstanceState::Frozen { .. })) => {
+            Some((run, ObservedState::Paused))
+        }
         Some((run, InstanceState::Unresponsive { reason })) => {
             Some((run, ObservedState::Unknown { reason: reason.clone() }))
         }

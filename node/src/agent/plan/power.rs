@@ -19,7 +19,10 @@ pub fn on(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step 
     let report = |state| report(on, vm, epoch, instance.run, state);
     match &instance.state {
         InstanceState::Prepared => begin(),
-        InstanceState::Running | InstanceState::Paused | InstanceState::Unresponsive { .. }
+        InstanceState::Running
+        | InstanceState::Paused
+        | InstanceState::Frozen { .. }
+        | InstanceState::Unresponsive { .. }
             if instance.run < run =>
         {
             Step::Stop(vm.power.stop)
@@ -28,6 +31,7 @@ pub fn on(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step 
         InstanceState::Running => report(ObservedState::Running),
         InstanceState::Paused => report(ObservedState::Paused),
         InstanceState::Unresponsive { reason } => report(ObservedState::Unknown { reason: reason.clone() }),
+        InstanceState::Frozen { reason } => report_frozen(on, vm, epoch, instance.run, reason),
         // The run was lost with its host or its lease, not by a fault of the VM: the same run begins again.
         InstanceState::Ended(ExitCause::HostLost | ExitCause::LeaseEnded) => begin(),
         // The run was powered off with the host, which is up again.
@@ -94,7 +98,24 @@ pub fn off(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step
         _ if vm.task_state.is_none() && vm.observed.as_ref().is_some_and(|seen| is_over(&seen.state)) => {
             Step::Nothing
         }
-        _ => report(on, vm, epoch, vm.power.run, ObservedState::Stopped),
+        _ => match report(on, vm, epoch, vm.power.run, ObservedState::Stopped) {
+            // The record would keep the reason of the pause, which promises a resume.
+            Step::Report(report) if vm.status == VmStatus::Paused && vm.fault.is_some() => {
+                let note = Some("the guest was frozen by a pause when it was stopped".to_owned());
+                Step::Report(Report { note, ..report })
+            }
+            step => step,
+        },
+    }
+}
+
+/// Reports the VM as paused, with the reason as its fault, unless the record already has both.
+fn report_frozen(on: Standing, vm: &Vm, epoch: Epoch, run: u64, reason: &str) -> Step {
+    let (state, note) = (ObservedState::Paused, limits::clip(reason));
+    let has_reason = vm.fault.as_ref().is_some_and(|fault| fault.message == note);
+    match report(on, vm, epoch, run, state.clone()) {
+        Step::Nothing if has_reason => Step::Nothing,
+        _ => Step::Report(Report { epoch, run, state, armed_for: None, note: Some(note) }),
     }
 }
 

@@ -15,6 +15,7 @@ use holm_model::image::ImageKind;
 use holm_model::node::HypervisorKind;
 use holm_model::{Epoch, State as Model, VmId};
 use holm_vmm::disk_snapshot::{self, Error, Progress, Snapshot};
+use holm_vmm::hypervisor;
 use holm_vmm::packed_disk::Packer;
 use tokio::sync::mpsc;
 use utoipa_axum::router::OpenApiRouter;
@@ -197,6 +198,10 @@ impl Backup {
 fn refused(error: &Error) -> Stop {
     let hint = match error {
         Error::Unknown(_) | Error::Changed | Error::Moved => Some("try again"),
+        Error::Pause(hypervisor::Error::PauseFailed(_)) => Some(
+            "the guest may be frozen until its disks respond, and Holm then resumes it. Check the storage of its \
+             disk and volumes, and try again when `holm vm show NAME` reports ACTIVE",
+        ),
         Error::Pause(_) => Some("a VM that is off needs no pause: `holm vm stop NAME`"),
         Error::NoSpace(_) => {
             Some("a VM that is off needs no copy, and neither does one whose disk is on XFS or btrfs")

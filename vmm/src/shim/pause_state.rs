@@ -1,0 +1,274 @@
+//! The steps of one pause, without I/O: an event goes in, and the effects for the shim to perform come out.
+//!
+//! ```text
+//! Idle ──► Pausing ── succeeded ──► Held ── client gone, time over, stop ──► Resuming ── succeeded ──► Idle
+//!           ▲   │ failed                                                      ▲   │ failed
+//!           │   ▼                                                             │   ▼
+//!          Waiting                                                           Waiting
+//! ```
+//!
+//! Cloud Hypervisor parks the vCPUs first and then drains the disks, for at most 30 s each. If a step fails, it rolls
+//! nothing back, still reports `Running`, and therefore refuses `vm.resume`. The only way to make the guest run again is
+//! to repeat `vm.pause` until it succeeds. A pause without a client is resumed as soon as it has succeeded.
+
+use std::time::{Duration, Instant};
+
+use crate::vm_state::Input;
+use crate::vmm_process::client::Call;
+
+/// Time between a failed call and its repetition.
+pub const RETRY_PERIOD: Duration = Duration::from_secs(1);
+
+/// An action for the shim to perform.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Effect {
+    Call(Call),
+    /// Gives this input to the table of phases.
+    Phase(Input),
+    /// Sends the status to a client. Without an error, the guest is now paused for that client.
+    Answer {
+        client: u64,
+        error: Option<String>,
+    },
+    /// Sends the status to all watching clients.
+    Publish,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Step {
+    #[default]
+    Idle,
+    Pausing,
+    Held,
+    Resuming,
+    /// `call` failed and is repeated at `until`.
+    Waiting {
+        call: Call,
+        until: Instant,
+    },
+}
+
+/// The client that requested the pause.
+#[derive(Debug)]
+struct Holder {
+    client: u64,
+    until: Instant,
+}
+
+#[derive(Debug, Default)]
+pub struct PauseState {
+    step: Step,
+    holder: Option<Holder>,
+    failure: Option<String>,
+}
+
+impl PauseState {
+    /// Whether no pause is in progress. Only then may another begin: a late response must not count for a later client.
+    pub fn is_idle(&self) -> bool {
+        self.step == Step::Idle
+    }
+
+    /// Whether the guest is paused for a client.
+    pub fn is_held(&self) -> bool {
+        self.step == Step::Held
+    }
+
+    /// Whether a `vm.pause` has not been answered yet.
+    pub fn is_pausing(&self) -> bool {
+        self.step == Step::Pausing
+    }
+
+    pub fn client(&self) -> Option<u64> {
+        self.holder.as_ref().map(|holder| holder.client)
+    }
+
+    /// The latest failed call, until the guest runs again.
+    pub fn failure(&self) -> Option<&str> {
+        self.failure.as_deref()
+    }
+
+    /// The time at which [`tick`](Self::tick) has work to do.
+    pub fn deadline(&self) -> Option<Instant> {
+        match &self.step {
+            Step::Waiting { until, .. } => Some(*until),
+            _ => self.holder.as_ref().map(|holder| holder.until),
+        }
+    }
+
+    /// Begins a pause that `client` may hold until `until`. The state must be idle.
+    pub fn begin(&mut self, client: u64, until: Instant) -> Vec<Effect> {
+        self.holder = Some(Holder { client, until });
+        vec![self.send(Call::Pause)]
+    }
+
+    /// Takes the response to `vm.pause` or `vm.resume`.
+    pub fn answered(&mut self, call: Call, error: Option<String>, now: Instant) -> Vec<Effect> {
+        match (&self.step, error) {
+            (Step::Pausing, None) => {
+                self.step = Step::Held;
+                let next = match self.client() {
+                    Some(client) => Effect::Answer { client, error: None },
+                    None => self.send(Call::Resume),
+                };
+                vec![Effect::Phase(Input::Paused), next]
+            }
+            (Step::Resuming, None) => self.resumed(),
+            (Step::Pausing | Step::Resuming, Some(error)) => {
+                let failure = format!("{}: {error}", call.name());
+                self.failure = Some(failure.clone());
+                self.step = Step::Waiting { call, until: now + RETRY_PERIOD };
+                let mut effects = vec![Effect::Phase(Input::Paused), Effect::Publish];
+                effects.extend(self.dismiss(&failure));
+                // If only the connection broke, the call may have taken effect, and its repetition would always fail.
+                effects.push(Effect::Call(Call::Info));
+                effects
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Takes the state `Running` from `vm.info`.
+    pub fn reported_running(&mut self) -> Vec<Effect> {
+        match self.step {
+            // The vCPUs may be parked although this is the reported state.
+            Step::Pausing | Step::Waiting { call: Call::Pause, .. } => Vec::new(),
+            // In `Held`, the guest reset itself just before it was paused.
+            Step::Held | Step::Waiting { .. } => self.resumed(),
+            Step::Idle | Step::Resuming => vec![Effect::Phase(Input::Resumed)],
+        }
+    }
+
+    /// Takes the state `Paused` from `vm.info`.
+    pub fn reported_paused(&mut self) -> Vec<Effect> {
+        let mut effects = vec![Effect::Phase(Input::Paused)];
+        if matches!(self.step, Step::Waiting { call: Call::Pause, .. }) {
+            effects.push(self.send(Call::Resume));
+        }
+        effects
+    }
+
+    /// Ends the client's hold. A `vm.pause` that is in progress cannot be cancelled, so the resume follows its success.
+    pub fn release(&mut self, reason: &str) -> Vec<Effect> {
+        let mut effects = Vec::from_iter(self.dismiss(reason));
+        if self.is_held() {
+            effects.push(self.send(Call::Resume));
+        }
+        effects
+    }
+
+    /// Gives up the pause, because the VMM is being ended.
+    pub fn abandon(&mut self) -> Vec<Effect> {
+        let effects = Vec::from_iter(self.dismiss("the VM is being stopped"));
+        *self = Self::default();
+        effects
+    }
+
+    /// Repeats a failed call, or ends a hold whose time is over.
+    pub fn tick(&mut self, now: Instant) -> Vec<Effect> {
+        if self.deadline().is_none_or(|at| now < at) {
+            return Vec::new();
+        }
+        match &self.step {
+            Step::Waiting { call, .. } => vec![self.send(call.clone())],
+            Step::Pausing => self.release("vm.pause: no response within the time limit of the pause"),
+            _ => self.release("the time limit of the pause is over"),
+        }
+    }
+
+    fn send(&mut self, call: Call) -> Effect {
+        self.step = if call == Call::Pause { Step::Pausing } else { Step::Resuming };
+        Effect::Call(call)
+    }
+
+    fn dismiss(&mut self, reason: &str) -> Option<Effect> {
+        let Holder { client, .. } = self.holder.take()?;
+        Some(Effect::Answer { client, error: Some(reason.to_owned()) })
+    }
+
+    fn resumed(&mut self) -> Vec<Effect> {
+        let mut effects = Vec::from_iter(self.dismiss("the guest runs again"));
+        *self = Self::default();
+        effects.push(Effect::Phase(Input::Resumed));
+        effects
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMIT: Duration = Duration::from_secs(60);
+    const DRAIN: &str = "timed out draining block requests";
+
+    fn pausing() -> (PauseState, Instant) {
+        let (mut state, now) = (PauseState::default(), Instant::now());
+        assert_eq!(state.begin(1, now + LIMIT), [Effect::Call(Call::Pause)]);
+        (state, now)
+    }
+
+    fn refusal(text: &str) -> Effect {
+        Effect::Answer { client: 1, error: Some(text.to_owned()) }
+    }
+
+    #[test]
+    fn failed_pause_is_repeated_until_it_succeeds_and_then_resumed() {
+        let (mut state, mut now) = pausing();
+        for attempt in 0..3 {
+            let effects = state.answered(Call::Pause, Some(DRAIN.into()), now);
+            assert!(effects.contains(&Effect::Phase(Input::Paused)));
+            assert_eq!(
+                effects.contains(&refusal("vm.pause: timed out draining block requests")),
+                attempt == 0
+            );
+            assert_eq!(state.reported_running(), [], "the vCPUs are parked");
+            assert_eq!(state.tick(now), []);
+            now += RETRY_PERIOD;
+            assert_eq!(state.tick(now), [Effect::Call(Call::Pause)]);
+            assert_eq!(state.failure(), Some("vm.pause: timed out draining block requests"));
+        }
+        let effects = state.answered(Call::Pause, None, now);
+        assert_eq!(effects, [Effect::Phase(Input::Paused), Effect::Call(Call::Resume)]);
+        assert_eq!(state.answered(Call::Resume, None, now), [Effect::Phase(Input::Resumed)]);
+        assert_eq!((state.is_idle(), state.failure(), state.deadline()), (true, None, None));
+    }
+
+    #[test]
+    fn late_success_is_resumed_and_reaches_no_client() {
+        let (mut state, now) = pausing();
+        let late = refusal("vm.pause: no response within the time limit of the pause");
+        assert_eq!(state.tick(now + LIMIT), [late]);
+        assert!(!state.is_idle(), "a second client is refused");
+        let effects = state.answered(Call::Pause, None, now + LIMIT);
+        assert_eq!(effects, [Effect::Phase(Input::Paused), Effect::Call(Call::Resume)]);
+    }
+
+    #[test]
+    fn call_that_took_effect_before_its_connection_broke_is_not_repeated() {
+        let (mut state, now) = pausing();
+        assert!(state.answered(Call::Pause, Some("broke".into()), now).contains(&Effect::Call(Call::Info)));
+        assert_eq!(state.reported_paused(), [Effect::Phase(Input::Paused), Effect::Call(Call::Resume)]);
+        state.answered(Call::Resume, Some("broke".into()), now);
+        assert_eq!(state.reported_running(), [Effect::Phase(Input::Resumed)]);
+        assert!(state.is_idle());
+    }
+
+    #[test]
+    fn failed_resume_is_repeated() {
+        let (mut state, now) = pausing();
+        state.answered(Call::Pause, None, now);
+        assert_eq!(state.release("gone"), [refusal("gone"), Effect::Call(Call::Resume)]);
+        state.answered(Call::Resume, Some("busy".into()), now);
+        assert_eq!(state.reported_paused(), [Effect::Phase(Input::Paused)]);
+        assert_eq!(state.tick(now + RETRY_PERIOD), [Effect::Call(Call::Resume)]);
+    }
+
+    #[test]
+    fn client_is_notified_when_a_reset_ends_its_pause() {
+        let (mut state, now) = pausing();
+        state.answered(Call::Pause, None, now);
+        assert_eq!(
+            state.reported_running(),
+            [refusal("the guest runs again"), Effect::Phase(Input::Resumed)]
+        );
+    }
+}
