@@ -3,13 +3,14 @@
 //! ```text
 //! file system clones files (XFS, btrfs) ─► clone: writes of the guest wait for it, some milliseconds
 //! VM is off                             ─► the disk itself, which must not change until it is read
-//! else ─► copy while the guest runs ─► pause ─► read again, copy what changed ─► the guest runs on
+//! else ─► copy and sync while the guest runs ─► estimate the pause ─► pause ─► copy the changes ─► resume
 //! ```
 //!
 //! Clone and copy have no name: the kernel frees them when they are closed, however this process ends. The pause ends
 //! with this process too, see [`Pause`].
 
 mod copy;
+mod estimate;
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -23,6 +24,7 @@ use holm_model::{Epoch, VmId};
 
 use self::copy::Copy;
 pub use self::copy::Progress;
+use self::estimate::{Decision, Pass};
 use crate::disk_floor::Shortage;
 use crate::hypervisor::{self, Hypervisor, InstanceState, Observation, Pause};
 
@@ -38,7 +40,14 @@ pub enum Error {
     /// The file system cannot clone files, and has no room for a copy.
     #[error("a running VM is copied on its node first, whose file system cannot clone files: {0}")]
     NoSpace(#[from] Shortage),
-    #[error("the guest would be paused for more than {} s", .0.as_secs())]
+    /// Refused before the guest was paused.
+    #[error(
+        "the guest was not paused, because the pause would take about {} s and the limit is {} s",
+        estimate.as_secs() + 1,
+        limit.as_secs()
+    )]
+    WouldTakeTooLong { estimate: Duration, limit: Duration },
+    #[error("the guest was resumed after the limit of {} s, before the copy of its disk was complete", .0.as_secs())]
     TooLong(Duration),
     #[error("the VM was started or stopped while it was copied")]
     Changed,
@@ -73,7 +82,7 @@ impl Snapshot {
 /// `pause_limit` at most. A copy is given up when the caller has dropped its own `progress`.
 ///
 /// # Errors
-/// See [`Error`]. The guest runs on in every case.
+/// See [`Error`]. The guest is resumed in every case, after a failed pause as soon as that is possible.
 pub async fn take(
     hypervisor: &dyn Hypervisor,
     vm: VmId,
@@ -118,17 +127,16 @@ async fn copy_live(
     let copied = blocking(move || {
         let dir = path.parent().unwrap_or(&path);
         let mut copy = Copy::new(source, nameless(dir)?, dir, progress)?;
-        copy.update(None)?;
+        prepare(&mut copy, pause_limit)?;
         Ok(copy)
     });
     let mut copy = copied.await?;
     let begin = Instant::now();
     let pause: Pause = hypervisor.pause(vm, pause_limit).await?;
     let updated = blocking(move || {
-        copy.update(Some(begin + pause_limit)).map_err(|error| match error {
-            Error::TooLong(_) => Error::TooLong(pause_limit),
-            other => other,
-        })?;
+        copy.update(
+            |_, _| if begin.elapsed() < pause_limit { Ok(()) } else { Err(Error::TooLong(pause_limit)) },
+        )?;
         Ok(copy)
     });
     let updated = updated.await;
@@ -141,6 +149,25 @@ async fn copy_live(
         return Err(if paused < pause_limit { Error::Changed } else { Error::TooLong(pause_limit) });
     }
     Ok(Snapshot { disk, paused, original: None })
+}
+
+/// Copies and syncs the disk while the guest runs, until the remaining work is expected to fit into a pause of `limit`.
+fn prepare(copy: &mut Copy, limit: Duration) -> Result<(), Error> {
+    let refuse = |estimate| Err(Error::WouldTakeTooLong { estimate, limit });
+    let check = |pass: &Pass, total_bytes| {
+        estimate::already_too_long(pass, total_bytes, limit).map_or(Ok(()), refuse)
+    };
+    let mut number = 1;
+    loop {
+        let pass = copy.update(check)?;
+        let syncing = Instant::now();
+        copy.sync()?;
+        match estimate::decide(number, &pass, syncing.elapsed(), limit) {
+            Decision::Pause => return Ok(()),
+            Decision::Repeat => number += 1,
+            Decision::Refuse(estimate) => return refuse(estimate),
+        }
+    }
 }
 
 /// Clones `source` into a nameless file in `dir`, and says for how long its writers waited; none if the file system

@@ -1,26 +1,41 @@
-//! A copy of a disk that changes while it is read: digests of its pieces tell what changed since the last look.
+//! A copy of a disk that changes while it is read. Digests of its pieces show which ones changed since the last pass.
+//!
+//! Holes are skipped, so the time and memory of a pass depend on the data in the disk and not on its size.
 
+use std::collections::BTreeMap;
 use std::fs::File;
+use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use sha2::{Digest, Sha256};
 
 use super::Error;
+use super::estimate::Pass;
 use crate::disk_floor;
 use crate::disk_image::next_data;
 
-/// Bytes that are compared and copied at a time.
-const PIECE: usize = 1 << 20;
+/// Bytes of the disk whose data is compared and copied together.
+const PIECE: u64 = 1 << 20;
 
-/// Bytes that one look at the disk has read so far, and of how many.
+/// Bytes that the current pass has read so far, and of how many.
 #[derive(Debug, Default)]
 pub struct Progress {
     pub done_bytes: AtomicU64,
     pub total_bytes: AtomicU64,
+}
+
+/// The data in one piece of the disk.
+#[derive(PartialEq, Eq)]
+struct Piece {
+    /// The ranges of the disk that are not holes.
+    ranges: Vec<Range<u64>>,
+    /// The digest of their bytes.
+    digest: [u8; 32],
 }
 
 /// The copy, as far as it is made.
@@ -29,98 +44,189 @@ pub struct Copy {
     target: File,
     dir: PathBuf,
     len: u64,
-    /// Digest of each piece of the target; none for a hole.
-    pieces: Vec<Option<[u8; 32]>>,
+    /// The pieces of the target that have data, by number.
+    pieces: BTreeMap<u64, Piece>,
     progress: Arc<Progress>,
 }
 
 impl Copy {
-    /// An empty copy, for which there is room in `dir`.
+    /// An empty copy, for which there is space in `dir`.
     pub fn new(source: File, target: File, dir: &Path, progress: Arc<Progress>) -> Result<Self, Error> {
-        let meta = source.metadata()?;
-        // `blocks` counts 512 bytes each, whatever the file system's block size is.
-        disk_floor::admit(dir, meta.blocks() * 512)?;
-        progress.total_bytes.store(meta.blocks() * 512, Ordering::Relaxed);
-        let len = meta.len();
+        disk_floor::admit(dir, allocated_bytes(&source)?)?;
+        let len = source.metadata()?.len();
         target.set_len(len)?;
-        let count = usize::try_from(len.div_ceil(PIECE as u64)).map_err(std::io::Error::other)?;
-        Ok(Self { source, target, dir: dir.to_owned(), len, pieces: vec![None; count], progress })
+        Ok(Self { source, target, dir: dir.to_owned(), len, pieces: BTreeMap::new(), progress })
     }
 
-    /// Reads the whole source, and copies the pieces that changed since the last time.
+    /// Reads all data of the source, and copies the pieces that changed since the last pass. After each piece, `check`
+    /// gets the measurements so far and the number of bytes to read in all.
     ///
     /// # Errors
-    /// [`Error::TooLong`] at `deadline`, [`Error::NoSpace`] and [`Error::Io`].
-    pub fn update(&mut self, deadline: Option<Instant>) -> Result<(), Error> {
+    /// The error of `check`, [`Error::NoSpace`] and [`Error::Io`].
+    pub fn update(&mut self, check: impl Fn(&Pass, u64) -> Result<(), Error>) -> Result<Pass, Error> {
+        let (begin, mut pass) = (Instant::now(), Pass::default());
+        let total_bytes = allocated_bytes(&self.source)?;
         self.progress.done_bytes.store(0, Ordering::Relaxed);
-        let mut buffer = vec![0; PIECE];
+        self.progress.total_bytes.store(total_bytes, Ordering::Relaxed);
+        let mut buffer = vec![0; PIECE as usize];
         let mut data = next_data(&self.source, 0, self.len)?;
-        for (number, known) in self.pieces.iter_mut().enumerate() {
-            if deadline.is_some_and(|at| Instant::now() >= at) {
-                return Err(Error::TooLong(Duration::ZERO));
-            }
-            if Arc::strong_count(&self.progress) == 1 {
-                return Err(std::io::Error::other("nobody waits for the copy any more").into());
-            }
-            let at = number as u64 * PIECE as u64;
-            let piece = &mut buffer[..(self.len - at).min(PIECE as u64) as usize];
-            if data.is_some_and(|(_, end)| end <= at) {
-                data = next_data(&self.source, at, self.len)?;
-            }
-            let has_data = data.is_some_and(|(start, _)| start < at + piece.len() as u64);
-            let now = if has_data {
-                self.source.read_exact_at(piece, at)?;
-                self.progress.done_bytes.fetch_add(piece.len() as u64, Ordering::Relaxed);
-                Some(Sha256::digest(&*piece).into())
-            } else {
-                piece.fill(0);
-                None
+        let mut next = 0;
+        loop {
+            // A piece that is now a hole is visited too, in order to erase it from the copy.
+            let copied = self.pieces.range(next..).next().map(|(number, _)| *number);
+            let Some(number) = data.map(|(start, _)| start / PIECE).into_iter().chain(copied).min() else {
+                return Ok(pass);
             };
-            if now != *known {
-                if known.is_none() {
-                    disk_floor::admit(&self.dir, piece.len() as u64)?;
-                }
-                self.target.write_all_at(piece, at)?;
-                *known = now;
+            if Arc::strong_count(&self.progress) == 1 {
+                return Err(io::Error::other("the copy was cancelled").into());
             }
+            let reading = Instant::now();
+            let ranges = self.ranges_before((number + 1) * PIECE, &mut data)?;
+            let piece = self.read(ranges, &mut buffer, &mut pass)?;
+            pass.comparing += reading.elapsed();
+            if self.pieces.get(&number) != Some(&piece) {
+                pass.written_bytes += self.write(number, piece, &buffer)?;
+            }
+            self.progress.done_bytes.store(pass.read_bytes, Ordering::Relaxed);
+            pass.took = begin.elapsed();
+            check(&pass, total_bytes)?;
+            next = number + 1;
         }
-        Ok(())
+    }
+
+    /// Writes the cached data of both files to storage. Otherwise a flush by the guest would wait behind that data, and
+    /// Cloud Hypervisor waits for the guest's requests when it pauses.
+    pub fn sync(&self) -> io::Result<()> {
+        // The source comes last, because the guest keeps writing to it.
+        self.target.sync_data()?;
+        self.source.sync_data()
     }
 
     /// The copy.
     pub fn finish(self) -> File {
         self.target
     }
+
+    /// Collects the source's data ranges before `end`. `data` is the next range that has not been collected.
+    fn ranges_before(&self, end: u64, data: &mut Option<(u64, u64)>) -> io::Result<Vec<Range<u64>>> {
+        let mut ranges = Vec::new();
+        while let Some((start, stop)) = data.filter(|(start, _)| *start < end) {
+            ranges.push(start..stop.min(end));
+            *data = if stop > end { Some((end, stop)) } else { next_data(&self.source, stop, self.len)? };
+        }
+        Ok(ranges)
+    }
+
+    fn read(&self, ranges: Vec<Range<u64>>, buffer: &mut [u8], pass: &mut Pass) -> io::Result<Piece> {
+        let mut digest = Sha256::new();
+        for range in &ranges {
+            let bytes = &mut buffer[within_piece(range)];
+            self.source.read_exact_at(bytes, range.start)?;
+            pass.read_bytes += bytes.len() as u64;
+            let hashing = Instant::now();
+            digest.update(bytes);
+            pass.hashing += hashing.elapsed();
+        }
+        Ok(Piece { ranges, digest: digest.finalize().into() })
+    }
+
+    /// Replaces a piece of the copy with the one in `buffer`. Returns the number of bytes written.
+    fn write(&mut self, number: u64, piece: Piece, buffer: &[u8]) -> Result<u64, Error> {
+        let bytes_in =
+            |ranges: &[Range<u64>]| ranges.iter().map(|range| range.end - range.start).sum::<u64>();
+        let mut written_bytes = bytes_in(&piece.ranges);
+        let before = self.pieces.remove(&number).map(|piece| piece.ranges).unwrap_or_default();
+        if before != piece.ranges {
+            disk_floor::admit(&self.dir, written_bytes)?;
+            for range in &before {
+                self.target.write_all_at(&vec![0; within_piece(range).len()], range.start)?;
+            }
+            written_bytes += bytes_in(&before);
+        }
+        for range in &piece.ranges {
+            self.target.write_all_at(&buffer[within_piece(range)], range.start)?;
+        }
+        if !piece.ranges.is_empty() {
+            self.pieces.insert(number, piece);
+        }
+        Ok(written_bytes)
+    }
+}
+
+/// The position of a range of the disk in the buffer of its piece.
+fn within_piece(range: &Range<u64>) -> Range<usize> {
+    let start = range.start % PIECE;
+    start as usize..(start + range.end - range.start) as usize
+}
+
+fn allocated_bytes(file: &File) -> io::Result<u64> {
+    // `blocks` counts 512 bytes each, whatever the file system's block size is.
+    Ok(file.metadata()?.blocks() * 512)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
+    use nix::fcntl::{FallocateFlags, fallocate};
+
     use super::*;
 
+    fn copy_of_empty_disk(len: u64) -> (Copy, Arc<Progress>) {
+        let file = || tempfile::tempfile().expect("file");
+        let (source, progress) = (file(), Arc::new(Progress::default()));
+        source.set_len(len).expect("length");
+        (Copy::new(source, file(), &std::env::temp_dir(), progress.clone()).expect("space"), progress)
+    }
+
     #[test]
-    fn second_look_copies_what_was_written_and_what_was_discarded_since() {
-        let dir = tempfile::tempdir().expect("directory");
-        let file = || tempfile::tempfile_in(dir.path()).expect("file");
-        let (source, target) = (file(), file());
-        source.set_len(9 * PIECE as u64 + 5).expect("length");
+    fn second_pass_copies_writes_and_discards() {
+        let len = 9 * PIECE + 5;
+        let (mut copy, progress) = copy_of_empty_disk(len);
+        let source = copy.source.try_clone().expect("file");
         source.write_all_at(b"stays", 7).expect("written");
-        source.write_all_at(b"changes", 3 * PIECE as u64).expect("written");
-        let progress = Arc::new(Progress::default());
-        let mut copy = Copy::new(source, target, dir.path(), progress.clone()).expect("room");
-        copy.update(None).expect("copied");
-        copy.source.write_all_at(b"CHANGED", 3 * PIECE as u64).expect("written");
-        copy.source.write_all_at(b"end", 9 * PIECE as u64 + 2).expect("written");
-        copy.source.write_all_at(&[0; 5], 7).expect("written");
-        copy.update(None).expect("copied");
+        source.write_all_at(b"changes", 3 * PIECE).expect("written");
+        source.write_all_at(&vec![1; 3 * PIECE as usize], 5 * PIECE - 9).expect("written");
+        copy.update(|_, _| Ok(())).expect("copied");
+
+        source.write_all_at(b"CHANGED", 3 * PIECE).expect("written");
+        source.write_all_at(b"new", 3 * PIECE + 70_000).expect("written");
+        source.write_all_at(b"end", 9 * PIECE + 2).expect("written");
+        let discard = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+        // One whole piece, and a part of each of its neighbours.
+        fallocate(&source, discard, 6 * PIECE as i64 - 8192, PIECE as i64 + 16_384).expect("discarded");
+        copy.update(|_, _| Ok(())).expect("copied");
         let read = |file: &File| {
-            let mut bytes = vec![0; 9 * PIECE + 5];
+            let mut bytes = vec![0; len as usize];
             file.read_exact_at(&mut bytes, 0).expect("read");
             bytes
         };
-        assert!(read(&copy.source) == read(&copy.target));
-        let late = copy.update(Some(Instant::now()));
-        assert!(matches!(late, Err(Error::TooLong(_))), "{late:?}");
+        assert!(read(&source) == read(&copy.target));
+
+        assert!(matches!(copy.update(|_, _| Err(Error::Changed)), Err(Error::Changed)));
         drop(progress);
-        assert!(matches!(copy.update(None), Err(Error::Io(_))), "its reader is gone");
+        assert!(matches!(copy.update(|_, _| Ok(())), Err(Error::Io(_))), "its reader is gone");
+    }
+
+    #[test]
+    fn work_of_a_pass_depends_on_the_data_and_not_on_the_size() {
+        let work = |len: u64| {
+            let (mut copy, _progress) = copy_of_empty_disk(len);
+            for part in 0..16 {
+                copy.source.write_all_at(&[7; 4096], part * (len / 16)).expect("written");
+            }
+            [(); 2].map(|()| {
+                let pieces = Cell::new(0);
+                let count = |_: &Pass, _| {
+                    pieces.set(pieces.get() + 1);
+                    Ok(())
+                };
+                let pass = copy.update(count).expect("copied");
+                (pieces.get(), pass.read_bytes, pass.written_bytes)
+            })
+        };
+        let [first, second] = work(2000 << 30);
+        assert_eq!([first, second], work(1 << 30));
+        assert_eq!((first.0, second.0, second.2), (16, 16, 0));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use holm_vmm::Hypervisor;
@@ -9,7 +10,7 @@ use holm_vmm::disk_snapshot::{self, Progress};
 use holm_vmm::hypervisor::{Error, InstanceState};
 use holm_vmm::test_guest::Variant;
 
-use crate::rig::{PATIENCE, Rig, signal};
+use crate::rig::{PATIENCE, Rig, signal, skipped};
 
 const LONG: Duration = Duration::from_secs(3600);
 
@@ -70,6 +71,29 @@ async fn snapshot_of_a_running_guests_disk_leaves_it_running_and_no_file() {
     snapshot.check().expect("a copy does not change");
     assert_eq!(files(), before);
     rig.until(spec.vm, |state| *state == InstanceState::Running).await;
+    rig.driver.stop(spec.vm, holm_model::vm::StopMode::Force).await.expect("stopped");
+}
+
+#[tokio::test]
+async fn snapshot_that_cannot_fit_its_limit_is_refused_before_the_pause() {
+    let Some(rig) = Rig::real("pause estimate").await else { return };
+    let mut spec = rig.spec(Variant::Banner);
+    spec.disk_gib = 200;
+    rig.driver.start(spec.clone()).await.expect("started");
+    let disk = std::fs::OpenOptions::new().write(true).open(rig.driver.root_disk(spec.vm)).expect("disk");
+    disk.write_all_at(&vec![7; 4 << 20], 100 << 30).expect("written");
+    // If the snapshot requested a pause, it would fail with another error, because this one is in the way.
+    let pause = rig.driver.pause(spec.vm, LONG).await.expect("paused");
+    let (limit, progress) = (Duration::from_nanos(1), Arc::new(Progress::default()));
+    let taken = disk_snapshot::take(&rig.driver, spec.vm, spec.epoch, limit, Arc::clone(&progress)).await;
+    match taken {
+        Ok(_) => skipped("pause estimate", "this file system clones files and needs no pause"),
+        Err(disk_snapshot::Error::WouldTakeTooLong { .. }) => {
+            assert!(progress.done_bytes.load(Ordering::Relaxed) <= 1 << 20, "refused after the first piece");
+        }
+        Err(other) => panic!("{other}"),
+    }
+    drop(pause);
     rig.driver.stop(spec.vm, holm_model::vm::StopMode::Force).await.expect("stopped");
 }
 

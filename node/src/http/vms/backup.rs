@@ -206,7 +206,7 @@ fn refused(error: &Error) -> Stop {
         Error::NoSpace(_) => {
             Some("a VM that is off needs no copy, and neither does one whose disk is on XFS or btrfs")
         }
-        Error::TooLong(_) => {
+        Error::WouldTakeTooLong { .. } | Error::TooLong(_) => {
             Some("allow more with --max-pause, stop the VM first, or keep the disks of VMs on XFS or btrfs")
         }
         Error::Io(_) => None,
