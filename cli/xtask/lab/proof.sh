@@ -41,7 +41,12 @@ until_so() {
 # Makes this host the only node of a cluster.
 start_node() {
     run holmd init --cluster lab --name host1
-    holmd run >/lab/out/holmd.log 2>&1 &
+    run_daemon
+}
+
+# Starts holmd in the background. Its process id is then in `$!`.
+run_daemon() {
+    holmd run >>/lab/out/holmd.log 2>&1 &
     until_so 300 "holmd answers" holm node list
 }
 

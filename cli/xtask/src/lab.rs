@@ -25,11 +25,11 @@ const WITHOUT_HOLM: &str = "hypervisor";
 
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// The script to run as root in the emulated host: `cloud-image`, `vlan`, `systemd`, `package`, `old-kernel`, `hypervisor`, or
-    /// a bash script of yours.
+    /// The script to run as root in the emulated host: `cloud-image`, `failed-pause`, `vlan`, `systemd`, `package`,
+    /// `old-kernel`, `hypervisor`, or a bash script of yours.
     ///
-    /// `cloud-image` imports Debian's cloud image into a cluster of one node, and logs in to its VM. `hypervisor` boots
-    /// the same image by Cloud Hypervisor alone, and so tells whether the lab itself works. cli/xtask/lab/README.md
+    /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
+    /// restores it. `hypervisor` boots the same image by Cloud Hypervisor alone, and so tells whether the lab itself works. cli/xtask/lab/README.md
     /// describes the others.
     #[arg(default_value = "cloud-image")]
     script: String,
@@ -148,7 +148,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor a proof of the lab: use cloud-image, hypervisor, old-kernel, package, systemd, vlan"
+            "hypervisr is neither a file nor a proof of the lab: use cloud-image, failed-pause, hypervisor, old-kernel, package, systemd, vlan"
         );
     }
 }

@@ -1,8 +1,8 @@
 //! The emulated host: QEMU, started from the files in the store, with one folder shared between inside and outside.
 //!
 //! The folder holds the files that `cli/xtask/lab/start` expects there: `script`, `arguments`, programs in `bin`,
-//! `files`; the functions of all proofs in `proof.sh`, and the systemd units of a node in `units`. The script leaves
-//! its `log`, its `exit-code` and its `out` there. Changes to the host's disk are dropped at the end.
+//! `files`; the functions of all proofs in `proof.sh`, the guest `disk-writer.elf`, and the systemd units of a node in
+//! `units`. The script leaves its `log`, its `exit-code` and its `out` there. Changes to the host's disk are dropped at the end.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -58,6 +58,10 @@ pub fn run(job: &Job, host: &Path, images: &Path, memory_mib: u32, scratch: &Pat
     process::show(
         cc.args(["-O2", "-shared", "-fPIC", "-o"]).arg(&slow_clock).arg(scripts().join("slowclock.c")),
     )?;
+
+    let mut cc = Command::new("cc");
+    cc.args(["-nostdlib", "-static", "-Wl,-Ttext-segment=0x200000,--build-id=none", "-o"]);
+    process::show(cc.arg(shared.join("disk-writer.elf")).arg(scripts().join("disk-writer.S")))?;
 
     let console = scratch.path().join("console");
     let mut command = qemu(host, &shared, images, &console, memory_mib);
