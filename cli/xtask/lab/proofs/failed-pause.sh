@@ -45,7 +45,8 @@ until_so 120 "the guest writes" counts_beyond 0
 run fsfreeze --freeze /mnt/storage
 ! run holm vm backup writer --to /root/backups --max-pause 5m || fail "the backup succeeded"
 until_so 120 "the failure is reported" has_reason "timed out draining block requests"
-run holm vm list
+run holm vm list | tee /root/list
+grep -q '^writer is paused: .*timed out draining' /root/list || fail "the list does not give the reason"
 run holm vm show writer | grep -E '^(\$|Status|Reason|Observed)'
 same "status" "$(holm vm show writer -o json | jq -r .status)" PAUSED
 
