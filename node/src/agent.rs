@@ -16,6 +16,7 @@ pub mod node_report;
 pub mod orphans;
 pub mod peer_addresses;
 pub mod plan;
+mod recovery_survey;
 pub mod report;
 mod start;
 pub mod start_order;

@@ -75,13 +75,24 @@ fn restore(file: &Path, passphrase: Option<&Path>, data_dir: &Path, config: &Con
     let name = state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default();
     let before: Vec<_> = state.nodes.values().map(|node| node.name.clone()).collect();
     let revision = state.revision;
+    let admit = match state.access.authority {
+        Some(_) => "`holm node token create`".to_owned(),
+        None => format!("`holmd join --seed {peer_addr}` on each"),
+    };
+    let images = match state.images.is_empty() {
+        true => "",
+        false => {
+            "\nImages are not in the backup: import the same files under the same names with `holm image import`."
+        }
+    };
     holm_raft::restore_cluster(node, state, &format!("the backup of {taken_at}"))?;
     say(&format!(
         "Cluster `{name}` is restored as of {taken_at} (revision {revision}), with node `{}`.\nNext: {}\nThen add other machines \
-         as new nodes: `holm node token create`.\nThe nodes of before ({}) and their VMs stay in the records, and nothing of them \
+         as new nodes: {admit}.{images}\nThe nodes of before ({}) and their VMs stay in the records, and nothing of them \
          starts elsewhere by itself. For each of these machines:\n  it still runs: `holmd recover --follow {peer_addr}` on it brings it \
          back with its VMs\n  it is off for good: `holm node remove NODE --confirm-node-off`, then `holm vm start VM` makes each VM anew \
-         from its image\n  it was stolen: remove it, then `holm access rotate` makes its keys worthless",
+         from its image\n  it was stolen: remove it, then `holm access rotate` makes its keys worthless\nNo VM starts elsewhere until every one of \
+         these machines is back or removed. `holm check` lists the remaining steps.",
         config.name,
         run_command(data_dir),
         before.join(", ")

@@ -18,6 +18,7 @@ use crate::config::Config;
 
 /// Longest wait for the daemon to carry out a plan. A service manager may first have to start it again.
 const PATIENCE: Duration = Duration::from_secs(60);
+const SOCKET_WAIT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(200);
 /// How often the daemon looks for a plan.
 const LOOK: Duration = Duration::from_millis(500);
@@ -114,6 +115,7 @@ async fn finish(data_dir: &Path, addr: &str, generation: Generation) -> Result<(
     while begun.elapsed() < PATIENCE {
         let own = survey(data_dir, addr).await.ok().flatten().map(|found| found.own.generation);
         if own == Some(generation) {
+            await_socket(data_dir).await?;
             say("Done.");
             return Ok(());
         }
@@ -125,6 +127,16 @@ async fn finish(data_dir: &Path, addr: &str, generation: Generation) -> Result<(
         }
         None => bail!("the daemon does not answer at {addr} yet; its log says why (`journalctl -u holmd`)"),
     }
+}
+
+/// Waits until `holm` can reach the restarted daemon, which opens its socket shortly after its peer service. A daemon that was
+/// started with `--run-dir` has the socket elsewhere, so the wait is short.
+async fn await_socket(data_dir: &Path) -> Result<()> {
+    let (socket, begun) = (Config::read(data_dir)?.run_dir.join("api.sock"), Instant::now());
+    while tokio::net::UnixStream::connect(&socket).await.is_err() && begun.elapsed() < SOCKET_WAIT {
+        tokio::time::sleep(PAUSE).await;
+    }
+    Ok(())
 }
 
 /// Writes the commands that are to be typed.
@@ -304,7 +316,8 @@ fn after(found: &Findings, missing: &[Member]) -> String {
     let _ = writeln!(
         text,
         "The records of {lost} stay, with their VMs. On a machine that comes back, run `holmd recover --follow`. For each \
-         that is gone for good: `holm node remove NAME --confirm-node-off`."
+         that is gone for good: `holm node remove NAME --confirm-node-off`. Then `holm vm start VM` starts each of its VMs \
+         on another node, with a new disk. `holm check` lists the remaining steps."
     );
     text.trim_end().to_owned()
 }

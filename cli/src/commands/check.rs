@@ -4,6 +4,7 @@
 mod failover;
 pub mod gather;
 mod judge;
+mod recovery;
 
 use std::time::{Duration, Instant};
 

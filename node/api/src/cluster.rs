@@ -35,7 +35,27 @@ pub struct Cluster {
     /// Announced network work, if there is any.
     #[serde(default)]
     pub freeze: Option<Freeze>,
+    /// Present if the cluster was ever recovered from quorum loss or restored from a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<ClusterRecovery>,
     pub revision: u64,
+}
+
+/// The nodes and VMs that still need attention after a recovery.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ClusterRecovery {
+    /// Nodes that have not reported their VMs since changes were lost.
+    pub unreported_nodes: Vec<UnreportedNode>,
+    /// VMs that have no node, or whose node is down, and that cannot start because they may run elsewhere.
+    pub blocked_vms: Vec<Uuid>,
+}
+
+/// A node whose report the cluster needs before it starts VMs on other nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UnreportedNode {
+    pub node: String,
+    /// The next step, in words.
+    pub advice: String,
 }
 
 /// A version to which the cluster can be raised.

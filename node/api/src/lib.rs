@@ -47,7 +47,7 @@ pub use audit::{AuditLog, AuditQuery, AuditRecord, Unanswered};
 pub use backup::{BackupImage, BackupNews, BackupPart, BackupParts, VmBackup};
 pub use candidates::{AllocationCandidates, Candidate, ClassSummary, ProviderSummary};
 pub use cell::{Cell, CellMove, CellVerdict, JoinTop, MoveVm, PatchCell, Top, ZoneRoom};
-pub use cluster::{Checkpoint, Cluster, Laggard, Member, Role, Upgrade};
+pub use cluster::{Checkpoint, Cluster, ClusterRecovery, Laggard, Member, Role, UnreportedNode, Upgrade};
 pub use deleted::Deleted;
 pub use drain::{BeginMaintenance, DrainNode, DrainProgress, LeftVm, NextForVm};
 pub use event::{Event, EventKind};

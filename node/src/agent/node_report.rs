@@ -11,7 +11,7 @@ use holm_model::host_devices::Offer;
 use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
-use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision};
+use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId};
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
 use holm_vmm::host;
 use tokio_util::sync::CancellationToken;
@@ -20,6 +20,7 @@ use super::host_facts::{self, Cpu};
 use super::host_parts::{Found, SetApart};
 use super::host_topology::Topology;
 use super::load;
+use super::recovery_survey::RecoverySurvey;
 use super::report::propose_after;
 use crate::app::Shared;
 use crate::clock;
@@ -30,6 +31,8 @@ use crate::health::{self, Facts, HostProbe, ProbePaths};
 const PERIOD: Duration = Duration::from_secs(10);
 /// Pause before a report that was not accepted is tried again.
 const RETRY: Duration = Duration::from_millis(500);
+/// Longest pause after a report whose list of orphans was provisional.
+const RESURVEY: Duration = Duration::from_secs(2);
 /// Pause before a node without a lease repeats a report that the cluster already has.
 const ANEW: Duration = Duration::from_secs(20);
 /// Disk space kept for the log and other files of the daemon.
@@ -59,9 +62,16 @@ pub async fn run(app: Shared, here: Here, stop: CancellationToken) {
     let mut last: Option<NodeReport> = None;
     let mut told: Option<Instant> = None;
     let mut probe = HostProbe::new(here.places.clone());
+    let mut survey = RecoverySurvey::new(&app);
     loop {
+        let Some(orphans) = survey.orphans(&app).await else {
+            tokio::select! {
+                () = stop.cancelled() => return,
+                () = tokio::time::sleep(PERIOD) => continue,
+            }
+        };
         let facts = app.hypervisor.facts().await;
-        let report = next_report(&app, &here, &mut probe, facts, last.as_ref()).await;
+        let report = next_report(&app, &here, &mut probe, facts, orphans, last.as_ref()).await;
         // A node that gets no lease may have missed that another host reports as this node: its own report reveals it.
         let refused = app.lease.live().is_none() && told.is_none_or(|at| at.elapsed() >= ANEW);
         let pause = if known(&app, &here, &report) && !refused {
@@ -104,6 +114,7 @@ pub async fn run(app: Shared, here: Here, stop: CancellationToken) {
         } else {
             RETRY
         };
+        let pause = if survey.is_complete() { pause } else { pause.min(RESURVEY) };
         tokio::select! {
             () = stop.cancelled() => return,
             () = tokio::time::sleep(pause) => {}
@@ -128,6 +139,8 @@ fn known(app: &Shared, here: &Here, report: &NodeReport) -> bool {
     let published = app.raft.state();
     published.state.nodes.get(&app.raft.node_id()).is_some_and(|node| {
         node.report.as_ref() == Some(report)
+            // After a recovery the cluster waits for a new report, even if nothing has changed on this host.
+            && !published.state.awaits_report_of(node.id)
             && node.peer_addr == here.peer_addr
             && node.api_addr == here.api_addr
             // One more report shows that this host is now the only one.
@@ -140,6 +153,7 @@ async fn next_report(
     here: &Here,
     probe: &mut HostProbe,
     facts: HypervisorFacts,
+    orphans: BTreeMap<VmId, String>,
     last: Option<&NodeReport>,
 ) -> NodeReport {
     let known = app.raft.state();
@@ -186,7 +200,7 @@ async fn next_report(
             true => host_facts::coarse_load(load(), reported_load),
             false => 0,
         },
-        orphans: app.orphans.to_report(),
+        orphans,
     };
     report.clip();
     report

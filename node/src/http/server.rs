@@ -15,6 +15,7 @@ pub mod project;
 pub mod proxy;
 pub mod read;
 pub mod record;
+pub mod recovery;
 pub mod rights;
 pub mod session;
 pub mod traffic;

@@ -57,3 +57,55 @@ async fn cluster_is_restored_on_new_hardware_from_its_backup_alone() {
     assert_eq!(nodes["items"].as_array().map(Vec::len), Some(2), "{nodes}");
     new.post("/v1/vms", json!({"name": "later", "flavor": "tiny", "image": "guest"})).await.expect(202);
 }
+
+#[tokio::test]
+async fn restored_cluster_shows_dead_nodes_as_down_and_accepts_the_documented_steps() {
+    let dir = tempfile::tempdir().expect("a directory can be made");
+    let first = Daemon::first().await;
+    let second = Daemon::joined("n2", &first).await;
+    first.make_guest().await;
+    first
+        .post("/v1/vms", json!({"name": "web", "flavor": "tiny", "image": "guest", "node": "n1"}))
+        .await
+        .expect(202);
+    let web = first.until_status("web", "ACTIVE").await;
+    let [backup, passphrase] = save(&first, dir.path()).await;
+    drop((first, second));
+
+    let new = Daemon::restored("new", &backup, &passphrase).await;
+    let nodes = new.get("/v1/nodes").await.json["items"].clone();
+    assert_eq!(json!([nodes[0]["up"], nodes[1]["up"], nodes[2]["up"]]), json!([false, false, true]));
+    let kernel = holm_vmm::test_guest::elf(holm_vmm::test_guest::Variant::Banner);
+    let imported =
+        new.send(hyper::Method::POST, "/v1/images?name=guest&kind=kernel", &[], kernel.into()).await;
+    assert!(imported.status.is_success(), "{}", imported.json);
+    new.delete("/v1/nodes/n1?confirm_node_off=true").await.expect(202);
+
+    let refusal = new.post("/v1/vms/web/start", json!({})).await.expect(409).json["detail"].to_string();
+    assert!(refusal.contains("`holm node remove n2 --confirm-node-off`"), "{refusal}");
+    assert_eq!(new.get("/v1/cluster").await.json["recovery"]["blocked_vms"], json!([web["id"]]));
+    new.delete("/v1/nodes/n2?confirm_node_off=true").await.expect(202);
+    new.post("/v1/vms/web/start", json!({})).await.expect(202);
+    assert_eq!(new.until_status("web", "ACTIVE").await["node"], "new");
+}
+
+#[tokio::test]
+async fn first_report_of_a_returning_node_names_the_vm_that_a_lost_change_started_there() {
+    let dir = tempfile::tempdir().expect("a directory can be made");
+    let mut old = Daemon::first().await;
+    old.make_guest().await;
+    let [backup, passphrase] = save(&old, dir.path()).await;
+    old.post("/v1/vms", json!({"name": "later", "flavor": "tiny", "image": "guest"})).await.expect(202);
+    let later = old.until_status("later", "ACTIVE").await;
+    let new = Daemon::restored("new", &backup, &passphrase).await;
+
+    let mut follow = old.command_for(&old.data_dir(), &["recover", "--follow", &new.peer]);
+    let followed = tokio::task::spawn_blocking(move || follow.output());
+    let reported = async |new: &Daemon| {
+        (new.get("/v1/cluster").await.json["recovery"]["unreported_nodes"] == json!([])).then_some(())
+    };
+    new.until("the old node has reported", reported).await;
+    let orphans = new.get("/v1/nodes/n1").await.json["orphans"].to_string();
+    assert!(orphans.contains(later["id"].as_str().expect("an id")), "{orphans}");
+    assert!(followed.await.expect("it ends").expect("holmd can be run").status.success());
+}

@@ -149,3 +149,33 @@ async fn one_of_two_nodes_goes_on_alone_and_the_other_follows_when_it_returns() 
     second.until_status("there", "ACTIVE").await;
     assert_eq!(run_of(&second, "here").await, before);
 }
+
+#[tokio::test]
+async fn vms_of_dead_nodes_start_on_a_survivor_whose_report_is_unchanged() {
+    let mut nodes = Daemon::three().await;
+    make_vm(&nodes[0], "evacuated", "n1").await;
+    make_vm(&nodes[0], "started", "n2").await;
+    let mut survivor = nodes.pop().expect("three nodes");
+    // A VM on the survivor proves that it has the image.
+    make_vm(&survivor, "here", "n3").await;
+    // After one restart, further restarts do not change the node's report.
+    survivor.stop();
+    let mut survivor = survivor.again().await;
+    survivor.until_status("started", "ACTIVE").await;
+    nodes.iter_mut().for_each(Daemon::kill);
+    let off = ["--confirm-node-off", "n1", "--confirm-node-off", "n2"];
+    let (done, said) = recover_until(std::slice::from_mut(&mut survivor), &off, "opens generation 2").await;
+    assert!(done, "{said}");
+    assert_eq!(survivor.get("/v1/nodes/n1").await.json["up"], false);
+
+    let reported = async |node: &Daemon| {
+        (node.get("/v1/cluster").await.json["recovery"]["unreported_nodes"] == json!([])).then_some(())
+    };
+    survivor.until("the survivor has reported", reported).await;
+    survivor.post("/v1/vms/evacuated/evacuate", json!({"confirm_node_off": true})).await.expect(202);
+    survivor.delete("/v1/nodes/n2?confirm_node_off=true").await.expect(202);
+    survivor.post("/v1/vms/started/start", json!({})).await.expect(202);
+    for vm in ["evacuated", "started"] {
+        assert_eq!(survivor.until_status(vm, "ACTIVE").await["node"], "n3");
+    }
+}

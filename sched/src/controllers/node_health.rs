@@ -28,7 +28,9 @@ impl Controller for NodeHealth {
         let mut commands = Vec::new();
         for node in state.nodes.values() {
             let Some(silent_ms) = facts.silent_ms.get(&node.id) else { continue };
-            let up = if node.up { *silent_ms <= DOWN_AFTER_MS } else { *silent_ms < UP_BELOW_MS };
+            // Silence is counted from the beginning of the leadership, so a short silence does not prove that a node is alive.
+            let is_heard = *silent_ms < UP_BELOW_MS && !facts.unheard.contains(&node.id);
+            let up = if node.up { *silent_ms <= DOWN_AFTER_MS } else { is_heard };
             if up != node.up && (!up || node.report.is_some()) {
                 commands.push(Command::SetNodeUp(SetNodeUp {
                     leadership: leadership.revision,

@@ -40,6 +40,15 @@ fn a_silent_node_goes_down_and_a_heard_one_comes_up_with_a_gap_between() {
 }
 
 #[test]
+fn new_leader_keeps_a_dead_node_down() {
+    let mut cluster = Cluster::of(&[MEDIUM; 2]);
+    cluster.set_up(2, false);
+    let silent_ms = [(NodeId(1), 0), (NodeId(2), 10)].into();
+    let facts = Facts { now: cluster.now, silent_ms, unheard: [NodeId(2)].into(), ..Facts::default() };
+    assert_eq!(NodeHealth.decide(&cluster.state, &facts), []);
+}
+
+#[test]
 fn a_node_not_watched_yet_is_not_judged() {
     let cluster = Cluster::of(&[MEDIUM; 2]);
     assert_eq!(decide(&cluster, &[(1, 0)]), []);

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use holm_api::{
-    AccessMode, AccessStatus, Cell, Checkpoint, Cluster, ClusterPolicy, Code, Health, ListQuery, Node,
-    ReadQuery, SchedulerPolicy, Timestamp, Vm, VmListQuery,
+    AccessMode, AccessStatus, Cell, Checkpoint, Cluster, ClusterPolicy, ClusterRecovery, Code, Health,
+    ListQuery, Node, ReadQuery, SchedulerPolicy, Timestamp, Vm, VmListQuery,
 };
 use tokio::time::sleep;
 
@@ -54,8 +54,17 @@ impl Seen {
     /// Whether a node answers of which the cluster has yet to hear, as in the first second after it was started.
     pub fn awaits_nodes(&self) -> bool {
         let mut nodes = self.nodes.iter().zip(&self.answers);
+        let is_unreported = |node: &Node| {
+            let mut unreported = self.recovery().into_iter().flat_map(|recovery| &recovery.unreported_nodes);
+            node.hypervisor.is_none() || unreported.any(|unreported| unreported.node == node.name)
+        };
         self.quorum.is_ok()
-            && nodes.any(|(node, (_, answer))| answer.is_ok() && (!node.up || node.hypervisor.is_none()))
+            && nodes.any(|(node, (_, answer))| answer.is_ok() && (!node.up || is_unreported(node)))
+    }
+
+    /// None if the cluster was never recovered, or runs an older release.
+    pub fn recovery(&self) -> Option<&ClusterRecovery> {
+        self.cluster.as_ref()?.recovery.as_ref()
     }
 }
 

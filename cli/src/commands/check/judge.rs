@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_api::{AccessMode, Health, HypervisorKind, Node, Role, Vm, VmStatus};
 
 use super::gather::Seen;
-use super::{Finding, Level, failover};
+use super::{Finding, Level, failover, recovery};
 use crate::output::record::cluster::upgrade_state;
 use crate::output::record::node_limits;
 use crate::output::record::vm::fits_nowhere;
@@ -31,6 +31,7 @@ pub fn all(seen: &Seen) -> Vec<Finding> {
     findings.extend(conditions(seen));
     findings.extend(limits(seen));
     findings.extend(failover::all(seen));
+    findings.extend(recovery::all(seen));
     findings.extend(vms(seen));
     findings.extend(access(seen));
     findings.extend(cells(seen));

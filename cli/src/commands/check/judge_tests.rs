@@ -67,6 +67,7 @@ fn healthy() -> Seen {
             applied_index: 20,
             last_log_index: 20,
             snapshot_index: 0,
+            recovery: None,
             freeze: None,
             revision: 9,
         }),
@@ -407,4 +408,23 @@ fn check_says_how_nodes_with_new_addresses_find_each_other() {
     let message = quorum(&seen).message;
     assert!(message.contains("`holmd set-address --member NAME=HOST:PORT`"), "{message}");
     assert!(!message.contains("start holmd on"), "{message}");
+}
+
+#[test]
+fn vms_that_wait_for_a_report_after_a_recovery_are_wrong() {
+    let mut seen = healthy();
+    let recovered = |seen: &mut Seen, recovery| seen.cluster.as_mut().unwrap().recovery = Some(recovery);
+    recovered(&mut seen, holm_api::ClusterRecovery::default());
+    assert_eq!(of(&seen, "recovery"), []);
+    seen.vms[0].name = "till".into();
+    let unreported_nodes = vec![holm_api::UnreportedNode { node: "n3".into(), advice: "Start it".into() }];
+    let blocked_vms = vec![seen.vms[0].id];
+    recovered(&mut seen, holm_api::ClusterRecovery { unreported_nodes, blocked_vms });
+    assert_eq!(
+        of(&seen, "recovery"),
+        [
+            (Level::Wrong, "n3 has not reported since the recovery. Start it".into()),
+            (Level::Wrong, "1 VM cannot start until these nodes have reported or are removed: till".into()),
+        ]
+    );
 }

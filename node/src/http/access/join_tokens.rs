@@ -15,6 +15,7 @@ use uuid::Uuid;
 use crate::app::{App, Shared};
 use crate::cells::conduct::fingerprint;
 use crate::http::nodes::records::find;
+use crate::http::server::recovery::await_own_report;
 use crate::http::server::{
     Answer, Basis, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Project, Record,
     Result, View, WriteHeaders, created, node_name, perform, timestamp,
@@ -36,6 +37,7 @@ pub fn routes() -> OpenApiRouter<Shared> {
 async fn create(State(app): State<Shared>, change: Change<CreateJoinToken>) -> Result<Answer<JoinToken>> {
     let Change { body, intent } = change;
     intent.refuse_if_match()?;
+    await_own_report(&app).await;
     let (id, secret) = (JoinTokenId(Uuid::now_v7()), new_secret());
     let command = |state: &Model| {
         if let Some(top) = state.top.as_ref().filter(|_| body.for_cells) {

@@ -2,9 +2,14 @@
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::{Checkpoint, Cluster, Code, Laggard, Member, ReadQuery, Upgrade};
+use holm_api::{
+    Checkpoint, Cluster, ClusterRecovery, Code, Laggard, Member, ReadQuery, UnreportedNode, Upgrade,
+};
 use holm_model::command::RaiseVersion;
+use holm_model::generation::advice_for_unreported;
+use holm_model::node::Node;
 use holm_model::version::CLUSTER_VERSION;
+use holm_model::vm::{Vm, VmStatus};
 use holm_model::{Command, State as Model};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -89,8 +94,26 @@ async fn cluster(app: &App, state: &Model) -> Result<Cluster> {
         last_log_index: status.last_log_index,
         snapshot_index: status.snapshot_index,
         freeze: state.freeze.as_ref().map(|freeze| policy::shown_freeze(freeze, app.raft.now())),
+        recovery: (!state.generations.is_empty()).then(|| recovery(state)),
         revision: state.revision.0,
     })
+}
+
+fn recovery(state: &Model) -> ClusterRecovery {
+    let unreported = state.nodes.values().filter(|node| state.awaits_report_of(node.id));
+    let shown = |node: &Node| UnreportedNode { node: node.name.clone(), advice: advice_for_unreported(node) };
+    let is_blocked = |vm: &&Vm| {
+        let node = vm.claim.as_ref().map(|claim| claim.node);
+        let needs_node = match node {
+            Some(node) => state.nodes.get(&node).is_some_and(|node| !node.up),
+            None => vm.status != VmStatus::Build,
+        };
+        needs_node && state.second_run_risk(vm, node).is_some()
+    };
+    ClusterRecovery {
+        unreported_nodes: unreported.map(shown).collect(),
+        blocked_vms: state.vms.values().filter(is_blocked).map(|vm| vm.id.0).collect(),
+    }
 }
 
 /// The hash of the state that this node has applied; nodes at the same log index have the same. Never asks a leader.

@@ -14,6 +14,7 @@ use utoipa_axum::routes;
 use super::convert;
 use crate::app::Shared;
 use crate::http::placement::convert::to_taint;
+use crate::http::server::recovery::await_own_report;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Named, Project, Query,
     Record, Result, ShowRequest, View, WriteHeaders, change,
@@ -122,6 +123,7 @@ async fn remove(
     request: DeleteRequest<Node>,
 ) -> Result<Answer<Deleted>> {
     request.intent.refuse_if_match()?;
+    await_own_report(&app).await;
     let confirm_node_off = query.confirm_node_off;
     let mut outcome =
         request.perform(|node, _| Command::RemoveNode(command::RemoveNode { node, confirm_node_off })).await;

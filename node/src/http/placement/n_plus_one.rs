@@ -19,6 +19,7 @@ use utoipa_axum::routes;
 use super::convert;
 use crate::app::{App, Shared};
 use crate::clock;
+use crate::http::server::recovery::{await_own_report, refuse_second_run};
 use crate::http::server::{
     Accepted, Answer, Basis, Failure, Intent, Project, Query, READ_TIMEOUT, Result, Snapshot, attempt,
     node_name, run_blocking, vm_name,
@@ -94,6 +95,7 @@ pub async fn perform_admitted(
     basis: Basis,
     build: impl Fn(&Model) -> Result<Command> + Sync,
 ) -> Result<(Accepted, Vec<String>)> {
+    await_own_report(app).await;
     let mut turn = None;
     let mut tries = TRIES;
     loop {
@@ -103,9 +105,12 @@ pub async fn perform_admitted(
             turn = Some(take_turn(app).await?);
         }
         let Judgement { judged, warnings } = judge(app, intent, &build, tries < TRIES).await?;
-        let admitted = |state: &Model| match &judged {
-            Some(command) => Ok(command.clone()),
-            None => Ok(admitted_at(build(state)?, Revision::default())),
+        let admitted = |state: &Model| {
+            let command = match &judged {
+                Some(command) => command.clone(),
+                None => admitted_at(build(state)?, Revision::default()),
+            };
+            refuse_second_run(state, &command).map(|()| command)
         };
         tries -= 1;
         match attempt(&app.raft, intent, basis, admitted).await? {

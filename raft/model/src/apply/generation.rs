@@ -43,6 +43,7 @@ pub fn begin_generation(
     let rules = rules_of(state.version());
     let mut cx = Cx { state, at, actor: &actor, seen: kept, revision, rules, events: Vec::new() };
     cx.tell(number, source, kept);
+    cx.mark_down(off);
     if !is_complete {
         // Lost entries may have admitted nodes, whose ids are never used again.
         cx.state.last_node_id.0 += LOST_NODES;
@@ -100,6 +101,17 @@ impl Cx<'_> {
         }
     }
 
+    /// Marks the nodes that the operator confirmed to be off, so that their VMs can be evacuated at once.
+    fn mark_down(&mut self, off: &BTreeSet<NodeId>) {
+        for id in off {
+            if let Some(mut node) = self.state.nodes.get(id).filter(|node| node.up).cloned() {
+                (node.up, node.up_changed_at, node.revision) = (false, self.at, self.revision);
+                self.event(Kind::Node, id, &node.name, "down", "");
+                self.state.nodes.insert(*id, node);
+            }
+        }
+    }
+
     /// A silent node loses its failover VMs by a fence, after its lease. The machines of before may hold leases of a cluster that
     /// still runs, so VMs on the nodes for which `is_unsure` holds are pinned until the node reports them.
     fn pin_claims(&mut self, is_unsure: impl Fn(NodeId) -> bool) {
@@ -122,6 +134,9 @@ impl Cx<'_> {
 
     /// Refuses to place a VM that may run already, on a host that lost entries gave it. `off` was stated to be off.
     pub(super) fn check_runs_nowhere(&self, vm: &Vm, off: Option<NodeId>) -> Result<(), Reason> {
+        if self.knows(7) {
+            return self.state.second_run_risk(vm, off).map_or(Ok(()), |risk| Err(wrong_state(risk)));
+        }
         if !self.knows(5) {
             return Ok(());
         }

@@ -6,6 +6,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::node::{Node, ORPHAN_RUNS};
+use crate::records::vm::Vm;
 use crate::state::replicated::State;
 use crate::values::id::{Epoch, NodeId, Revision, Timestamp};
 
@@ -52,5 +54,61 @@ impl State {
     /// Whether lost entries may have changed or ended the placement of this epoch.
     pub fn is_uncertain(&self, epoch: Epoch) -> bool {
         self.generations.iter().any(|lost| !lost.is_complete && epoch.0 <= lost.kept)
+    }
+
+    /// Whether `node` has not reported its VMs since a recovery that lost entries.
+    pub fn awaits_report_of(&self, node: NodeId) -> bool {
+        self.generations.iter().any(|lost| lost.unseen.contains(&node))
+    }
+
+    /// Why `vm` must not be placed on a node, with the next step: a lost entry may have started it on another node. `off` is a
+    /// node that the operator has confirmed to be off.
+    pub fn second_run_risk(&self, vm: &Vm, off: Option<NodeId>) -> Option<String> {
+        let others = || self.nodes.values().filter(|node| Some(node.id) != off);
+        let runs_it = |node: &&Node| {
+            let orphan = node.report.as_ref().and_then(|report| report.orphans.get(&vm.id));
+            orphan.is_some_and(|description| description.ends_with(ORPHAN_RUNS))
+        };
+        if let Some(node) = others().find(runs_it) {
+            let next = match node.up {
+                true => "Shut the VM down there first".to_owned(),
+                false => advice_for_unreported(node),
+            };
+            return Some(format!(
+                "VM `{}` runs on node `{}` already, placed there by a change that this cluster has lost: see `holm node \
+                 orphans`. {next}",
+                vm.name, node.name
+            ));
+        }
+        let lost = || self.generations.iter().filter(|lost| vm.created_at <= lost.at);
+        let unreported = || others().filter(|node| lost().any(|lost| lost.unseen.contains(&node.id)));
+        // A node that is up usually reports within seconds, so a node that is down is the one to act on.
+        let first = unreported().min_by_key(|node| node.up)?;
+        let more = match unreported().count() - 1 {
+            0 => String::new(),
+            more => format!(". `holm check` lists {more} more that must report"),
+        };
+        Some(format!(
+            "changes were lost when the cluster was recovered, and VM `{}` may run on node `{}`, which has not reported since. \
+             {}{more}",
+            vm.name,
+            first.name,
+            advice_for_unreported(first)
+        ))
+    }
+}
+
+/// The next step for a node whose report is needed. Only a node that is down may be removed.
+pub fn advice_for_unreported(node: &Node) -> String {
+    let name = &node.name;
+    match node.up {
+        true => format!(
+            "The node is up, so try again in a few seconds. If it still does not report, upgrade holmd on `{name}` and read its \
+             log with `journalctl -u holmd`"
+        ),
+        false => format!(
+            "Start that machine and run `holmd recover --follow` on it if its daemon asks for that. If it is permanently off, run \
+             `holm node remove {name} --confirm-node-off`"
+        ),
     }
 }
