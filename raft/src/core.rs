@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use holm_model::{Incarnation, NodeId};
+use holm_model::{Incarnation, NodeId, Revision};
 use holm_trust::Trust;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
@@ -49,6 +49,8 @@ pub(crate) struct Core {
     pub(crate) waiting: Arc<Waiting>,
     pub(crate) status: watch::Sender<RaftStatus>,
     pub(crate) log_clock: Arc<LogClock>,
+    /// The leadership under which this process last compared the members' wall clocks, and when.
+    pub(crate) clocks_compared: Mutex<Option<(Revision, Instant)>>,
     /// Held shared by a task that stamps an entry, until the entry is applied; held exclusively while the clock is set.
     /// Otherwise entries with timestamps of the old clock would follow the `SetClock`, and set the clock back.
     pub(crate) stamping: RwLock<()>,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use holm_model::token_expiry::Expiry;
 use holm_model::{Actor, BootId, Command, NodeId, Proposal, Revision, State, Timestamp};
 use holm_trust::Trust;
 use parking_lot::Mutex;
@@ -168,6 +169,12 @@ impl Handle {
     /// `SetClock`.
     pub fn now(&self) -> Timestamp {
         self.core.log_clock.now()
+    }
+
+    /// Whether a token has expired, also if the clock of the log has not been set since the cluster was off. Asks the members for
+    /// their clocks if this host's clock says so or, while the daemon `is_starting`, differs from the clock of the log.
+    pub fn has_expired(&self, expiry: Expiry, is_starting: bool) -> BoxFuture<'_, bool> {
+        self.core.has_expired(expiry, is_starting).boxed()
     }
 
     /// The state as applied on this node, which may lag.

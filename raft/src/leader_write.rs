@@ -54,6 +54,7 @@ impl Core {
         if let Err(outcome) = self.make_ready(needs, &proposal.actor, deadline).await {
             return outcome;
         }
+        self.set_clock_for(&proposal.command).await;
         match timeout_at(deadline, self.stamping.read()).await {
             Ok(_stamping) => self.stamp_and_write(proposal, Some(read.leadership), deadline).await,
             Err(_) => Proposed::Unavailable("the clock or the cluster's version is being set".to_owned()),

@@ -35,6 +35,7 @@ mod status;
 pub mod store;
 pub mod types;
 mod upgrade;
+mod wall_clocks;
 
 pub use generation::restore_cluster;
 pub use handle::Handle;

@@ -12,6 +12,9 @@ const APART_MS: u64 = 2_000;
 /// An entry may be applied this long after it was stamped without moving the clock back: its commit took that long.
 const LATE_MS: u64 = 30_000;
 
+/// Wall clocks that differ by at most this much agree on whether a token has expired.
+const AGREE_MS: u64 = 60_000;
+
 /// A timestamp, and the time at which this host applied it, in milliseconds since its boot.
 #[derive(Clone, Copy, Debug)]
 struct Anchor {
@@ -39,6 +42,11 @@ impl LogClock {
         self.0.lock().map_or(wall, |anchor| anchor.at(boot_ms))
     }
 
+    /// A clock that continues from the time that a snapshot records. Without one it follows the wall clock until an entry is applied.
+    pub(crate) fn continuing(recorded: Option<Timestamp>) -> Self {
+        Self(Mutex::new(recorded.map(|stamp| Anchor { stamp, boot_ms: boot_ms() })))
+    }
+
     /// Sets the clock by an entry that is applied.
     pub(crate) fn follow(&self, at: Timestamp, command: &Command) {
         self.follow_at(at, command, boot_ms());
@@ -52,7 +60,9 @@ impl LogClock {
             _ => at,
         };
         let stamp = match command {
-            Command::SetClock(set) => Timestamp(stamp.0.saturating_add_signed(set.by_ms)),
+            Command::SetClock(set) | Command::SetAgreedClock(set) => {
+                Timestamp(stamp.0.saturating_add_signed(set.by_ms))
+            }
             _ => stamp,
         };
         *anchor = Some(Anchor { stamp, boot_ms });
@@ -77,6 +87,12 @@ pub(crate) fn right_time(mut clocks: Vec<Timestamp>) -> Option<Timestamp> {
     clocks.retain(|clock| *clock >= Timestamp::WRITTEN);
     clocks.sort_unstable();
     clocks.get(clocks.len() / 2).copied()
+}
+
+/// Whether more than half of the plausible `clocks` show `time`.
+pub(crate) fn agree_on(clocks: &[Timestamp], time: Timestamp) -> bool {
+    let plausible = || clocks.iter().filter(|clock| **clock >= Timestamp::WRITTEN);
+    plausible().filter(|clock| clock.0.abs_diff(time.0) <= AGREE_MS).count() * 2 > plausible().count()
 }
 
 /// The wall clock, for times that people read.
@@ -146,6 +162,21 @@ mod tests {
             (&[0, 7, NOON], Some(NOON)),
         ] {
             assert_eq!(right_time(clocks(asked)), right.map(Timestamp), "{asked:?}");
+        }
+    }
+
+    #[test]
+    fn most_plausible_clocks_must_agree() {
+        for (clocks, expected) in [
+            (&[NOON][..], true),
+            (&[NOON, NOON + 5], true),
+            (&[NOON, NOON - HOUR], false),
+            (&[NOON, NOON + 5, NOON + HOUR], true),
+            (&[NOON - HOUR, NOON, NOON + HOUR], false),
+            (&[0, 7, NOON], true),
+        ] {
+            let clocks: Vec<_> = clocks.iter().copied().map(Timestamp).collect();
+            assert_eq!(agree_on(&clocks, Timestamp(NOON)), expected, "{clocks:?}");
         }
     }
 

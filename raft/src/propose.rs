@@ -111,6 +111,7 @@ impl Core {
 
     /// Makes one attempt, whether `BeginLeadership` is applied or not.
     pub(crate) async fn commit(&self, proposal: Proposal, deadline: Instant) -> Proposed {
+        self.set_clock_for(&proposal.command).await;
         match timeout_at(deadline, self.stamping.read()).await {
             Ok(_stamping) => self.stamp_and_commit(proposal, deadline).await,
             Err(_) => Proposed::Unavailable("the clock or the cluster's version is being set".to_owned()),

@@ -179,6 +179,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         waiting,
         status: watch::Sender::new(RaftStatus::default()),
         log_clock,
+        clocks_compared: Default::default(),
         stamping: RwLock::default(),
         snapshot_file,
         snapshot_problem,

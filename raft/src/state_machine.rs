@@ -88,7 +88,7 @@ impl StateMachine {
         }
         let builder = Builder { file, problem: Arc::default(), stopping, source: None };
         let (published, _) = watch::channel(Arc::new(publication(last, &state)));
-        let (waiting, log_clock) = (Arc::default(), Arc::default());
+        let (waiting, log_clock) = (Arc::default(), Arc::new(LogClock::continuing(state.recorded_time())));
         Ok(Self { state, last, membership, published, waiting, builder, busy: Duration::ZERO, log_clock })
     }
 

@@ -161,3 +161,53 @@ async fn closed_cluster_keeps_vms_and_tokens_whatever_the_clocks_of_its_nodes_sa
         }
     }
 }
+
+async fn expires_at(daemon: &Daemon, token: &str) -> Value {
+    daemon.get(&format!("/v1/access-tokens/{token}")).await.expect(200).json["expires_at"].clone()
+}
+
+#[tokio::test]
+async fn tokens_expire_on_their_date_while_the_cluster_is_off() {
+    let mut nodes = Daemon::three().await;
+    let fingerprint = close(&mut nodes).await;
+    let brief = access_token(&nodes[0], "brief", 3_600).await;
+    let lasting = access_token(&nodes[0], "lasting", 100 * 3_600).await;
+    let invitation = nodes[0].post("/v1/join-tokens", json!({})).await.expect(201).json["token"].clone();
+    let dates = [expires_at(&nodes[0], "brief").await, expires_at(&nodes[0], "lasting").await];
+    nodes.iter_mut().for_each(Daemon::stop);
+    nodes.iter_mut().for_each(|node| node.set_wall_clock_ahead(10 * HOUR));
+
+    // One node alone has no leader that could set the cluster's clock.
+    nodes[0].begin();
+    let has_state = async |node: &Daemon| {
+        (node.try_get("/v1/access-tokens/lasting?consistency=stale").await?.status == 200).then_some(())
+    };
+    nodes[0].until("it has read its log", has_state).await;
+    assert_eq!(ask(&nodes[0], &fingerprint, "/v1/whoami", Some(&brief)).await.0, 401);
+    assert_eq!(ask(&nodes[0], &fingerprint, "/v1/whoami", Some(&lasting)).await.0, 200);
+    nodes[1..].iter_mut().for_each(Daemon::begin);
+    let refusal = Daemon::refusal_to_invite("n4", invitation.as_str().expect("a join token"));
+    assert!(refusal.contains("expired"), "{refusal}");
+    assert_eq!([expires_at(&nodes[0], "brief").await, expires_at(&nodes[0], "lasting").await], dates);
+}
+
+#[tokio::test]
+async fn expired_token_stays_expired_after_a_restart_in_1970() {
+    let mut nodes = vec![Daemon::first().await];
+    let fingerprint = close(&mut nodes).await;
+    let mut node = nodes.remove(0);
+    let lasting = access_token(&node, "lasting", 3_600).await;
+    let brief = access_token(&node, "brief", 3).await;
+    let date = expires_at(&node, "brief").await;
+    let is_recorded = async |node: &Daemon| {
+        let events = node.get("/v1/events?follow=false").await.json;
+        (events["items"].as_array()?.last()?["at"].as_str() >= date.as_str()).then_some(())
+    };
+    node.until("the expiry is in the log", is_recorded).await;
+    node.stop();
+    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).expect("this machine's clock is right");
+    node.set_wall_clock_back(since_1970 - HOUR);
+    let node = node.again().await;
+    assert_eq!(ask(&node, &fingerprint, "/v1/vms", Some(&brief)).await.0, 401);
+    assert_eq!(ask(&node, &fingerprint, "/v1/vms", Some(&lasting)).await.0, 200);
+}

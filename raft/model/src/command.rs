@@ -201,6 +201,8 @@ pub enum Command {
     LendQuota(LendQuota),
     MoveCellVm(MoveCellVm),
     ReportCellMove(ReportCellMove),
+    /// As `SetClock`, to a time on which most members' clocks agree: tokens keep their dates.
+    SetAgreedClock(SetClock),
 }
 
 impl Command {
@@ -254,6 +256,7 @@ impl Command {
             Self::PreemptVms(_) => "PreemptVms",
             Self::MoveVms(_) => "MoveVms",
             Self::SetClock(_) => "SetClock",
+            Self::SetAgreedClock(_) => "SetAgreedClock",
             Self::CreateProject(_) => "CreateProject",
             Self::UpdateProject(_) => "UpdateProject",
             Self::DeleteProject(_) => "DeleteProject",

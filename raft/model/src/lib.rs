@@ -16,7 +16,8 @@ pub use apply::{Applied, apply, apply_hypothetically, begin_generation, restore}
 pub use command::{Actor, Command, Entry, IdempotencyKey, Proposal};
 pub use records::{
     access, aggregate, cell, cell_vm, cluster_policy, condition, device_request, flavor, free_capacity,
-    group, guest, host_devices, image, network, node, policy, port, project, scheduling, vm, volume,
+    group, guest, host_devices, image, network, node, policy, port, project, scheduling, token_expiry, vm,
+    volume,
 };
 pub use rules::{extra_specs, feasible, names, quota};
 pub use state::event::Event;

@@ -21,5 +21,6 @@ pub mod policy;
 pub mod port;
 pub mod project;
 pub mod scheduling;
+pub mod token_expiry;
 pub mod vm;
 pub mod volume;

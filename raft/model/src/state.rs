@@ -2,6 +2,7 @@
 
 mod accept;
 pub mod cells;
+mod clock;
 pub mod event;
 mod flavors;
 mod free_capacity;

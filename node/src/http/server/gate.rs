@@ -1,14 +1,16 @@
 //! The gate that every request passes: identifies the caller, checks its rights, and puts the [`Caller`] into the request.
 //! It records writes and refusals in the audit log, even if the client disconnects before the answer.
 
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use holm_api::{Code, header as holm};
 use holm_model::access::AccessRole;
-use holm_model::limits;
+use holm_model::{State, Timestamp, limits};
+use holm_raft::Published;
 
 use super::caller::{Caller, Credential};
 use super::edge::RequestId;
@@ -21,6 +23,9 @@ use super::session::Session;
 use crate::app::{App, REQUESTS_A_SECOND};
 use crate::audit::{Audit, Record};
 use crate::listen::Origin;
+
+/// Time after the start of the daemon within which a leader normally sets the cluster's clock.
+const STARTING: Duration = Duration::from_secs(60);
 
 /// Wraps one request.
 pub async fn gate<F: Future<Output = Response>>(
@@ -86,17 +91,32 @@ fn is_too_fast(app: &App, origin: &Origin) -> bool {
 async fn identify(app: &App, credential: Credential, origin: &Origin, headers: &HeaderMap) -> Result<Caller> {
     // Not that of the state: a node that starts has applied nothing yet, and would let everybody in.
     let mode = app.raft.trust().mode();
-    let find = |state: &holm_model::State| {
-        if let Some(cell) = Caller::of_cell(credential, state, app.raft.now()) {
-            return Ok(Some(cell));
-        }
-        Caller::identify(credential, origin, headers, mode, &state.access, app.raft.now())
+    let find = |state: &State, now| match Caller::of_cell(credential, state, now) {
+        Some(cell) => Ok(Some(cell)),
+        None => Caller::identify(credential, origin, headers, mode, &state.access, now),
     };
-    match find(&app.raft.state().state)? {
-        Some(caller) => Ok(caller),
-        // The token may have been created a moment ago, through another node.
-        None => find(&app.raft.read(READ_TIMEOUT).await?.state)?.ok_or_else(Caller::unknown),
+    let (published, now) = state_and_time(app, credential).await;
+    if let Some(caller) = find(&published.state, now)? {
+        return Ok(caller);
     }
+    // The token may have been created a moment ago, through another node.
+    app.raft.read(READ_TIMEOUT).await?;
+    let (published, now) = state_and_time(app, credential).await;
+    find(&published.state, now)?.ok_or_else(Caller::unknown)
+}
+
+/// The state, and the time against which the credential is checked. After a restart the cluster's clock lags until a leader has
+/// set it, so a token may have expired although that clock has not reached its date.
+async fn state_and_time(app: &App, credential: Credential) -> (Arc<Published>, Timestamp) {
+    let published = app.raft.state();
+    let now = app.raft.now();
+    let (Credential::Token(secret) | Credential::Certificate(secret)) = credential else {
+        return (published, now);
+    };
+    let expiry = published.state.access.expiries().find(|(of, _)| *of == secret);
+    let Some((_, expiry)) = expiry else { return (published, now) };
+    let has_expired = app.raft.has_expired(expiry, app.started_at.elapsed() < STARTING).await;
+    (published, if has_expired { now.max(expiry.at) } else { now })
 }
 
 fn check(caller: &Caller, request: &Request, route: &str) -> Result<()> {
@@ -113,7 +133,7 @@ fn changes_something(method: &Method, route: &str) -> bool {
 /// A request that may have to be recorded. Its record is written when it is dropped, however the request ends.
 struct Entry {
     audit: Audit,
-    at: holm_model::Timestamp,
+    at: Timestamp,
     origin: Origin,
     method: Method,
     uri: Uri,

@@ -303,6 +303,8 @@ impl Cx<'_> {
             Some(project) => format!("{} of project {project}", c.role.as_str()),
             None => c.role.as_str().to_owned(),
         };
+        // A certificate has the same digest in each token that is made for it.
+        self.state.access.token_dates.remove(&c.secret);
         self.state.access.access_tokens.insert(c.name.clone(), token);
         self.event(Kind::AccessToken, &c.name, &c.name, "created", message);
         Ok(Outcome::AccessToken(c.name.clone()))

@@ -1,19 +1,40 @@
 //! The clock of the log. Timestamps are for people and for time-outs. A new leader continues the clock of the leader
 //! before it, and `SetClock` records when the clock is moved to the leader's own. Time-outs move along: a VM that has
 //! waited nine minutes has waited nine minutes, whatever a clock says. Past times keep their value and their order: the
-//! VM that was created first stays the oldest.
+//! VM that was created first stays the oldest. Tokens follow [`crate::token_expiry`].
+
+use imbl::OrdMap;
 
 use crate::apply::context::Cx;
 use crate::command::SetClock;
 use crate::records::node::Node;
+use crate::records::token_expiry::ClockStep;
 use crate::records::vm::Vm;
 use crate::values::id::Timestamp;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
-    pub(super) fn set_clock(&mut self, c: &SetClock) -> Result<Outcome, Reason> {
+    /// Moves the clock. `is_agreed`: most members' clocks show the new time.
+    pub(super) fn set_clock(&mut self, c: &SetClock, is_agreed: bool) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
         let now = moved(self.at, c.by_ms);
+        if self.knows(7) {
+            self.step_tokens(ClockStep { from: self.at, to: now, is_agreed });
+            // The event records the new time, from which a node continues after a restart.
+            self.at = now;
+            if c.by_ms == 0 {
+                self.event(
+                    Kind::Cluster,
+                    "clock",
+                    "clock",
+                    "tokens-checked",
+                    "the expiry of tokens was checked",
+                );
+                return Ok(Outcome::Nothing);
+            }
+        } else {
+            self.move_tokens(now, c.by_ms);
+        }
         let vms: Vec<Vm> = self.state.vms.values().cloned().collect();
         for mut vm in vms {
             if self.knows(3) {
@@ -41,13 +62,42 @@ impl Cx<'_> {
         if let Some(freeze) = self.state.freeze.as_mut().filter(|_| self.rules >= 3) {
             freeze.since = moved(freeze.since, c.by_ms);
         }
-        self.move_tokens(now, c.by_ms);
         let message = format!("by {} s, as the clock of the leader is", c.by_ms / 1_000);
         self.event(Kind::Cluster, "clock", "clock", "clock-moved", message);
         Ok(Outcome::Nothing)
     }
 
-    /// Moves the expiry of tokens with the clock, so that each keeps the validity it was created with.
+    /// Adjusts the expiry of all tokens to a step of the clock.
+    pub(super) fn step_tokens(&mut self, step: ClockStep) {
+        let before = self.state.access.clone();
+        let mut dates = OrdMap::new();
+        let mut stepped = |secret, at| {
+            let expiry = before.expiry(secret, at).after(step);
+            if expiry.date != expiry.at {
+                dates.insert(secret, expiry.date);
+            }
+            expiry.at
+        };
+        let access = &mut self.state.access;
+        for (id, token) in &before.join_tokens {
+            let mut token = token.clone();
+            token.created_at = token.created_at.min(step.to);
+            token.expires_at = stepped(token.secret, token.expires_at);
+            access.join_tokens.insert(*id, token);
+        }
+        for (name, unchanged) in &before.access_tokens {
+            let mut token = unchanged.clone();
+            token.created_at = token.created_at.min(step.to);
+            token.expires_at = token.expires_at.map(|at| stepped(token.secret, at));
+            // A top sends this table to its cells whenever it is written.
+            if token != *unchanged {
+                access.access_tokens.insert(name.clone(), token);
+            }
+        }
+        access.token_dates = dates;
+    }
+
+    /// Before rules 7: moves the expiry of tokens with the clock, so that each keeps its remaining lifetime.
     fn move_tokens(&mut self, now: Timestamp, by_ms: i64) {
         let access = &mut self.state.access;
         for (id, mut token) in access.join_tokens.clone() {

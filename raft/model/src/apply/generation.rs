@@ -6,6 +6,7 @@ use crate::apply::apply;
 use crate::apply::context::{Cx, some_names, wrong_state};
 use crate::command::{Actor, AddNode, Command, Entry, Proposal, RaiseVersion};
 use crate::records::node::ORPHAN_RUNS;
+use crate::records::token_expiry::ClockStep;
 use crate::records::vm::{Availability, Fault, Vm, VmStatus};
 use crate::state::generation::Generation;
 use crate::state::replicated::State;
@@ -42,6 +43,10 @@ pub fn begin_generation(
     state.generations.push(Generation { number, kept, began: revision, at, is_complete, unseen });
     let rules = rules_of(state.version());
     let mut cx = Cx { state, at, actor: &actor, seen: kept, revision, rules, events: Vec::new() };
+    if let Some(from) = cx.state.recorded_time() {
+        // The new generation continues from the clock of its only member.
+        cx.step_tokens(ClockStep { from, to: at, is_agreed: at >= Timestamp::WRITTEN });
+    }
     cx.tell(number, source, kept);
     cx.mark_down(off);
     if !is_complete {

@@ -14,6 +14,7 @@ impl Command {
             Self::CreateNetwork(network) if matches!(&network.kind, NetworkKind::Bridge(bridge) if bridge.unmanaged_only) => {
                 6
             }
+            Self::SetAgreedClock(_) => 6,
             Self::AddCell(_)
             | Self::SetCellEnabled(_)
             | Self::RemoveCell(_)

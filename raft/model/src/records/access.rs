@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+use crate::records::token_expiry::Expiry;
 use crate::values::id::{JoinTokenId, NodeId, Revision, Timestamp};
 use crate::values::secret::{Certificate, Digest, Secret};
 
@@ -25,6 +26,9 @@ pub struct Access {
     /// The replacement of the authority and of the nodes' keys, while it is under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rotation: Option<Rotation>,
+    /// The original dates of tokens whose `expires_at` has moved with the clock, by the digest of their secret.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub token_dates: OrdMap<Digest, Timestamp>,
 }
 
 impl Access {
@@ -36,6 +40,18 @@ impl Access {
     /// The access token whose secret has this digest, expired or not.
     pub fn token_of(&self, secret: Digest) -> Option<&AccessToken> {
         self.access_tokens.values().find(|token| token.secret == secret)
+    }
+
+    /// The expiry of each access token and join token that has one, with the digest of its secret.
+    pub fn expiries(&self) -> impl Iterator<Item = (Digest, Expiry)> {
+        let access = self.access_tokens.values().filter_map(|token| Some((token.secret, token.expires_at?)));
+        let join = self.join_tokens.values().map(|token| (token.secret, token.expires_at));
+        access.chain(join).map(|(secret, at)| (secret, self.expiry(secret, at)))
+    }
+
+    /// The expiry of the token with this secret and this `expires_at`.
+    pub fn expiry(&self, secret: Digest, at: Timestamp) -> Expiry {
+        Expiry { at, date: self.token_dates.get(&secret).copied().unwrap_or(at) }
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod access;
 mod cells;
+mod clock;
 mod fields;
 mod full;
 mod history;
@@ -148,6 +149,7 @@ fn snapshots_are_read_and_written_unchanged() {
         access::commands(),
         members::commands(),
         rotation::commands(),
+        clock::commands(),
         cells::commands(),
     ]
     .concat();

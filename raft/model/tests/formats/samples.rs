@@ -138,6 +138,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(access::commands());
     samples.extend(members::commands());
     samples.extend(rotation::commands());
+    samples.extend(clock::commands());
     samples.extend(cells::commands());
     for sample in &samples {
         match sample {
@@ -187,6 +188,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ResetVmState(_)
             | Command::PreemptVms(_)
             | Command::SetClock(_)
+            | Command::SetAgreedClock(_)
             | Command::CreateProject(_)
             | Command::UpdateProject(_)
             | Command::DeleteProject(_)

@@ -68,6 +68,9 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
             let task_state = task_state.unwrap_or(TaskState::Spawning);
             Command::TaskOverdue(TaskOverdue { leadership, vm: vm_id(*vm), task_state, run })
         }
+        Step::Clock { by_ms } if by_ms % 2 == 0 => {
+            Command::SetAgreedClock(SetClock { leadership, by_ms: *by_ms })
+        }
         Step::Clock { by_ms } => Command::SetClock(SetClock { leadership, by_ms: *by_ms }),
         Step::Command(command) => command.clone(),
         Step::Place { node, vms, atomic } => Command::PlaceVms(PlaceVms {
