@@ -19,6 +19,7 @@ use crate::cells::links::Links;
 use crate::guests;
 use crate::lease::Current;
 use crate::pace::Pace;
+use crate::web_origin::OwnOrigins;
 
 /// State that the daemon's parts share; made once, by the wiring.
 pub struct App {
@@ -27,6 +28,8 @@ pub struct App {
     pub images: Arc<holm_vmm::image_store::ImageStore>,
     pub audit: Audit,
     pub started_at: Instant,
+    /// The origins whose web pages may send requests.
+    pub origins: OwnOrigins,
     /// This node's lease, which its keeper renews.
     pub lease: Current,
     pub orphans: Orphans,
@@ -73,6 +76,7 @@ impl App {
         images: Arc<holm_vmm::image_store::ImageStore>,
         audit: Audit,
         run_dir: &Path,
+        origins: OwnOrigins,
     ) -> Self {
         Self {
             raft,
@@ -80,6 +84,7 @@ impl App {
             images,
             audit,
             started_at: Instant::now(),
+            origins,
             lease: Current::new(run_dir),
             orphans: Orphans::default(),
             imports: Arc::default(),

@@ -11,6 +11,8 @@ use holm_model::Reason;
 use holm_vmm::durable::{self, Sync};
 use serde::{Deserialize, Serialize};
 
+use crate::web_origin::{OwnOrigins, WebOrigin};
+
 /// Name of the settings file in the data directory.
 pub const FILE: &str = "holmd.toml";
 
@@ -40,8 +42,24 @@ pub struct Config {
     pub pci: Vec<PciConfig>,
     #[serde(default, skip_serializing_if = "NetworksConfig::is_default")]
     pub networks: NetworksConfig,
+    #[serde(default, skip_serializing_if = "WebConfig::is_empty")]
+    pub web: WebConfig,
     #[serde(default)]
     pub log: LogConfig,
+}
+
+/// Settings for requests from browsers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct WebConfig {
+    /// Origins whose pages may send requests, in addition to the node's own addresses: `https://holm.example.com`.
+    pub allowed_origins: Vec<WebOrigin>,
+}
+
+impl WebConfig {
+    fn is_empty(&self) -> bool {
+        self.allowed_origins.is_empty()
+    }
 }
 
 /// Addresses of one service.
@@ -318,6 +336,12 @@ impl Config {
             .map_err(|e| Error::Invalid { field: "holmd.toml", message: e.to_string() })?;
         durable::replace(&path, text.as_bytes(), 0o644, Sync::Yes)
             .map_err(|source| Error::Write { path, source })
+    }
+
+    /// The origins whose web pages may send requests to this node.
+    pub fn own_origins(&self) -> OwnOrigins {
+        let configured = self.web.allowed_origins.clone();
+        OwnOrigins { listen: self.api.listen, advertised: self.api.advertised(), configured }
     }
 
     /// Whether a service listens where other hosts reach it.

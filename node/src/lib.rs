@@ -24,4 +24,5 @@ mod raft_thread;
 pub mod recover;
 pub mod reset;
 pub mod systemd;
+pub mod web_origin;
 pub mod wiring;

@@ -16,7 +16,7 @@ use holm_trust::token::Invitation;
 
 use crate::cli::{Init, Join, Node};
 use crate::config::{
-    Config, CpuConfig, HypervisorConfig, InventoryConfig, Listen, LogConfig, NetworksConfig,
+    Config, CpuConfig, HypervisorConfig, InventoryConfig, Listen, LogConfig, NetworksConfig, WebConfig,
 };
 use crate::health::carriers;
 
@@ -264,6 +264,7 @@ fn config(node: &mut Node) -> Result<Config> {
         cpu: CpuConfig::default(),
         pci: Vec::new(),
         networks: NetworksConfig::default(),
+        web: WebConfig::default(),
         log: LogConfig::default(),
     })
 }

@@ -149,7 +149,8 @@ async fn serve(
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
     let audit = Audit::start(data_dir, move || clock.now()).context("cannot start the audit log")?;
-    let app: Shared = Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir));
+    let app: Shared =
+        Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir, config.own_origins()));
     tracing::info!(
         node = %app.raft.node_id(),
         name = config.name,

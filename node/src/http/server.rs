@@ -4,6 +4,7 @@
 pub mod answer;
 pub mod blocking;
 pub mod caller;
+pub mod cross_site;
 pub mod edge;
 pub mod extract;
 pub mod gate;

@@ -46,4 +46,5 @@ mod upgrade;
 mod upgrade_load;
 mod vm_backup;
 mod watchdog;
+mod web_origins;
 mod wrong_clocks;

@@ -13,6 +13,7 @@ use holm_model::{State, Timestamp, limits};
 use holm_raft::Published;
 
 use super::caller::{Caller, Credential};
+use super::cross_site;
 use super::edge::RequestId;
 use super::extract::drain;
 use super::names::timestamp;
@@ -38,10 +39,14 @@ pub async fn gate<F: Future<Output = Response>>(
     };
     let route = request.extensions().get::<MatchedPath>().map(|route| route.as_str().to_owned());
     let credential = Credential::of(&origin, request.headers());
+    let is_write = route.as_deref().is_some_and(|route| changes_something(request.method(), route));
     let caller = match route.as_deref() {
         _ if is_too_fast(app, &origin) => {
             let detail = format!("this node takes {REQUESTS_A_SECOND} requests a second from one address");
             Err(Failure::new(Code::TooManyRequests, detail).hint("wait a second"))
+        }
+        _ if let Err(failure) = cross_site::check(&app.origins, &origin, request.headers(), is_write) => {
+            Err(failure)
         }
         Some(route) if rights::is_public(route) => Ok(Caller::anybody()),
         _ => identify(app, credential, &origin, request.headers()).await,
@@ -58,7 +63,6 @@ pub async fn gate<F: Future<Output = Response>>(
     // A forwarded request is recorded by the node that received it first.
     let was_forwarded =
         matches!(credential, Credential::Node(_)) && request.headers().contains_key(holm::CALLER);
-    let is_write = route.is_some_and(|route| changes_something(request.method(), &route));
     let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write));
     let response = match allowed {
         Ok(caller) => {

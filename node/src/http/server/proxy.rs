@@ -142,6 +142,9 @@ pub fn readdressed(request: Request, target: &str, host: &str) -> Result<Request
     parts.headers.insert(header::HOST, host);
     // The other one needs no secret.
     parts.headers.remove(header::AUTHORIZATION);
+    // This node has accepted the web page, which is foreign to the other one.
+    parts.headers.remove(header::ORIGIN);
+    parts.headers.remove("sec-fetch-site");
     let caller = Caller::of(&parts.extensions)?;
     parts.headers.insert(holm::CALLER, caller.to_header());
     // In an open cluster the other node does not ask who calls.
