@@ -59,6 +59,7 @@ pub struct Client {
     patience: Duration,
     pace: Pace,
     stale: bool,
+    has_login_endpoints: bool,
     /// Sent with every request when it is not the default one.
     project: Option<String>,
 }
@@ -77,6 +78,7 @@ impl Client {
             patience: PATIENCE,
             pace: PACE,
             stale: false,
+            has_login_endpoints: false,
             project: None,
         }
     }
@@ -84,6 +86,16 @@ impl Client {
     /// The same client; with `stale`, nodes answer reads from their own copy of the state.
     pub fn with_stale(self, stale: bool) -> Self {
         Self { stale, ..self }
+    }
+
+    /// The same client, which records whether its endpoints come from a login.
+    pub fn with_login_endpoints(self, has_login_endpoints: bool) -> Self {
+        Self { has_login_endpoints, ..self }
+    }
+
+    /// Whether the endpoints come from a login, which may be older than the list of nodes.
+    pub fn has_login_endpoints(&self) -> bool {
+        self.has_login_endpoints
     }
 
     /// The same client for the project `name`. Without one the cluster takes the only project of the token, else `default`.

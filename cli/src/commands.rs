@@ -62,6 +62,7 @@ impl Context {
         let is_project_chosen = named.is_some();
         let project = named.or(chosen.project);
         let client = Client::new(chosen.endpoints).with_stale(global.stale).with_project(project.as_deref());
+        let client = client.with_login_endpoints(chosen.is_from_login);
         let project = project.unwrap_or_else(|| DEFAULT_PROJECT.to_owned());
         let output = Output::new(global.output);
         Ok(Self { client, output, project, is_project_chosen, context: chosen.context })

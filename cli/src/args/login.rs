@@ -5,7 +5,8 @@ use clap::{Args, Subcommand};
 #[derive(Debug, Args)]
 pub struct Login {
     /// The string; `-` reads it from standard input. Without this argument `holm` asks for the string, which then is neither
-    /// in the history of the shell nor in the list of processes.
+    /// in the history of the shell nor in the list of processes. If the nodes have other addresses than the string names,
+    /// add `--endpoint HOST:PORT`: the login then uses and stores that address.
     #[arg(value_name = "STRING")]
     pub login: Option<String>,
 }

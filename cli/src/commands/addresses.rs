@@ -1,5 +1,6 @@
 //! Keeps the addresses in a context up to date: a login has those of the nodes that there were when it was made. A command that
-//! was answered asks for them once a day, and whenever the first node of the context did not answer.
+//! was answered asks for them once a day, and whenever the first node of the context did not answer. `holm check` and
+//! `holm node remove` always update them.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -36,11 +37,25 @@ pub async fn follow(cx: &Context) {
     {
         return;
     }
-    let asked = tokio::time::timeout(PATIENCE, cx.client.get::<Cluster>("/v1/cluster")).await;
-    let Ok(Ok(cluster)) = asked else { return };
+    refresh(cx).await;
+}
+
+/// Asks the cluster for the addresses of its nodes, and stores them in the context.
+pub async fn refresh(cx: &Context) {
+    if cx.context.is_some()
+        && let Ok(Ok(cluster)) = tokio::time::timeout(PATIENCE, cx.client.get::<Cluster>("/v1/cluster")).await
+    {
+        store(cx, &cluster);
+    }
+}
+
+/// Stores the addresses of the nodes of `cluster` in the context.
+pub fn store(cx: &Context, cluster: &Cluster) {
+    let (Some(name), Some(file)) = (&cx.context, contexts::file()) else { return };
+    let answered = cx.client.answered().to_string();
     let _ = Contexts::change(&file, |contexts| {
         if let Some(login) = contexts.logins.get_mut(name) {
-            if let Some(endpoints) = endpoints(&cluster, &answered) {
+            if let Some(endpoints) = endpoints(cluster, &answered) {
                 login.endpoints = endpoints;
             }
             contexts.asked_at.insert(name.clone(), now_s());

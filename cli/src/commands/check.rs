@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use tokio::time::sleep;
 
-use super::Context;
+use super::{Context, addresses};
 use crate::args::Format;
 use crate::error::Error;
 use crate::output::Record;
@@ -71,6 +71,12 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
     while seen.awaits_nodes() && begun.elapsed() < START_LIMIT {
         sleep(Duration::from_millis(250)).await;
         seen = gather::all(&cx.client).await?;
+    }
+    if let Some(cluster) = seen.cluster.as_ref().filter(|_| seen.quorum.is_ok()) {
+        addresses::store(cx, cluster);
+        if cx.client.has_login_endpoints() {
+            seen.forget_former_members();
+        }
     }
     let findings = judge::all(&seen);
     let wrong: Vec<_> = findings.iter().filter(|finding| finding.level == Level::Wrong).cloned().collect();

@@ -24,11 +24,13 @@ pub struct Destination {
     pub project: Option<String>,
     /// The name of the context that the login was read from.
     pub context: Option<String>,
+    /// Whether the endpoints are those of a login, and were not given by the user.
+    pub is_from_login: bool,
 }
 
 impl Destination {
     fn without_login(endpoints: Vec<Endpoint>) -> Self {
-        Self { endpoints, project: None, context: None }
+        Self { endpoints, project: None, context: None, is_from_login: false }
     }
 }
 
@@ -128,7 +130,7 @@ fn choose_with(settings: &Settings, contexts: ReadContexts<'_>) -> Result<Destin
     };
     let endpoints = if given.is_empty() { &login.endpoints } else { &given };
     let endpoints = parse(endpoints, Some(&Credentials::of(&login)))?;
-    Ok(Destination { endpoints, project: login.project, context })
+    Ok(Destination { endpoints, project: login.project, context, is_from_login: given.is_empty() })
 }
 
 fn parse(endpoints: &[String], credentials: Option<&Arc<Credentials>>) -> Result<Vec<Endpoint>, Error> {

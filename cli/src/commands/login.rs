@@ -10,6 +10,7 @@ use super::addresses::now_s;
 use super::destination;
 use crate::args::{self, Global};
 use crate::client::credentials::Credentials;
+use crate::client::endpoint::HTTPS;
 use crate::client::{Client, Endpoint};
 use crate::contexts::{self, Contexts};
 use crate::error::Error;
@@ -28,6 +29,8 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
     let login: Login = text.parse().map_err(|error: Unreadable| {
         Error::usage(error.to_string(), "`holm access token create NAME --role ROLE` prints a login string")
     })?;
+    let typed_endpoints = typed_endpoints(global)?;
+    let login = Login { endpoints: typed_endpoints.clone().unwrap_or(login.endpoints), ..login };
     let credentials = Credentials::of(&login);
     let endpoints = login.endpoints.iter().map(|text| Endpoint::parse_with(text, Some(&credentials)));
     let client = Client::new(endpoints.collect::<Result<_, _>>()?);
@@ -41,7 +44,11 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
         Some(name) => name.clone(),
         None => context_name(&cluster.name, &login.fingerprint)?,
     };
-    let before = store(&context, login)?;
+    let endpoints = match typed_endpoints {
+        Some(_) => client.endpoints().iter().map(Endpoint::to_string).collect(),
+        None => login.endpoints,
+    };
+    let before = store(&context, Login { endpoints, ..login })?;
     let kept = before.map(|before| format!("; the login that it had is kept as `{before}`"));
     let sentence = format!(
         "logged in to cluster {} as {} ({}); the current context is `{context}`{}",
@@ -53,6 +60,23 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
     Output::new(global.output).done(&who, &sentence)?;
     warn_if_overridden();
     Ok(())
+}
+
+/// The addresses of `--endpoint`, which replace those in the login string. None without the option.
+fn typed_endpoints(global: &Global) -> Result<Option<Vec<String>>, Error> {
+    let encrypted = |text: &String| {
+        let text = text.trim();
+        if text.is_empty() || text.starts_with("http://") || text.starts_with("unix:") {
+            return Err(Error::usage(
+                format!(
+                    "--endpoint {text:?} cannot be used for a login, because a token is sent over TLS only"
+                ),
+                "write `host:port` or `https://host:port`",
+            ));
+        }
+        Ok(if text.contains("://") { text.to_owned() } else { format!("{HTTPS}{text}") })
+    };
+    (!global.endpoints.is_empty()).then(|| global.endpoints.iter().map(encrypted).collect()).transpose()
 }
 
 /// The name of the context for a login: the name of the cluster, with a number if another cluster of that name has it.

@@ -134,6 +134,42 @@ async fn a_login_is_kept_and_used_until_it_is_forgotten() {
     assert_eq!(code(&at_home(home.path(), &["logout"]).await), 2);
 }
 
+/// A login of `cluster` that also names an address at which no node listens.
+fn login_with_dead_address(cluster: &Closed, live: &[String]) -> (String, String) {
+    let unused =
+        std::net::TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).unwrap();
+    let endpoints = [live, &[format!("https://{unused}")]].concat();
+    (
+        login(&json!({"a": endpoints, "f": cluster.authority.fingerprint(), "t": "holm_anna"})),
+        unused.to_string(),
+    )
+}
+
+#[tokio::test]
+async fn login_uses_and_stores_the_endpoint_option() {
+    let (cluster, home) = (Closed::start().await, tempfile::tempdir().unwrap());
+    let (login, _) = login_with_dead_address(&cluster, &[]);
+    let address = cluster.node.address.to_string();
+    assert_eq!(code(&at_home(home.path(), &["login", &login]).await), 3);
+    let plain = at_home(home.path(), &["login", &login, "--endpoint", &format!("http://{address}")]).await;
+    assert_eq!(code(&plain), 2, "{}", stderr(&plain));
+    for endpoint in [address.clone(), format!("https://{address}")] {
+        good(home.path(), &["login", &login, "--endpoint", &endpoint]).await;
+        assert!(good(home.path(), &["whoami"]).await.contains("anna"));
+    }
+}
+
+#[tokio::test]
+async fn check_drops_the_address_of_a_removed_node_from_the_login() {
+    let (cluster, home) = (Closed::start().await, tempfile::tempdir().unwrap());
+    let (login, removed) = login_with_dead_address(&cluster, &[format!("https://{}", cluster.node.address)]);
+    good(home.path(), &["login", &login]).await;
+    // The test server has no list of nodes, so the findings do not matter here.
+    at_home(home.path(), &["check"]).await;
+    let listed = good(home.path(), &["context", "list", "-o", "json"]).await;
+    assert!(listed.contains(&cluster.node.address.to_string()) && !listed.contains(&removed), "{listed}");
+}
+
 #[tokio::test]
 async fn login_of_another_user_keeps_the_one_before_under_a_name_of_its_own() {
     let (cluster, home) = (Closed::start().await, tempfile::tempdir().unwrap());

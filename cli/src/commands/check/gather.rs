@@ -10,7 +10,7 @@ use holm_api::{
 use tokio::time::sleep;
 
 use crate::client::credentials::Credentials;
-use crate::client::endpoint::DEFAULT_PORT;
+use crate::client::endpoint::{DEFAULT_PORT, HTTPS};
 use crate::client::{Client, Endpoint, health, path};
 use crate::error::Error;
 use crate::login::Fingerprint;
@@ -60,6 +60,17 @@ impl Seen {
         };
         self.quorum.is_ok()
             && nodes.any(|(node, (_, answer))| answer.is_ok() && (!node.up || is_unreported(node)))
+    }
+
+    /// Drops the endpoints at which the cluster has no node any more. If no endpoint is a node's own address, the user reaches the
+    /// nodes through a router, and all endpoints are kept.
+    pub fn forget_former_members(&mut self) {
+        let is_member =
+            |endpoint: &str| self.nodes.iter().any(|node| endpoint == format!("{HTTPS}{}", node.api_addr));
+        if self.endpoints.iter().any(|(endpoint, _)| is_member(endpoint)) {
+            self.endpoints.retain(|(endpoint, _)| is_member(endpoint));
+        }
+        self.asked.retain(|health| !health.removed);
     }
 
     /// None if the cluster was never recovered, or runs an older release.

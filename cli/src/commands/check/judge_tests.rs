@@ -428,3 +428,14 @@ fn vms_that_wait_for_a_report_after_a_recovery_are_wrong() {
         ]
     );
 }
+
+#[test]
+fn address_of_a_removed_node_in_a_login_is_not_a_fault() {
+    let mut seen = healthy();
+    let member = format!("https://{}", seen.nodes[0].api_addr);
+    seen.endpoints =
+        vec![("https://192.0.2.9:7460".into(), Err("connection refused".into())), (member, Ok(()))];
+    assert_eq!(of(&seen, "endpoints")[0].0, Level::Wrong);
+    seen.forget_former_members();
+    assert_eq!(of(&seen, "endpoints"), [(Level::Ok, "1 of 1 answer".into())]);
+}

@@ -5,7 +5,7 @@ use hyper::Method;
 
 use crate::args::node::Remove;
 use crate::client::path;
-use crate::commands::Context;
+use crate::commands::{Context, addresses};
 use crate::error::Error;
 use crate::output::record::name_among_all;
 use crate::output::warn;
@@ -19,6 +19,7 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
         if typed.confirm_node_off { cx.client.list("/v1/vms", &query).await? } else { Vec::new() };
     let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), &look).await?;
     warn(&deleted.warnings);
+    addresses::refresh(cx).await;
     let lost: Vec<_> = vms.iter().map(|vm| name_among_all(&vm.project, &vm.name)).collect();
     let lost = match lost.as_slice() {
         [] => String::new(),
