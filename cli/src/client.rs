@@ -7,6 +7,7 @@ pub mod body;
 pub mod credentials;
 pub mod endpoint;
 pub mod events;
+pub mod guest_stream;
 pub mod health;
 pub mod path;
 #[cfg(test)]
@@ -22,7 +23,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use holm_api::{List, header, list};
 use hyper::body::Incoming;
-use hyper::upgrade::Upgraded;
 use hyper::{Method, Response};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -194,24 +194,6 @@ impl Client {
             Answer::Open(response) => Ok(response),
             Answer::Whole { .. } => unreachable!("an opened call is answered by an open body"),
         }
-    }
-
-    /// Turns a request into a two-way byte stream.
-    ///
-    /// # Errors
-    /// As [`Client::get`].
-    pub async fn upgrade(&self, target: &str, protocol: &'static str) -> Result<Upgraded, Error> {
-        let call = Call { open: true, upgrade: Some(protocol), ..Call::read(target) };
-        let Answer::Open(response) = self.exchange(call).await? else {
-            unreachable!("an opened call is answered by an open body");
-        };
-        hyper::upgrade::on(response).await.map_err(|error| Error::Unreachable {
-            detail: format!("the node did not open the connection to the VM: {error}"),
-            hint: Some(
-                "check that the endpoint is a Holm API, and that no proxy is between it and this machine"
-                    .into(),
-            ),
-        })
     }
 
     /// Writes `body` to `target`: takes effect once, however often it is sent. `look` is the command that shows whether

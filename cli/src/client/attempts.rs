@@ -41,6 +41,8 @@ pub(super) struct Call {
     pub open: bool,
     /// The protocol to which the connection is upgraded.
     pub upgrade: Option<&'static str>,
+    /// Whether to ask for a stream in frames.
+    pub framed: bool,
 }
 
 /// A daemon's answer.
@@ -63,6 +65,7 @@ impl Call {
             look: String::new(),
             open: false,
             upgrade: None,
+            framed: false,
         }
     }
 
@@ -82,6 +85,9 @@ impl Call {
         }
         if let Some(protocol) = self.upgrade {
             request = request.header(CONNECTION, "upgrade").header(UPGRADE, protocol);
+        }
+        if self.framed {
+            request = request.header(header::FRAMING, holm_api::frame::VERSION);
         }
         if let Some(revision) = self.matching {
             request = request.header(IF_MATCH, format!("\"{revision}\""));

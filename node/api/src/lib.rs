@@ -13,6 +13,7 @@ pub mod drain;
 pub mod event;
 pub mod explain;
 pub mod flavor;
+pub mod frame;
 pub mod group;
 pub mod header;
 pub mod health;

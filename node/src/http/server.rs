@@ -7,6 +7,7 @@ pub mod caller;
 pub mod cross_site;
 pub mod edge;
 pub mod extract;
+pub mod framing;
 pub mod gate;
 pub mod names;
 pub mod openapi;

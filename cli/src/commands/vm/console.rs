@@ -1,6 +1,6 @@
 //! `holm vm console`: connects this terminal with the guest, byte for byte, until Ctrl-], Ctrl-Q twice, or the VM's
 //! end. The terminal's settings are always restored; with a pipe in its place nothing is changed, and the command ends
-//! when the input has ended and the guest has stopped answering.
+//! when the input has ended and the guest has stopped answering. A cut connection is an error.
 
 use std::cell::Cell;
 use std::io::{self, IsTerminal};
@@ -8,14 +8,14 @@ use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
 use holm_api::header::CONSOLE_PROTOCOL;
-use hyper::upgrade::Upgraded;
-use hyper_util::rt::TokioIo;
+use holm_api::{Vm, VmStatus};
 use nix::sys::termios::{self, SetArg, Termios};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf, split};
+use tokio::io::AsyncReadExt;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::sleep_until;
+use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::args::vm::Target;
+use crate::client::guest_stream::{Cut, FromGuest, ToGuest};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
@@ -28,47 +28,79 @@ const ESCAPE: u8 = 0x1d;
 const QUIT: u8 = 0x11;
 /// A guest that prints nothing for this long has finished its answer to input from a pipe.
 const ANSWERED: Duration = Duration::from_secs(10);
-
-type Stream = TokioIo<Upgraded>;
+/// Time for a node to report that a VM has stopped, and the pause between two looks at the VM.
+const STOP_REPORTED: Duration = Duration::from_secs(3);
+const PAUSE: Duration = Duration::from_millis(200);
 
 /// Why the console ended.
 enum End {
     Detached,
-    /// The node closed the connection: the VM is off, or another user took its console over.
+    /// The node closed the console, normally because the VM stopped.
     Closed,
     Signal,
+    Cut(Cut),
 }
 
 pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
     let target = path::of("vms", &typed.vm, "/console")?;
-    let stream = TokioIo::new(cx.client.upgrade(&target, CONSOLE_PROTOCOL).await?);
+    let (mut from_guest, mut to_guest) = cx.client.upgrade(&target, CONSOLE_PROTOCOL).await?;
     let terminal = io::stdin().is_terminal();
     if terminal {
         note(&format!("connected to {}; Ctrl-] or Ctrl-Q Ctrl-Q detaches", typed.vm));
     }
     let raw = RawTerminal::enter().map_err(Error::Output)?;
-    let end = attach(stream, terminal).await;
+    let end = attach(&mut from_guest, &mut to_guest, terminal).await;
     drop(raw);
-    let end = end?;
+    let end = match end? {
+        end @ (End::Closed | End::Cut(_)) if !from_guest.is_framed() => {
+            match keeps_running(cx, &typed.vm).await {
+                Some(true) => End::Cut(Cut::Closed),
+                Some(false) => End::Closed,
+                None => end,
+            }
+        }
+        end => end,
+    };
+    let message = match end {
+        End::Detached => "\ndetached",
+        End::Closed => "\nthe console was closed by the node",
+        End::Signal => "\ninterrupted",
+        End::Cut(cut) => {
+            if terminal {
+                note("");
+            }
+            return Err(cut.into_error("the console", &typed.vm));
+        }
+    };
     if terminal {
-        note(match end {
-            End::Detached => "\ndetached",
-            End::Closed => "\nthe console was closed by the node",
-            End::Signal => "\ninterrupted",
-        });
+        note(message);
     }
     Ok(())
 }
 
-async fn attach(stream: Stream, terminal: bool) -> Result<End, Error> {
-    let (mut from_guest, mut to_guest) = split(stream);
+/// Whether the VM is still running; none if the cluster does not answer. A node of an earlier release does not mark the end of a
+/// console, so only the VM's status shows whether the connection was cut.
+async fn keeps_running(cx: &Context, vm: &str) -> Option<bool> {
+    let (target, begun) = (path::of("vms", vm, "").ok()?, Instant::now());
+    while begun.elapsed() < STOP_REPORTED {
+        let vm: Option<Vm> = timeout(STOP_REPORTED, cx.client.find(&target)).await.ok()?.ok()?;
+        if vm.is_none_or(|vm| vm.status != VmStatus::Active || vm.task_state.is_some()) {
+            return Some(false);
+        }
+        sleep(PAUSE).await;
+    }
+    Some(true)
+}
+
+async fn attach(from_guest: &mut FromGuest, to_guest: &mut ToGuest, terminal: bool) -> Result<End, Error> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(SignalKind::hangup())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let heard = Cell::new(Instant::now());
     tokio::select! {
-        end = show(&mut from_guest, &heard) => end,
-        end = send(&mut to_guest, terminal, &heard) => end,
+        end = show(from_guest, &heard) => end,
+        // After a failed write, the remaining output shows whether the console ended or was cut.
+        Ok(()) = send(to_guest, terminal, &heard) => Ok(End::Detached),
         _ = terminate.recv() => Ok(End::Signal),
         _ = hangup.recv() => Ok(End::Signal),
         _ = interrupt.recv() => Ok(End::Signal),
@@ -76,48 +108,45 @@ async fn attach(stream: Stream, terminal: bool) -> Result<End, Error> {
 }
 
 /// Copies the guest's output to stdout.
-async fn show(from_guest: &mut ReadHalf<Stream>, heard: &Cell<Instant>) -> Result<End, Error> {
-    let mut buffer = vec![0; 16 * 1024];
+async fn show(from_guest: &mut FromGuest, heard: &Cell<Instant>) -> Result<End, Error> {
     loop {
-        match from_guest.read(&mut buffer).await {
-            Ok(0) | Err(_) => return Ok(End::Closed),
-            Ok(read) => print_bytes(&buffer[..read])?,
+        match from_guest.next().await {
+            Ok(Some(output)) => print_bytes(&output)?,
+            Ok(None) => return Ok(End::Closed),
+            Err(cut) => return Ok(End::Cut(cut)),
         }
         heard.set(Instant::now());
     }
 }
 
-/// Copies stdin to the guest. `echo q | holm vm console vm` shows the guest's answer; without any input there is none
-/// to wait for.
-async fn send(to_guest: &mut WriteHalf<Stream>, terminal: bool, heard: &Cell<Instant>) -> Result<End, Error> {
+/// Copies stdin to the guest until the user detaches. `echo q | holm vm console vm` shows the guest's answer; without any input
+/// there is none to wait for.
+async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> Result<(), Cut> {
     let mut stdin = tokio::io::stdin();
     let mut buffer = vec![0; 4096];
     let (mut last, mut sent) = (0, false);
     loop {
-        let read = stdin.read(&mut buffer).await.unwrap_or(0);
+        let read = to_guest.keep_alive_during(stdin.read(&mut buffer)).await?.unwrap_or(0);
         let typed = &buffer[..read];
         if read == 0 {
             if terminal {
-                return Ok(End::Detached);
+                return Ok(());
             }
             if !sent {
                 note("standard input is empty; `holm vm log --follow` prints a guest's output");
-                return Ok(End::Detached);
+                return Ok(());
             }
             heard.set(Instant::now());
             while heard.get().elapsed() < ANSWERED {
-                sleep_until((heard.get() + ANSWERED).into()).await;
+                to_guest.keep_alive_during(sleep_until((heard.get() + ANSWERED).into())).await?;
             }
-            return Ok(End::Detached);
+            return Ok(());
         }
         sent = true;
         let escape = if terminal { way_out(typed, &mut last) } else { None };
-        let wanted = &typed[..escape.unwrap_or(read)];
-        if to_guest.write_all(wanted).await.is_err() || to_guest.flush().await.is_err() {
-            return Ok(End::Closed);
-        }
+        to_guest.send(&typed[..escape.unwrap_or(read)]).await?;
         if escape.is_some() {
-            return Ok(End::Detached);
+            return Ok(());
         }
     }
 }

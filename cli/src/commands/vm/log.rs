@@ -1,7 +1,6 @@
 //! `holm vm log`: prints the guest's output, byte for byte.
 
 use holm_api::LogQuery;
-use http_body_util::BodyExt;
 
 use crate::args::Format;
 use crate::args::vm::Log;
@@ -13,32 +12,19 @@ use crate::output::{note, print_bytes};
 pub async fn run(cx: &Context, typed: &Log) -> Result<(), Error> {
     let query = LogQuery { bytes: Some(typed.bytes), follow: typed.follow };
     let target = path::with_query(&path::of("vms", &typed.vm, "/log")?, &query, &[]);
-    let mut body = cx.client.open(&target).await?.into_body();
+    let mut log = cx.client.open_log(&target).await?;
     let mut is_empty = true;
     loop {
-        let frame = tokio::select! {
-            frame = body.frame() => frame,
+        let next = tokio::select! {
+            next = log.next() => next.map_err(|cut| cut.into_error("the log", &typed.vm))?,
             _ = tokio::signal::ctrl_c() => return Ok(()),
         };
-        match frame {
-            Some(Ok(frame)) => {
-                if let Ok(bytes) = frame.into_data() {
-                    is_empty &= bytes.is_empty();
-                    print_bytes(&bytes)?;
-                }
-            }
-            None => {
-                if is_empty && cx.output.format == Format::Table {
-                    note(&format!("the log of VM {} is empty", typed.vm));
-                }
-                return Ok(());
-            }
-            Some(Err(error)) => {
-                return Err(Error::Unreachable {
-                    detail: format!("the log broke off: {error}"),
-                    hint: Some(format!("the VM's node may be down; see `holm vm show {}`", typed.vm)),
-                });
-            }
-        }
+        let Some(output) = next else { break };
+        is_empty &= output.is_empty();
+        print_bytes(&output)?;
     }
+    if is_empty && cx.output.format == Format::Table {
+        note(&format!("the log of VM {} is empty", typed.vm));
+    }
+    Ok(())
 }

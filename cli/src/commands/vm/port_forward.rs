@@ -4,11 +4,12 @@ use std::io;
 use std::net::SocketAddr;
 
 use futures::future::select_all;
-use hyper_util::rt::TokioIo;
+use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::tunnel;
 use crate::args::connect::{PortForward, Ports};
+use crate::client::guest_stream::{Cut, FromGuest, ToGuest};
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output::note;
@@ -58,8 +59,27 @@ async fn accept(cx: &Context, vm: &str, port: u16, listener: TcpListener) -> io:
 async fn connect(cx: &Context, vm: &str, port: u16, mut local: TcpStream) {
     let _ = local.set_nodelay(true);
     match tunnel::open(cx, vm, port).await {
-        // Either side may disconnect at any time; the connection to the other is closed then.
-        Ok(guest) => drop(tokio::io::copy_bidirectional(&mut local, &mut TokioIo::new(guest)).await),
+        Ok(guest) => {
+            if let Err(Some(cut)) = relay(&mut local, guest).await {
+                note(&format!("port {port} of {vm}: {cut}"));
+                // A reset tells the local program that the data is incomplete.
+                let _ = local.set_zero_linger();
+            }
+        }
         Err(error) => note(&format!("port {port} of {vm}: {error}")),
     }
+}
+
+/// Copies both directions until both have ended. The error is none if the local program disconnected, which it may do at any time.
+async fn relay(
+    local: &mut TcpStream,
+    (mut from_guest, mut to_guest): (FromGuest, ToGuest),
+) -> Result<(), Option<Cut>> {
+    let (mut from_local, mut to_local) = local.split();
+    let upward = async { to_guest.copy_from(&mut from_local).await.map_err(Some)?.map_err(|_| None) };
+    let downward = async {
+        from_guest.copy_to(&mut to_local).await.map_err(Some)?.map_err(|_| None)?;
+        to_local.shutdown().await.map_err(|_| None)
+    };
+    tokio::try_join!(upward, downward).map(drop)
 }

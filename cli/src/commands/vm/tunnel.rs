@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use holm_api::header::TUNNEL_PROTOCOL;
 use holm_api::{Code, TunnelQuery};
-use hyper::upgrade::Upgraded;
-use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncWriteExt, copy, split, stdin, stdout};
+use tokio::io::{stdin, stdout};
 use tokio::time::{Instant, sleep};
 
 use crate::args::connect::Tunnel;
+use crate::client::guest_stream::{FromGuest, ToGuest};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
@@ -20,35 +19,32 @@ use crate::output::note;
 const PAUSE: Duration = Duration::from_secs(1);
 
 pub async fn run(cx: &Context, typed: &Tunnel) -> Result<(), Error> {
-    let stream = TokioIo::new(open_when_ready(cx, &typed.vm, typed.port, typed.timeout).await?);
-    let (mut from_guest, mut to_guest) = split(stream);
-    let upward = async {
-        // The guest sees the end of the input; its answer may still be on its way.
-        let sent = copy(&mut stdin(), &mut to_guest).await;
-        let _ = to_guest.shutdown().await;
-        if sent.is_err() { Ok(()) } else { std::future::pending().await }
-    };
-    let downward = async {
-        let mut out = stdout();
-        copy(&mut from_guest, &mut out).await?;
-        out.flush().await
-    };
+    let (mut from_guest, mut to_guest) = open_when_ready(cx, &typed.vm, typed.port, typed.timeout).await?;
+    let (mut input, mut output) = (stdin(), stdout());
     tokio::select! {
-        ended = upward => ended,
-        ended = downward => ended,
+        // When the input has ended or cannot be sent, the guest's answer may still be on its way.
+        Ok(Err(error)) = to_guest.copy_from(&mut input) => Err(Error::failed(format!("cannot read standard input: {error}"))),
+        copied = from_guest.copy_to(&mut output) => {
+            let written = copied.map_err(|cut| cut.into_error(&format!("port {}", typed.port), &typed.vm))?;
+            written.map_err(Error::Output)
+        }
     }
-    .map_err(Error::Output)
 }
 
 /// Connects to a port of the guest.
-pub async fn open(cx: &Context, vm: &str, port: u16) -> Result<Upgraded, Error> {
+pub async fn open(cx: &Context, vm: &str, port: u16) -> Result<(FromGuest, ToGuest), Error> {
     let target = path::with_query(&path::of("vms", vm, "/tunnel")?, &TunnelQuery { port }, &[]);
     cx.client.upgrade(&target, TUNNEL_PROTOCOL).await
 }
 
 /// Connects to a port of the guest, trying again for `patience` while no process listens there: the guest may still
 /// boot.
-async fn open_when_ready(cx: &Context, vm: &str, port: u16, patience: Duration) -> Result<Upgraded, Error> {
+async fn open_when_ready(
+    cx: &Context,
+    vm: &str,
+    port: u16,
+    patience: Duration,
+) -> Result<(FromGuest, ToGuest), Error> {
     let deadline = Instant::now() + patience;
     let mut told = false;
     loop {

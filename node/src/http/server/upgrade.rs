@@ -1,4 +1,4 @@
-//! Turns the connection of a request into a stream of raw bytes, both ways.
+//! Turns the connection of a request into a stream of raw bytes or of frames, both ways.
 
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -7,6 +7,7 @@ use holm_api::Code;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::framing::{self, GuestError};
 use super::problem::{Failure, Result};
 use super::session::Session;
 
@@ -31,22 +32,29 @@ fn asks_for(headers: &HeaderMap, protocol: &str) -> bool {
 }
 
 /// Joins the client's connection to `guest` as soon as the answer is sent, for as long as the client's credential is valid.
-pub fn join<S>(mut request: Request, protocol: &'static str, guest: S) -> Response
+pub fn join<S>(mut request: Request, protocol: &'static str, guest: S, on_error: GuestError) -> Response
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let client = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
+    let is_framed = framing::is_requested(request.headers());
     tokio::spawn(async move {
-        if let Ok(client) = client.await {
-            Session::join(session, TokioIo::new(client), guest).await;
+        let Ok(client) = client.await.map(TokioIo::new) else { return };
+        match is_framed {
+            true => Session::during(session, framing::join(client, guest, on_error)).await,
+            false => Session::join(session, client, guest).await,
         }
     });
     let headers = [
         (header::CONNECTION, HeaderValue::from_static("upgrade")),
         (header::UPGRADE, HeaderValue::from_static(protocol)),
     ];
-    (StatusCode::SWITCHING_PROTOCOLS, headers).into_response()
+    let mut response = (StatusCode::SWITCHING_PROTOCOLS, headers).into_response();
+    if is_framed {
+        framing::confirm(&mut response);
+    }
+    response
 }
 
 #[cfg(test)]

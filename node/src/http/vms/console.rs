@@ -17,6 +17,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::app::{App, Shared};
+use crate::http::server::framing::{self, GuestError};
 use crate::http::server::proxy::forward;
 use crate::http::server::{Failure, Named, Project, ProjectHeader, Query, READ_TIMEOUT, Result, upgrade};
 
@@ -86,14 +87,20 @@ async fn log(
         Err(hypervisor::Error::NotHere) => Vec::new(),
         Err(error) => return Err(refused(error)),
     };
+    let is_framed = live.is_some() && framing::is_requested(request.headers());
+    let stopping = app.stopping.clone().cancelled_owned();
     let body = match live {
-        Some(live) => {
-            let stopping = app.stopping.clone().cancelled_owned();
-            Body::from_stream(follow(printed, live).take_until(stopping))
+        Some(live) if is_framed => {
+            Body::from_stream(framing::frames(follow(printed, live)).take_until(stopping))
         }
+        Some(live) => Body::from_stream(follow(printed, live).take_until(stopping)),
         None => Body::from(printed),
     };
-    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())
+    let mut response = ([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response();
+    if is_framed {
+        framing::confirm(&mut response);
+    }
+    Ok(response)
 }
 
 fn refused(error: hypervisor::Error) -> Failure {
@@ -153,6 +160,7 @@ fn overlap(printed: &[u8], live: &[u8]) -> usize {
         ProjectHeader,
         ("Upgrade" = String, Header, description = "`holm-console`"),
         ("Connection" = String, Header, description = "`upgrade`"),
+        ("Holm-Framing" = Option<String>, Header, description = "`1` asks for frames with keep-alives and an explicit end"),
     ),
     responses((status = 101, description = "The console follows")))]
 async fn console(
@@ -167,7 +175,7 @@ async fn console(
         Place::There(node) => return forward(&app, &node, request).await,
     };
     let guest = app.hypervisor.console(vm).await.map_err(refused)?;
-    Ok(upgrade::join(request, CONSOLE_PROTOCOL, guest))
+    Ok(upgrade::join(request, CONSOLE_PROTOCOL, guest, GuestError::Ends))
 }
 
 #[cfg(test)]

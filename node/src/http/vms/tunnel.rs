@@ -18,6 +18,7 @@ use utoipa_axum::routes;
 
 use super::console::{Place, place};
 use crate::app::{App, Shared};
+use crate::http::server::framing::GuestError;
 use crate::http::server::proxy::forward;
 use crate::http::server::{Failure, Named, Project, ProjectHeader, Query, Result, upgrade};
 
@@ -37,6 +38,7 @@ pub fn routes() -> OpenApiRouter<Shared> {
         ProjectHeader,
         ("Upgrade" = String, Header, description = "`holm-tunnel`"),
         ("Connection" = String, Header, description = "`upgrade`"),
+        ("Holm-Framing" = Option<String>, Header, description = "`1` asks for frames with keep-alives and an explicit end"),
     ),
     responses((status = 101, description = "The connection follows")))]
 async fn tunnel(
@@ -55,7 +57,7 @@ async fn tunnel(
         Place::There(node) => return forward(&app, &node, request).await,
     };
     let guest = connect(&app, vm, query.port).await?;
-    Ok(upgrade::join(request, TUNNEL_PROTOCOL, guest))
+    Ok(upgrade::join(request, TUNNEL_PROTOCOL, guest, GuestError::Cuts))
 }
 
 async fn connect(app: &App, vm: VmId, port: u16) -> Result<TcpStream> {
