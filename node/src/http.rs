@@ -29,6 +29,7 @@ use self::server::problem::{Failure, render};
 pub use self::server::rights::is_listed as has_listed_roles;
 pub use self::server::timestamp;
 use self::server::{Traffic, edge, gate, openapi, problem};
+pub use self::vms::publish::is_reserved_everywhere;
 use crate::app::Shared;
 
 /// The answer to a request in plain text where the cluster is closed.

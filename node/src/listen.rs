@@ -18,6 +18,7 @@ use holm_trust::{Peer, Places, Standing, Trust};
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioTimer;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::socket::{setsockopt, sockopt};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener};
 use tokio_util::sync::CancellationToken;
@@ -122,12 +123,22 @@ pub struct Remote {
     pub trust: Arc<Trust>,
 }
 
+/// Ends a connection whose client has been unreachable for two minutes. Otherwise a node that waits for bytes over a cut link, as a
+/// top does for the disk of a moving VM, would wait forever.
+fn keep_alive(stream: &TcpStream) -> nix::Result<()> {
+    setsockopt(stream, sockopt::KeepAlive, &true)?;
+    setsockopt(stream, sockopt::TcpKeepIdle, &60)?;
+    setsockopt(stream, sockopt::TcpKeepInterval, &10)?;
+    setsockopt(stream, sockopt::TcpKeepCount, &6)
+}
+
 impl Accept for Remote {
     type Stream = holm_trust::Stream<TcpStream>;
 
     async fn accept(&mut self) -> io::Result<Accepted<Self::Stream>> {
         let (stream, address) = self.listener.accept().await?;
         stream.set_nodelay(true)?;
+        keep_alive(&stream)?;
         let trust = Arc::clone(&self.trust);
         let opening = async move {
             let stream = trust.accept(stream).await?;

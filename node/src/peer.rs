@@ -110,8 +110,10 @@ pub async fn get_over(
     if !fits {
         let status = response.status();
         let body = within(response.into_body().collect()).await?.map_err(io::Error::other)?.to_bytes();
-        let text = String::from_utf8_lossy(&body[..body.len().min(300)]).into_owned();
-        return Err(io::Error::other(format!("{address} answered {status}: {text}")));
+        return Err(io::Error::other(match serde_json::from_slice::<holm_api::Problem>(&body) {
+            Ok(problem) => problem.detail,
+            Err(_) => format!("it responded with {status}, not as a Holm node does"),
+        }));
     }
     let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok());
     let is_sparse = header(CONTENT_TYPE.as_str()) == Some(SPARSE);

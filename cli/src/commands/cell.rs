@@ -38,8 +38,16 @@ async fn set(cx: &Context, typed: &Target, body: PatchCell) -> Result<(), Error>
         PatchCell { enabled: true, .. } => "gets new VMs".to_owned(),
         PatchCell { drain: false, .. } => "gets no new VMs; its VMs keep running".to_owned(),
         PatchCell { drain: true, .. } => match &cell.drain_waits_for {
-            Some(why) => format!("gets no new VMs; its VMs ({}) wait: {why}", cell.vms),
-            None => format!("gets no new VMs; its VMs ({}) move to other cells", cell.vms),
+            Some(why) => format!(
+                "gets no new VMs, but cannot be emptied yet: {why}\nEach of its VMs ({}) moves as soon as it can.",
+                cell.vms
+            ),
+            None if cell.vms == 0 => "gets no new VMs, and has no VMs to move".to_owned(),
+            None => format!(
+                "gets no new VMs; its VMs ({}) move to other cells\n`{look}` shows the progress. `holm vm show NAME` \
+                 lists any address or port that a VM could not keep.",
+                cell.vms
+            ),
         },
     };
     cx.output.done(&cell, &format!("cell {} {now}", cell.name))

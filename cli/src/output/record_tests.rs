@@ -37,6 +37,20 @@ fn details_of_vms_in_trouble_say_why() {
 }
 
 #[test]
+fn vm_of_an_unreachable_cell_names_the_cell_and_what_its_move_changed() {
+    let vm = holm_api::Vm {
+        cell: Some("berlin".into()),
+        cell_up: Some(false),
+        node_up: Some(false),
+        move_changes: vec!["published port 8080:80 is closed".into()],
+        ..active()
+    };
+    let detail = vm.detail(Output::new(Format::Table).now);
+    assert!(detail.contains("its cell berlin does not answer; this is the last known status"), "{detail}");
+    assert!(detail.contains("Changed by move:  published port 8080:80 is closed"), "{detail}");
+}
+
+#[test]
 fn details_of_recovering_vms_show_their_progress() {
     let output = Output { format: Format::Table, now: NOW, width: None };
     let texts = [failing_over(), leaving(), restarting()].map(|vm| output.render_one(&vm));

@@ -18,7 +18,7 @@ pub struct Cell {
     pub enabled: bool,
     /// Whether its VMs are being moved to other cells.
     pub draining: bool,
-    /// Why no VM leaves a cell that is to be emptied; null if VMs leave it, or none is left.
+    /// Why a draining cell cannot be emptied now; null if another cell can take each of its VMs. VMs that can move do so meanwhile.
     #[serde(default)]
     pub drain_waits_for: Option<String>,
     /// Whether the cell answers. When false, its VMs are shown as they were at `up_changed_at`.

@@ -196,6 +196,12 @@ pub struct Vm {
     /// Its move to another cell, under way or failed.
     #[serde(default)]
     pub cell_move: Option<CellMove>,
+    /// Whether the VM's cell responds; left out for a VM without a cell. When false, this record is the last known state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cell_up: Option<bool>,
+    /// Settings that the VM could not keep in its last move to another cell, one sentence each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub move_changes: Vec<String>,
     /// Name of the node that holds the VM; null while the VM is unplaced.
     pub node: Option<String>,
     pub node_id: Option<u64>,

@@ -38,6 +38,8 @@ fn vm() -> Vm {
     Vm {
         cell: None,
         cell_move: None,
+        cell_up: None,
+        move_changes: Vec::new(),
         ports: Vec::new(),
         id: id(1),
         name: "web".to_owned(),

@@ -68,8 +68,8 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 /// Attends to one cell for as long as this process leads.
 async fn attend(app: Shared, cell: ClusterId) {
     let name = app.raft.state().state.cluster.as_ref().map(|top| top.name.clone()).unwrap_or_default();
-    let speaker =
-        Speaker { links: app.links.clone(), cell, name: format!("top/{name}"), copied: Arc::default() };
+    let (links, name) = (app.links.clone(), format!("top/{name}"));
+    let speaker = Speaker { links, cell, name, copied: Arc::default(), image_turn: Arc::default() };
     tokio::join!(listen(&app, &speaker), serve(&app, &speaker));
 }
 
@@ -81,7 +81,11 @@ async fn listen(app: &Shared, speaker: &Speaker) {
     loop {
         let state = app.raft.state().state.clone();
         // The cell has the ids of its VMs ready, and answers at once.
-        let wait = if listener.with_ids { Duration::ZERO } else { WAIT };
+        let wait = match (listener.with_ids, listener.expects_arrival()) {
+            (true, _) => Duration::ZERO,
+            (false, true) => PAUSE,
+            (false, false) => WAIT,
+        };
         let question = NewsQuery {
             wait_ms: u64::try_from(wait.as_millis()).unwrap_or(0),
             addresses: state.nodes.values().map(|node| node.api_addr.clone()).collect(),
@@ -142,6 +146,8 @@ async fn serve(app: &Shared, speaker: &Speaker) {
     // A copy of a disk takes long, and delays no other errand.
     let (mut busy, mut moving) = (BTreeSet::new(), BTreeSet::new());
     let mut resting: BTreeMap<Option<VmId>, Instant> = BTreeMap::new();
+    // Why each move is repeated, so that the log has each reason once.
+    let mut delays: BTreeMap<Option<VmId>, String> = BTreeMap::new();
     loop {
         let state = states.borrow_and_update().state.clone();
         for errand in errands(&state, speaker.cell) {
@@ -159,7 +165,14 @@ async fn serve(app: &Shared, speaker: &Speaker) {
         let first = resting.values().min().copied().map(tokio::time::Instant::from_std);
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
-            Some(ended) = under_way.join_next() => if let Ok(Tried { vm, is_move, pause }) = ended {
+            Some(ended) = under_way.join_next() => if let Ok(Tried { vm, is_move, pause, delay }) = ended {
+                let before = delays.remove(&vm);
+                if let (Some(why), Some(id)) = (delay.filter(|_| is_move), vm) {
+                    if before.as_ref() != Some(&why) {
+                        tracing::info!(vm = %id, why, "a step of a move to another cell is repeated");
+                    }
+                    delays.insert(vm, why);
+                }
                 if is_move { moving.remove(&vm) } else { busy.remove(&vm) };
                 resting.insert(vm, Instant::now() + pause);
             },
@@ -176,7 +189,7 @@ async fn serve(app: &Shared, speaker: &Speaker) {
 /// Records how far the disk of a moving VM is copied, if that has changed.
 async fn tell_of_copy(app: &Shared, speaker: &Speaker, leadership: Revision, errand: Errand, told: &mut u64) {
     let done_bytes = speaker.copied.done.load(Ordering::Relaxed);
-    if done_bytes <= *told {
+    if done_bytes == *told {
         return;
     }
     *told = done_bytes;
@@ -189,6 +202,13 @@ async fn tell_of_copy(app: &Shared, speaker: &Speaker, leadership: Revision, err
     propose(app, Command::ReportCellMove(report)).await;
 }
 
+/// Whether the errand is the copy phase of a move that is still wanted.
+fn is_copying(state: &State, errand: Errand) -> bool {
+    let vm = errand.vm().and_then(|vm| state.cells.vms().get(&vm)).filter(|vm| !vm.delete_asked);
+    vm.and_then(|vm| vm.move_under_way())
+        .is_some_and(|moving| matches!(moving.phase, MovePhase::Copying { .. }))
+}
+
 async fn run_errand(app: Shared, speaker: Speaker, state: State, errand: Errand) -> Tried {
     let leadership = state.leadership.map(|leadership| leadership.revision).unwrap_or_default();
     let ended = {
@@ -196,7 +216,12 @@ async fn run_errand(app: Shared, speaker: Speaker, state: State, errand: Errand)
         loop {
             tokio::select! {
                 ended = &mut performed => break ended,
-                () = tokio::time::sleep(TELL) => tell_of_copy(&app, &speaker, leadership, errand, &mut told).await,
+                () = tokio::time::sleep(TELL) => {
+                    if is_copying(&state, errand) && !is_copying(&app.raft.state().state, errand) {
+                        break Ended::Again("the copy is no longer wanted".to_owned());
+                    }
+                    tell_of_copy(&app, &speaker, leadership, errand, &mut told).await;
+                }
             }
         }
     };
@@ -215,7 +240,8 @@ async fn run_errand(app: Shared, speaker: Speaker, state: State, errand: Errand)
         }
         _ => PAUSE,
     };
-    Tried { vm: errand.vm(), is_move: matches!(errand, Errand::Move(_)), pause }
+    let delay = if let Ended::Again(why) = ended { Some(why) } else { None };
+    Tried { vm: errand.vm(), is_move: matches!(errand, Errand::Move(_)), pause, delay }
 }
 
 /// An errand that was tried, and the pause before another try if that is needed.
@@ -223,4 +249,6 @@ struct Tried {
     vm: Option<VmId>,
     is_move: bool,
     pause: Duration,
+    /// Why the errand must be repeated.
+    delay: Option<String>,
 }

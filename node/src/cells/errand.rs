@@ -38,9 +38,11 @@ pub struct Speaker {
     pub name: String,
     /// How far the copy of a disk is that moves from there.
     pub copied: Arc<Copied>,
+    /// Held while an image is copied for a VM that leaves this cell.
+    pub image_turn: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// Bytes of a disk.
+/// Bytes of a disk or an image.
 #[derive(Debug, Default)]
 pub struct Copied {
     pub done: AtomicU64,
@@ -50,7 +52,8 @@ pub struct Copied {
 impl Speaker {
     /// Speaks to the same cell, or another, about something else.
     pub fn to(&self, cell: ClusterId) -> Self {
-        Self { links: self.links.clone(), cell, name: self.name.clone(), copied: Arc::default() }
+        let (links, name, image_turn) = (self.links.clone(), self.name.clone(), self.image_turn.clone());
+        Self { links, cell, name, copied: Arc::default(), image_turn }
     }
 }
 
@@ -120,6 +123,8 @@ fn progress(vm: &CellVm, words: &str) -> CellVmReport {
         created_at: vm.created_at,
         revision: Revision::default(),
         on_site: vm.on_site,
+        hypervisor: None,
+        ports: Vec::new(),
     }
 }
 
@@ -143,7 +148,10 @@ impl Speaker {
             (Errand::Share | Errand::HandOver(_) | Errand::TakeBack(_), _) => return Ended::Done,
         };
         performed.unwrap_or_else(|trouble| match trouble {
-            Trouble::Refused(problem) if is_final(&problem) => Ended::Refused(words(&problem)),
+            // Only a VM that is not built can go to another cell instead.
+            Trouble::Refused(problem) if is_final(&problem) && !vm.is_built() => {
+                Ended::Refused(words(&problem))
+            }
             Trouble::Refused(problem) => Ended::Again(words(&problem)),
             Trouble::Away(why) => Ended::Again(why),
         })
@@ -328,6 +336,14 @@ pub(super) fn is_final(problem: &Problem) -> bool {
     is_ours && !matches!(problem.code, Code::TooManyRequests | Code::Unauthenticated)
 }
 
-pub(super) fn words(problem: &Problem) -> String {
-    problem.detail.clone()
+/// A cell's refusal as a sentence. Cells of the release before cluster version 6 quote the first bytes of a refusal that they got
+/// themselves as JSON. Only its `detail` is kept.
+pub fn words(problem: &Problem) -> String {
+    let Some((sentence, quoted)) = problem.detail.split_once(r#": {"type":"#) else {
+        return problem.detail.clone();
+    };
+    let detail = quoted
+        .split_once(r#""detail":"#)
+        .and_then(|(_, rest)| serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok());
+    detail.map_or_else(|| sentence.to_owned(), |detail| format!("{sentence}: {detail}"))
 }

@@ -90,6 +90,9 @@ pub struct News {
     /// The cell holds to what the top had written by then for all its cells.
     #[serde(default)]
     pub common: AsOf,
+    /// Whether the cell's release reports the hypervisors and ports of its VMs.
+    #[serde(default)]
+    pub has_details: bool,
 }
 
 /// An image that a cell is to hold.

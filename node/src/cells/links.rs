@@ -43,11 +43,6 @@ impl Links {
         self.added.notify_waiters();
     }
 
-    /// Whether a request could be sent to the cell now.
-    pub fn has(&self, cell: ClusterId) -> bool {
-        self.idle.lock().get(&cell).is_some_and(|lines| lines.iter().any(SendRequest::is_ready))
-    }
-
     /// Sends `request` to the cell. The connection is used again once the answer was read.
     ///
     /// # Errors

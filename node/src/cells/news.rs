@@ -1,10 +1,10 @@
 //! News of a cell: how a cell makes them from its state, and what its top learns from them. Pure: the simulation of cells drives
 //! this code too.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use holm_model::cell_vm::CellVm;
+use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
 use holm_model::cells::{Cells, Tally};
 use holm_model::command::{CellVmReport, ReportCell};
 use holm_model::event::Since;
@@ -39,6 +39,7 @@ pub fn make(state: &State, query: &NewsQuery) -> News {
         tally: Tally::of(state.vms.keys().copied()),
         ids: query.with_ids.then(|| state.vms.keys().copied().collect()),
         common: state.top.as_ref().map(|top| top.common.as_of).unwrap_or_default(),
+        has_details: true,
     }
 }
 
@@ -51,6 +52,13 @@ fn deleted(state: &State, since: Revision) -> Vec<VmId> {
 
 fn report(state: &State, vm: &Vm) -> CellVmReport {
     let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
+    let port = |port: &holm_model::port::Port| CellPort {
+        network: state.networks.get(&port.network).map(|network| network.name.clone()).unwrap_or_default(),
+        network_id: port.network,
+        mac: port.mac,
+        ip: port.ip,
+        publish: port.publish.iter().map(ToString::to_string).collect(),
+    };
     CellVmReport {
         id: vm.id,
         project: vm.project.clone(),
@@ -65,11 +73,13 @@ fn report(state: &State, vm: &Vm) -> CellVmReport {
         created_at: vm.created_at,
         revision: vm.revision,
         on_site: !vm.from_top,
+        hypervisor: node.and_then(|node| node.report.as_ref()).map(|report| report.hypervisor.kind),
+        ports: state.ports_of(vm.id).iter().map(port).collect(),
     }
 }
 
 /// What the leader of a top remembers of its questions to one cell. A new leader begins anew.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Listener {
     cell: ClusterId,
     /// Revision of the cell's state up to which its VMs are known.
@@ -77,13 +87,30 @@ pub struct Listener {
     /// Whether the next question asks for the ids of all VMs.
     pub with_ids: bool,
     compared_at: Option<Timestamp>,
+    /// VMs that changed in this cell during the last step of their move to it, each with the revision before that change. The top
+    /// ignores such a report, because it still has the VM in the former cell, so it must request the report again after the move.
+    arriving: BTreeMap<VmId, Revision>,
+    /// Whether this leader has checked that the top has the hypervisors and ports of the cell's VMs.
+    has_checked_details: bool,
 }
 
 impl Listener {
     /// Goes on from what the top knows.
     pub fn new(state: &State, cell: ClusterId) -> Self {
         let since = state.cells.cells.get(&cell).map(|cell| cell.known).unwrap_or_default();
-        Self { cell, since, with_ids: false, compared_at: None }
+        Self {
+            cell,
+            since,
+            with_ids: false,
+            compared_at: None,
+            arriving: BTreeMap::new(),
+            has_checked_details: false,
+        }
+    }
+
+    /// Whether a report must be requested again soon, so that the next question should not wait long for news.
+    pub fn expects_arrival(&self) -> bool {
+        !self.arriving.is_empty()
     }
 
     /// The next question.
@@ -92,19 +119,29 @@ impl Listener {
     }
 
     /// The report to record; none if the top knows all of this.
-    pub fn report(&self, state: &State, news: &News) -> Option<ReportCell> {
+    pub fn report(&mut self, state: &State, news: &News) -> Option<ReportCell> {
         let cell = state.cells.cells.get(&self.cell)?;
+        for vm in news.vms.iter().filter(|vm| is_arriving(state, self.cell, vm.id)) {
+            self.arriving.entry(vm.id).or_insert(Revision(vm.revision.0.saturating_sub(1)));
+        }
+        // The next leader continues from the recorded revision, so that must stay before the reports that are still needed.
+        let oldest = Revision(news.revision.0.saturating_sub(KEEP_UP));
+        let known = self.arriving.values().min().map_or(news.revision, |before| oldest.max(*before));
+        let vms = news.vms.iter().map(|vm| vm.clone().for_version(state.version()));
         let is_known = |id: &&VmId| {
             let known = state.cells.vms().get(*id);
-            known.is_some_and(|vm| vm.cell == Some(self.cell) && vm.reported.0 > 0)
+            // Slow news may be older than the VM's move to this cell.
+            known.is_some_and(|vm| {
+                vm.cell == Some(self.cell) && (1..=news.revision.0).contains(&vm.reported.0)
+            })
         };
-        let mut gone: BTreeSet<VmId> = news.deleted.iter().filter(is_known).copied().collect();
-        gone.extend(news.ids.iter().flat_map(|ids| compare(&state.cells, self.cell, ids).0));
+        let absent = news.ids.as_ref().map(|ids| compare(&state.cells, self.cell, ids).0).unwrap_or_default();
+        let gone: BTreeSet<VmId> = news.deleted.iter().chain(&absent).filter(is_known).copied().collect();
         let report = ReportCell {
             up: cell.up || !news.has_more,
-            known: news.revision,
+            known,
             summary: Some(news.summary.clone()),
-            vms: news.vms.iter().filter(|vm| is_news(&state.cells, self.cell, vm)).cloned().collect(),
+            vms: vms.filter(|vm| is_news(&state.cells, self.cell, vm)).collect(),
             gone: gone.into_iter().collect(),
             common: Some(news.common).filter(|common| !news.has_more && cell.common != *common),
             ..silence(state, self.cell)
@@ -113,7 +150,7 @@ impl Listener {
             || report.common.is_some()
             || cell.summary != report.summary
             // Hand-overs name the revision that the top knows, and must not be too old for the cell.
-            || news.revision.0 > cell.known.0 + KEEP_UP
+            || known.0 > cell.known.0 + KEEP_UP
             || !report.vms.is_empty()
             || !report.gone.is_empty();
         is_news.then_some(report)
@@ -124,6 +161,21 @@ impl Listener {
         let is_missing = news.ids.as_ref().is_some_and(|ids| compare(&state.cells, self.cell, ids).1);
         // The top lacks VMs that have not changed lately: it was restored, or another cell had them.
         self.since = if is_missing { Revision::default() } else { news.revision };
+        self.arriving.retain(|vm, before| {
+            let waits = is_arriving(state, self.cell, *vm);
+            if !waits {
+                self.since = self.since.min(*before);
+            }
+            waits
+        });
+        let can_store = state.version() >= CellVmReport::DETAILS_SINCE;
+        if can_store && news.has_details && !news.has_more && !self.has_checked_details {
+            self.has_checked_details = true;
+            // VMs that have not changed since the top or the cell was upgraded.
+            if state.cells.vms_in(self.cell).any(|vm| vm.node.is_some() && vm.hypervisor.is_none()) {
+                self.since = Revision::default();
+            }
+        }
         let agrees = news.has_more || is_missing || state.cells.tally(self.cell) == news.tally;
         let pause = u64::try_from(COMPARE_AGAIN.as_millis()).unwrap_or(u64::MAX);
         let may_compare = self.compared_at.is_none_or(|at| now.since_ms(at) > pause);
@@ -132,6 +184,12 @@ impl Listener {
             self.compared_at = Some(now);
         }
     }
+}
+
+/// Whether the VM is in the last step of a move to `cell`.
+fn is_arriving(state: &State, cell: ClusterId, vm: VmId) -> bool {
+    let moving = state.cells.vms().get(&vm).and_then(CellVm::move_under_way);
+    moving.is_some_and(|moving| moving.to == cell && matches!(moving.phase, MovePhase::Switching { .. }))
 }
 
 /// A report without news.
@@ -166,5 +224,6 @@ fn is_news(cells: &Cells, cell: ClusterId, report: &CellVmReport) -> bool {
         || vm.request.is_some()
         || vm.on_site != report.on_site
         || (vm.status, vm.task_state, vm.size) != (report.status, report.task_state, report.size)
+        || (vm.hypervisor, &vm.ports) != (report.hypervisor, &report.ports)
         || (text(&vm.node), text(&vm.fault)) != (report.node.clone(), report.fault.clone())
 }

@@ -6,6 +6,7 @@ mod from_cells;
 mod from_top;
 mod moving;
 mod records;
+mod relay;
 mod top;
 
 pub use self::forward::to_cells;

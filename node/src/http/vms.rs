@@ -10,7 +10,7 @@ pub mod flavors;
 pub mod guest;
 pub mod keypairs;
 mod networks;
-mod publish;
+pub mod publish;
 pub mod recipe;
 pub mod records;
 pub mod recovery;

@@ -1,6 +1,8 @@
 //! A top and its cells as real daemons: how a cluster becomes a cell with its VMs, how a create finds its way, and what remains
 //! when either side is killed or away.
 
+use std::cell::RefCell;
+
 use holm_vmm::test_guest;
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -21,7 +23,7 @@ async fn join(cell: &Daemon, top: &Daemon, name: &str) {
     until_cell(top, name, true).await;
 }
 
-async fn until_cell(top: &Daemon, name: &str, up: bool) {
+pub async fn until_cell(top: &Daemon, name: &str, up: bool) {
     let path = format!("/v1/cells/{name}");
     top.until("the cell is heard or missed", async |top| {
         (top.get(&path).await.json["up"] == up).then_some(())
@@ -30,7 +32,7 @@ async fn until_cell(top: &Daemon, name: &str, up: bool) {
 }
 
 /// A top that has the image, and cells that lack it.
-async fn top_with_cells(names: &[&str]) -> (Daemon, Vec<Daemon>) {
+pub async fn top_with_cells(names: &[&str]) -> (Daemon, Vec<Daemon>) {
     let top = Daemon::first().await;
     top.make_guest().await;
     let mut cells = Vec::new();
@@ -43,25 +45,25 @@ async fn top_with_cells(names: &[&str]) -> (Daemon, Vec<Daemon>) {
 }
 
 /// Gives the cell the image, which it would otherwise get with its first VM.
-async fn import_guest(cell: &Daemon) {
+pub async fn import_guest(cell: &Daemon) {
     let kernel = test_guest::elf(test_guest::Variant::Banner);
     cell.send(Method::POST, "/v1/images?name=guest&kind=kernel", &[], kernel.into()).await.expect(201);
 }
 
 /// Waits until the cell has copied the flavor of the top.
-async fn has_flavor(cell: &Daemon) {
+pub async fn has_flavor(cell: &Daemon) {
     cell.until("the flavor is copied", async |cell| {
         (cell.get("/v1/flavors/tiny").await.status == StatusCode::OK).then_some(())
     })
     .await;
 }
 
-fn vm(name: &str) -> Value {
+pub fn vm(name: &str) -> Value {
     json!({"name": name, "flavor": "tiny", "image": "guest"})
 }
 
 /// Names, cells and statuses in the list of VMs.
-async fn list(daemon: &Daemon, query: &str) -> Vec<(String, Option<String>, String)> {
+pub async fn list(daemon: &Daemon, query: &str) -> Vec<(String, Option<String>, String)> {
     let items = daemon.get(&format!("/v1/vms{query}")).await.expect(200).json["items"].clone();
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let items = items.as_array().expect("a list").iter();
@@ -71,13 +73,13 @@ async fn list(daemon: &Daemon, query: &str) -> Vec<(String, Option<String>, Stri
     shown.collect()
 }
 
-fn listed(name: &str, cell: &str, status: &str) -> (String, Option<String>, String) {
+pub fn listed(name: &str, cell: &str, status: &str) -> (String, Option<String>, String) {
     (name.to_owned(), Some(cell.to_owned()), status.to_owned())
 }
 
 /// Waits until the top lists these VMs. Its list is what the cells have reported; the record of one VM comes from the cell itself,
 /// and may be ahead.
-async fn until_listed(top: &Daemon, expected: &[(String, Option<String>, String)]) {
+pub async fn until_listed(top: &Daemon, expected: &[(String, Option<String>, String)]) {
     let what = format!("the list is {expected:?}");
     top.until(&what, async |top| (list(top, "").await == expected).then_some(())).await;
 }
@@ -342,7 +344,7 @@ async fn cell_copies_records_of_its_top_and_creates_vms_within_its_share_of_the_
 }
 
 /// The disk of a VM that is off, on the node that has it.
-fn disk_of(node: &Daemon, id: &Value) -> std::path::PathBuf {
+pub fn disk_of(node: &Daemon, id: &Value) -> std::path::PathBuf {
     node.data_dir().join("vms").join(id.as_str().expect("an id")).join("root.img")
 }
 
@@ -394,6 +396,41 @@ async fn vm_moves_with_its_disk_and_a_drained_cell_is_empty() {
     .await;
 }
 
+/// The latest state of the move of the VM `web`, which is printed if the test fails.
+#[derive(Default)]
+pub struct MoveState(RefCell<String>);
+
+impl MoveState {
+    /// Notes the VM as the top shows and lists it, and as each cell has it. Returns the record that the top shows.
+    pub async fn read(&self, goal: &str, top: &Daemon, cells: &[Daemon]) -> Option<Value> {
+        let shown = top.try_get("/v1/vms/web").await?.json;
+        let mut listed = top.try_get("/v1/vms?name=web").await?.json;
+        let mut records = vec![("shown by the top".to_owned(), shown.clone())];
+        records.push(("listed by the top".to_owned(), listed["items"][0].take()));
+        for (at, cell) in cells.iter().enumerate() {
+            let record = cell.try_get("/v1/vms/web").await.map(|answer| answer.json);
+            records.push((format!("in cell {at}"), record.unwrap_or_default()));
+        }
+        let mut text = format!("---- state of the move: {goal} ----\n");
+        for (place, record) in records {
+            let fields = ["cell", "cell_up", "cell_move", "status", "task_state", "power", "fault", "detail"];
+            let fields = fields.into_iter().filter(|field| !record[field].is_null());
+            let fields: Vec<String> = fields.map(|field| format!("{field}={}", record[field])).collect();
+            text += &format!("{place}: {}\n", fields.join(" "));
+        }
+        self.0.replace(text);
+        Some(shown)
+    }
+}
+
+impl Drop for MoveState {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", self.0.borrow());
+        }
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn moved_vm_is_in_one_cell_although_the_top_is_killed_at_any_step() {
     let (mut top, cells) = top_with_cells(&["berlin", "hamburg"]).await;
@@ -405,13 +442,15 @@ async fn moved_vm_is_in_one_cell_although_the_top_is_killed_at_any_step() {
     for name in ["berlin", "hamburg"] {
         until_cell(&top, name, true).await;
     }
+    let state = MoveState::default();
     for step in 1.. {
         let (from, to) = if step % 2 == 1 { (0, 1) } else { (1, 0) };
         let target = ["berlin", "hamburg"][to];
+        let goal = format!("ACTIVE in {target}, with the top killed before step {step}");
         top.kill_before_step(step);
         write(&top, Method::POST, "/v1/vms/web/move", json!({"cell": target})).await;
         let was_killed = finish(&mut top, async |top| {
-            let web = top.try_get("/v1/vms/web").await?.json;
+            let web = state.read(&goal, top, &cells).await?;
             if web["cell"] != target && web["cell_move"]["under_way"] != true {
                 write(top, Method::POST, "/v1/vms/web/move", json!({"cell": target})).await?;
             }
@@ -424,6 +463,7 @@ async fn moved_vm_is_in_one_cell_although_the_top_is_killed_at_any_step() {
         assert_eq!(list(&cells[to], "").await.len(), 1, "step {step}");
         if !was_killed {
             assert!(step > 2, "{step}");
+            until_listed(&top, &[listed("web", target, "ACTIVE")]).await;
             break;
         }
     }

@@ -288,6 +288,12 @@ impl Daemon {
         }
     }
 
+    /// Sends a signal to the running daemon. After `SIGSTOP` its connections stay open and silent, as those of a cut link do.
+    pub fn signal(&self, signal: nix::sys::signal::Signal) {
+        let pid = nix::unistd::Pid::from_raw(self.process.pid().expect("the daemon runs"));
+        nix::sys::signal::kill(pid, signal).expect("our child can get signals");
+    }
+
     /// Stops the daemon as a service manager does.
     pub fn stop(&mut self) {
         self.process.stop().expect("the daemon stops in order");

@@ -4,6 +4,9 @@
 mod access;
 mod allocator;
 mod backup;
+mod cell_moves;
+mod cell_news;
+mod cell_silent;
 mod cells;
 mod closed;
 mod conditions;

@@ -243,8 +243,8 @@ pub fn drains(state: &State, now: Timestamp) -> Vec<MoveCellVm> {
             continue;
         }
         let mut promised = promised(state);
-        let stays = |vm: &&CellVm| vm.is_built() && !vm.is_pending() && vm.status != VmStatus::Deleting;
-        let candidates = state.cells.vms_in(cell.id).filter(stays);
+        let may_leave = |vm: &&CellVm| state.share_prevents_move(vm, &cell.name).is_none();
+        let candidates = state.cells.vms_in(cell.id).filter(waits_to_leave).filter(may_leave);
         let chosen = candidates.filter_map(|vm| {
             let refusals = vm.moving.as_ref().map_or(&[][..], |moving| &moving.refusals);
             let to = best(state, vm, &Wish { demands: &nothing, refusals }, &promised, now)?;
@@ -256,26 +256,60 @@ pub fn drains(state: &State, now: Timestamp) -> Vec<MoveCellVm> {
     moves
 }
 
-/// Why the next VM does not leave a draining cell; none if VMs leave it, or none is left.
+/// Whether a VM of a draining cell still needs a move.
+fn waits_to_leave(vm: &&CellVm) -> bool {
+    vm.is_built() && !vm.is_pending() && vm.status != VmStatus::Deleting
+}
+
+/// Why a draining cell cannot be emptied now. None if another cell can take each of its VMs.
 pub fn drain_waits_for(state: &State, cell: &Cell, now: Timestamp) -> Option<String> {
-    if !cell.draining || state.cells.pending_in(Some(cell.id)).any(|vm| vm.move_under_way().is_some()) {
+    if !cell.draining || state.cells.tally(cell.id).vms == 0 {
         return None;
     }
-    let vm = state.cells.vms_in(cell.id).find(|vm| vm.is_built() && !vm.is_pending())?;
     if !cell.up {
         return Some("it does not answer".to_owned());
     }
-    let (promised, nothing) = (promised(state), Demands::default());
-    let refusals = vm.moving.as_ref().map_or(&[][..], |moving| &moving.refusals);
-    let wish = Wish { demands: &nothing, refusals };
-    let others = state.cells.cells.values().filter(|other| other.id != cell.id);
+    // The copy of a moving VM counts both as promised and as used in its new cell, so sums are exact only between moves.
+    let is_exact = state.cells.pending().all(|vm| vm.move_under_way().is_none());
+    let mut promised = if is_exact { promised(state) } else { Promised::new() };
+    let nothing = Demands::default();
+    let mut obstacles = state.cells.vms_in(cell.id).filter(waits_to_leave).filter_map(|vm| {
+        if let Some(why) = state.share_prevents_move(vm, &cell.name) {
+            return Some(why);
+        }
+        let refusals = vm.moving.as_ref().map_or(&[][..], |moving| &moving.refusals);
+        let wish = Wish { demands: &nothing, refusals };
+        let Some(to) = best(state, vm, &wish, &promised, now) else {
+            return Some(why_no_other_cell(state, vm, &wish, &promised, now));
+        };
+        if is_exact {
+            promise(&mut promised, to, vm);
+        }
+        None
+    });
+    let first = obstacles.next()?;
+    Some(match obstacles.count() {
+        0 => first,
+        1 => format!("{first} (1 more VM cannot move either)"),
+        more => format!("{first} ({more} more VMs cannot move either)"),
+    })
+}
+
+fn why_no_other_cell(
+    state: &State,
+    vm: &CellVm,
+    wish: &Wish<'_>,
+    promised: &Promised,
+    now: Timestamp,
+) -> String {
+    let others = state.cells.cells.values().filter(|other| Some(other.id) != vm.cell);
     let reasons = others.filter_map(|other| {
-        let refusal = verdict(other, &vm.size, &wish, promised.get(&other.id), now).err()?;
+        let refusal = verdict(other, &vm.size, wish, promised.get(&other.id), now).err()?;
         Some(format!("{}: {}", other.name, refusal.message))
     });
     let reasons: Vec<String> = reasons.take(REASONS).collect();
     let reasons = if reasons.is_empty() { "there is no other cell".to_owned() } else { reasons.join("; ") };
-    Some(format!("no cell takes VM {}: {reasons}", vm.name()))
+    format!("no cell takes VM {}: {reasons}", vm.name())
 }
 
 /// Something that the top has to do in a cell.

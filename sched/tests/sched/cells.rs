@@ -9,7 +9,7 @@ use holm_model::flavor::Size;
 use holm_model::secret::Digest;
 use holm_model::vm::VmStatus;
 use holm_model::*;
-use holm_sched::cells::{ASK_AGAIN_MS, Errand, errands, judge};
+use holm_sched::cells::{ASK_AGAIN_MS, Errand, drain_waits_for, errands, judge};
 use holm_sched::controllers::Cells;
 use holm_sched::{Controller, Facts, cell_summary};
 use uuid::Uuid;
@@ -209,10 +209,8 @@ fn cluster_reports_the_room_of_its_zones_and_of_its_freest_node() {
     assert_eq!((after.nodes_up, after.zones["default"].free.memory_mib), (2, 2 * all.largest.memory_mib));
 }
 
-#[test]
-fn draining_cell_moves_two_vms_at_a_time_to_cells_with_room() {
-    let mut cluster = top();
-    let vms: Vec<VmId> = (300..304).map(|n| VmId(Uuid::from_u128(n))).collect();
+/// Drains berlin, which runs `vms` with 300 MiB each.
+fn drain_berlin(cluster: &mut Cluster, vms: &[VmId]) {
     let running = |id: &VmId| CellVmReport {
         id: *id,
         project: "default".into(),
@@ -227,12 +225,21 @@ fn draining_cell_moves_two_vms_at_a_time_to_cells_with_room() {
         created_at: cluster.now,
         revision: Revision(1),
         on_site: true,
+        hypervisor: None,
+        ports: Vec::new(),
     };
     let vms_there = vms.iter().map(running).collect();
-    let report = ReportCell { vms: vms_there, ..report(&cluster, BERLIN, 1_000, 600) };
+    let report = ReportCell { vms: vms_there, ..report(cluster, BERLIN, 1_000, 600) };
     cluster.done(Command::ReportCell(report));
     let drain = SetCellEnabled { cell: BERLIN, enabled: false, drain: true, expected: None };
     cluster.done(Command::SetCellEnabled(drain));
+}
+
+#[test]
+fn draining_cell_moves_two_vms_at_a_time_to_cells_with_room() {
+    let mut cluster = top();
+    let vms: Vec<VmId> = (300..304).map(|n| VmId(Uuid::from_u128(n))).collect();
+    drain_berlin(&mut cluster, &vms);
     decide(&mut cluster);
     let moving = |cluster: &Cluster| {
         let vms = cluster.state.cells.vms().values().filter_map(|vm| Some((vm.id, vm.move_under_way()?.to)));
@@ -251,4 +258,21 @@ fn draining_cell_moves_two_vms_at_a_time_to_cells_with_room() {
     }
     decide(&mut cluster);
     assert_eq!(moving(&cluster), [(vms[1], HAMBURG), (vms[2], HAMBURG)], "hamburg has refused the first one");
+}
+
+#[test]
+fn drain_names_only_the_vms_that_no_cell_takes() {
+    let why =
+        |cluster: &Cluster| drain_waits_for(&cluster.state, &cluster.state.cells.cells[&BERLIN], cluster.now);
+    let vms: Vec<VmId> = (300..304).map(|n| VmId(Uuid::from_u128(n))).collect();
+    let mut cluster = top();
+    drain_berlin(&mut cluster, &vms[..2]);
+    assert_eq!(why(&cluster), None, "hamburg has 800 MiB for both");
+    drain_berlin(&mut cluster, &vms);
+    let full = "no cell takes VM vm302: hamburg: its free capacity is reserved for VMs on their way there \
+                (1 more VM cannot move either)";
+    assert_eq!(why(&cluster).as_deref(), Some(full));
+    cluster.done(Command::RemoveCell(RemoveCell { cell: HAMBURG, confirm_cell_gone: false, expected: None }));
+    let alone = "no cell takes VM vm300: there is no other cell (3 more VMs cannot move either)";
+    assert_eq!(why(&cluster).as_deref(), Some(alone));
 }

@@ -10,18 +10,44 @@ use crate::args::vm::Move;
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::text;
+use crate::output::{self, text};
 
 pub async fn run(cx: &Context, typed: &Move) -> Result<(), Error> {
     let begin = Instant::now();
     let (target, look) = (path::of("vms", &typed.vm, "/move")?, format!("holm vm show {}", typed.vm));
     let body = MoveVm { cell: typed.cell.clone() };
+    let before: Vm = cx.client.get(&path::of("vms", &typed.vm, "")?).await?;
     let vm: Vm = cx.client.write(Method::POST, &target, &body, &look).await?;
     let Some(limit) = typed.wait.limit() else {
-        return cx.output.done(&vm, &format!("VM {} moves to cell {}", vm.name, typed.cell));
+        let next =
+            format!("`{look}` shows the progress, and any address or port that the VM could not keep.");
+        return cx.output.done(&vm, &format!("VM {} moves to cell {}\n{next}", vm.name, typed.cell));
     };
     let vm = wait::until(cx, vm, Goal::Moved, limit).await?;
+    output::warn(&changes(&before, &vm));
     let cell = vm.cell.as_deref().unwrap_or(&typed.cell);
     let took = text::short(begin.elapsed());
     cx.output.done(&vm, &format!("VM {} is in cell {cell} after {took}, and {}", vm.name, vm.status))
+}
+
+/// The settings that the VM lost in its move. A top before cluster version 6 does not record them, so the VM's network settings
+/// are compared instead.
+fn changes(before: &Vm, after: &Vm) -> Vec<String> {
+    if !after.move_changes.is_empty() {
+        return after.move_changes.clone();
+    }
+    let mut changes = Vec::new();
+    for (old, new) in before.ports.iter().zip(&after.ports) {
+        if old.mac != new.mac {
+            changes.push(format!("MAC address {} on network `{}` is now {}", old.mac, old.network, new.mac));
+        }
+        if let Some(ip) = old.ip.as_ref().filter(|_| old.ip != new.ip) {
+            let now = new.ip.as_deref().unwrap_or("assigned by the site's DHCP server");
+            changes.push(format!("address {ip} on network `{}` is now {now}", old.network));
+        }
+        let is_closed = |publish: &&String| after.ports.iter().all(|port| !port.publish.contains(publish));
+        let closed = old.publish.iter().filter(is_closed);
+        changes.extend(closed.map(|publish| format!("published port {publish} is closed")));
+    }
+    changes
 }

@@ -182,7 +182,7 @@ async fn change(events: &mut Events<'_>, id: &str) -> Result<(), Error> {
 
 /// The error for a VM whose node is down: the cluster keeps the request, but waiting is useless.
 fn node_down(vm: &Vm) -> Error {
-    if let Some(cell) = &vm.cell {
+    if let Some(cell) = vm.cell.as_ref().filter(|_| vm.cell_up != Some(true)) {
         return Error::OutcomeUnknown {
             detail: format!(
                 "VM `{}`: its cell {cell} does not answer; the request is kept, and carried out when it is back",

@@ -63,6 +63,8 @@ pub fn building() -> Vm {
     };
     Vm {
         cell_move: None,
+        cell_up: None,
+        move_changes: Vec::new(),
         cell: None,
         ports: vec![holm_api::Port {
             network: "default".into(),

@@ -70,6 +70,7 @@ impl Record for Vm {
             ),
             optional("Cell", self.cell.as_ref()),
             optional("Move", self.cell_move.as_ref().map(moving)),
+            field("Changed by move", joined(&self.move_changes)),
             optional("Node", self.node.as_ref()),
             optional("Hypervisor", self.hypervisor.as_ref().map(hypervisor_in_full)),
             field(if self.flavor.name.is_empty() { "Size" } else { "Flavor" }, sizes),
@@ -106,7 +107,11 @@ impl Record for Vm {
     }
 
     fn footer(records: &[Self]) -> Vec<String> {
-        let mut lines = simulated(records.iter().map(|vm| (vm.node.as_deref(), vm.hypervisor.as_ref())));
+        let places: Vec<Option<String>> =
+            records.iter().map(|vm| vm.node.as_ref().map(|_| place(vm))).collect();
+        let mut lines = simulated(
+            places.iter().zip(records).map(|(place, vm)| (place.as_deref(), vm.hypervisor.as_ref())),
+        );
         let frozen = records.iter().filter(|vm| vm.status == VmStatus::Paused && vm.fault.is_some());
         lines.extend(frozen.map(|vm| format!("{} is paused: {}", vm.name, reason(vm))));
         lines
@@ -191,6 +196,10 @@ pub fn status(vm: &Vm) -> String {
 
 /// Why the VM has its status, unless that is plain.
 fn reason(vm: &Vm) -> String {
+    if let (Some(cell), Some(false)) = (&vm.cell, vm.cell_up) {
+        let fault = vm.fault.as_ref().map(|fault| format!("\n{}", fault.message)).unwrap_or_default();
+        return format!("its cell {cell} does not answer; this is the last known status{fault}");
+    }
     match &vm.fault {
         Some(fault) => match &fault.node {
             Some(node) => format!("{} (on {node})", fault.message),

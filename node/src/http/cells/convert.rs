@@ -1,12 +1,12 @@
 //! Cells as REST shows them.
 
 use holm_api as api;
-use holm_model::State;
 use holm_model::cell::{Amounts, Cell};
+use holm_model::{State, Timestamp};
 
 use crate::http::server::timestamp;
 
-pub fn cell(state: &State, cell: &Cell) -> api::Cell {
+pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
     let summary = cell.summary.clone().unwrap_or_default();
     let coming = state.cells.pending_in(Some(cell.id)).filter(|vm| vm.reported.0 == 0);
     let room = |amounts: Amounts| api::cell::Room {
@@ -22,8 +22,7 @@ pub fn cell(state: &State, cell: &Cell) -> api::Cell {
         name: cell.name.clone(),
         enabled: cell.enabled,
         draining: cell.draining,
-        // Refusals count as fresh, so that they are told.
-        drain_waits_for: holm_sched::cells::drain_waits_for(state, cell, Default::default()),
+        drain_waits_for: holm_sched::cells::drain_waits_for(state, cell, now),
         up: cell.up,
         up_changed_at: timestamp(cell.up_changed_at),
         nodes: summary.nodes,

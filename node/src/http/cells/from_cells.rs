@@ -68,10 +68,15 @@ async fn link(State(app): State<Shared>, caller: Caller, mut request: Request) -
     let links = app.links.clone();
     tokio::spawn(async move {
         let Ok(upgraded) = upgrading.await else { return };
-        let Ok((line, connection)) = http1::handshake(upgraded).await else { return };
-        links.add(cell, line);
+        let Ok((mut line, connection)) = http1::handshake(upgraded).await else { return };
+        // `Links` discards a connection that is not ready, which this one is only after it has been polled.
+        let add = async {
+            if line.ready().await.is_ok() {
+                links.add(cell, line);
+            }
+        };
         // It ends with the cell's membership too.
-        Session::during(session, connection.with_upgrades()).await;
+        tokio::join!(Session::during(session, connection.with_upgrades()), add);
     });
     let headers = [
         (header::CONNECTION, HeaderValue::from_static("upgrade")),

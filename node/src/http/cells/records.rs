@@ -78,7 +78,7 @@ impl Listed for Cell {
         keys: Keys<ClusterId>,
     ) -> Result<impl Iterator<Item = (ClusterId, Self)> + 'a> {
         let cells = view.state.cells.cells.iter().filter(move |(id, _)| keys.contains(*id));
-        Ok(cells.map(|(id, cell)| (*id, convert::cell(view.state, cell))))
+        Ok(cells.map(|(id, cell)| (*id, convert::cell(view.state, cell, view.raft.now()))))
     }
 }
 
@@ -95,7 +95,7 @@ impl Record for Cell {
     }
 
     fn show(view: &View<'_>, id: &ClusterId) -> Option<Self> {
-        view.state.cells.cells.get(id).map(|cell| convert::cell(view.state, cell))
+        view.state.cells.cells.get(id).map(|cell| convert::cell(view.state, cell, view.raft.now()))
     }
 
     fn name(&self) -> &str {

@@ -1,7 +1,7 @@
 //! VMs as REST shows them: names instead of ids, and facts from other records that an operator needs.
 
 use holm_api as api;
-use holm_model::cell_vm::{CellVm, MovePhase};
+use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
 use holm_model::vm::{ObservedState, TaskState, Vm, VmPolicies, VmStatus, WantPower};
 use holm_model::{self as model, State};
 use holm_sched::controllers::overdue;
@@ -25,6 +25,8 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         task_state: vm.task_state,
         cell: None,
         cell_move: None,
+        cell_up: None,
+        move_changes: Vec::new(),
         node: vm.claim.as_ref().map(|claim| node_name(state, claim.node)),
         node_id: vm.claim.as_ref().map(|claim| claim.node.0),
         node_up: node.map(|node| node.up),
@@ -142,14 +144,24 @@ pub fn cell_move(state: &State, vm: &CellVm) -> Option<api::CellMove> {
     let moving = vm.moving.as_deref()?;
     let to =
         state.cells.cells.get(&moving.to).map_or_else(|| moving.to.to_string(), |cell| cell.name.clone());
+    let cells = vm.cell.iter().chain([&moving.to]).filter_map(|cell| state.cells.cells.get(cell));
+    let away = cells.filter(|_| vm.move_under_way().is_some()).find(|cell| !cell.up);
     let message = match &moving.phase {
+        MovePhase::Copying { total_bytes: 0, .. } if moving.is_preparing => {
+            "that cell is preparing a place for it".to_owned()
+        }
         MovePhase::Copying { total_bytes: 0, .. } => "it is shut down, and copied".to_owned(),
         MovePhase::Copying { done_bytes, total_bytes } => {
-            format!("its disk is copied: {} %", done_bytes.saturating_mul(100) / total_bytes)
+            let what = if moving.is_preparing { "image" } else { "disk" };
+            format!("its {what} is copied: {} %", done_bytes.saturating_mul(100) / total_bytes)
         }
         MovePhase::Switching { .. } => "the copy takes its place".to_owned(),
         MovePhase::Abandoning { message } => format!("it stays: {message}"),
         MovePhase::Ended => moving.refusals.last().map(|refusal| refusal.message.clone()).unwrap_or_default(),
+    };
+    let message = match away {
+        Some(cell) => format!("{message} (waiting for cell {}, which does not answer)", cell.name),
+        None => message,
     };
     Some(api::CellMove { to, under_way: vm.move_under_way().is_some(), message })
 }
@@ -162,6 +174,13 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         false => (vm.status, vm.task_state),
     };
     let at = timestamp(vm.created_at);
+    let port = |port: &CellPort| api::Port {
+        network: port.network.clone(),
+        network_id: port.network_id.0,
+        mac: port.mac.to_string(),
+        ip: port.ip.map(|ip| ip.to_string()),
+        publish: port.publish.clone(),
+    };
     api::Vm {
         id: vm.id.0,
         name: vm.name().to_owned(),
@@ -170,6 +189,14 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         task_state,
         cell: cell.map(|cell| cell.name.clone()),
         cell_move: cell_move(state, vm),
+        cell_up: cell.map(|cell| cell.up),
+        move_changes: vm.move_changes.clone(),
+        hypervisor: vm.hypervisor.map(|kind| api::Hypervisor {
+            kind,
+            version: String::new(),
+            reason: String::new(),
+        }),
+        ports: vm.ports.iter().map(port).collect(),
         node: vm.node.as_ref().map(|node| (**node).clone()),
         // A command that waits for the VM stops when the cell does not answer.
         node_up: cell.filter(|_| vm.node.is_some()).map(|cell| cell.up),
@@ -197,12 +224,10 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         revision: vm.revision.0,
         // The rest is the cell's: `GET` of the VM alone asks there.
         node_id: None,
-        hypervisor: None,
         epoch: None,
         kernel: None,
         cmdline: None,
         volumes: Vec::new(),
-        ports: Vec::new(),
         requested_node: None,
         on_no_host: api::vm::OnNoHost::default(),
         availability: api::Availability::default(),

@@ -66,6 +66,11 @@ pub fn refuse_standard(ports: &[String]) -> Result<()> {
     refuse(&read_all("publish", ports)?, standard_use)
 }
 
+/// Whether a published port, such as `22:22`, uses a port of the nodes that every cluster reserves.
+pub fn is_reserved_everywhere(port: &str) -> bool {
+    refuse_standard(&[port.to_owned()]).is_err()
+}
+
 /// Refuses the ports that only this cluster reserves. A VM that moves here was already allowed to publish the others.
 pub fn refuse_for_move(state: &State, ports: &[String]) -> Result<()> {
     let ports = read_all("publish", ports)?;

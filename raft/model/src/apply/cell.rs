@@ -218,6 +218,7 @@ impl Cx<'_> {
             _ => Shared::new(text.clone()),
         };
         let of_before = before.as_ref();
+        let details = Some(report).filter(|_| self.knows(7));
         let vm = CellVm {
             id: report.id,
             name: of_before
@@ -230,6 +231,8 @@ impl Cx<'_> {
                 .node
                 .as_ref()
                 .map(|node| same_or_new(of_before.and_then(|vm| vm.node.as_ref()), node)),
+            hypervisor: details.and_then(|report| report.hypervisor),
+            ports: details.map(|report| report.ports.clone()).unwrap_or_default(),
             size: report.size,
             flavor: same_or_new(of_before.map(|vm| &vm.flavor), &report.flavor),
             image: same_or_new(of_before.map(|vm| &vm.image), &report.image),
@@ -238,6 +241,7 @@ impl Cx<'_> {
             // While it moves, it counts as a VM of the top, which has the say where it goes.
             on_site: report.on_site && of_before.is_none_or(|vm| vm.move_under_way().is_none()),
             moving: of_before.and_then(|vm| vm.moving.clone()),
+            move_changes: of_before.map(|vm| vm.move_changes.clone()).unwrap_or_default(),
             delete_asked: of_before.is_some_and(|vm| vm.delete_asked),
             request,
             created_at: of_before.map_or(report.created_at, |vm| vm.created_at),
@@ -327,6 +331,7 @@ impl Cx<'_> {
         let request = CellRequest { refusals, ..(*request).clone() };
         (vm.status, vm.task_state) = (VmStatus::Build, Some(crate::records::vm::TaskState::Scheduling));
         (vm.chosen_at, vm.updated_at) = (None, self.at);
+        (vm.hypervisor, vm.ports) = (None, Vec::new());
         (vm.node, vm.fault, vm.reported, vm.on_site) = (None, None, Revision::default(), false);
         (vm.request, vm.revision) = (Some(request.into()), self.revision);
         self.event(Kind::Vm, vm.id, vm.name(), "cell-refused", format!("{name}: {}", limits::clip(message)));

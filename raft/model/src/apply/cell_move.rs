@@ -1,7 +1,7 @@
 //! Moves of VMs from cell to cell.
 
 use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
-use crate::command::{MoveCellVm, MoveStep, ReportCellMove};
+use crate::command::{CellVmReport, MoveCellVm, MoveStep, ReportCellMove};
 use crate::records::cell_vm::{CellMove, CellRefusal, CellVm, MovePhase};
 use crate::records::vm::VmStatus;
 use crate::values::limits;
@@ -34,18 +34,21 @@ impl Cx<'_> {
             }
         }
         let refusals = vm.moving.as_ref().map(|moving| moving.refusals.clone()).unwrap_or_default();
+        let is_preparing = self.knows(7);
         let moving = CellMove {
             to: c.to,
             phase: MovePhase::Copying { done_bytes: 0, total_bytes: 0 },
             began: self.revision,
             seen_here: from.known,
             seen_there: to.known,
-            was_on: !matches!(vm.status, VmStatus::Shutoff | VmStatus::Error),
+            was_on: !is_preparing && !matches!(vm.status, VmStatus::Shutoff | VmStatus::Error),
+            is_preparing,
+            changes: Vec::new(),
             on_site: vm.on_site,
             refusals,
         };
-        if vm.on_site {
-            self.check_share_is_free(&vm, &from.name)?;
+        if let Some(why) = self.state.share_prevents_move(&vm, &from.name) {
+            return Err(wrong_state(why));
         }
         self.event(Kind::Vm, vm.id, vm.name(), "moving", format!("from cell {} to {}", from.name, to.name));
         (vm.moving, vm.on_site, vm.revision) = (Some(moving.into()), false, self.revision);
@@ -53,45 +56,29 @@ impl Cx<'_> {
         Ok(Outcome::Vm(c.vm))
     }
 
-    /// A VM that was created in its cell leaves room in the cell's share of the quota, which others may use there at once.
-    fn check_share_is_free(&self, vm: &CellVm, from: &str) -> Result<(), Reason> {
-        let Some(limits) = self.state.quotas.get(vm.project()) else { return Ok(()) };
-        let mut after = self.state.cells.clone();
-        after.put(CellVm { on_site: false, ..vm.clone() });
-        for (class, limit) in &limits.0 {
-            let used = self.state.usage.get(vm.project()).map_or(0, |usage| usage.get(class));
-            if used.saturating_add(after.lent_and_unused(vm.project(), class)) > *limit {
-                return Err(wrong_state(format!(
-                    "VM `{}` was created in cell `{from}`, and uses its share of the quota: when it leaves, more {class} could be used there \
-                     than project `{}` may have. Take back as much of the share first: `holm quota lend {from} {class}=…`",
-                    vm.name(),
-                    vm.project()
-                )));
-            }
-        }
-        Ok(())
-    }
-
     pub(super) fn report_cell_move(&mut self, c: &ReportCellMove) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
         let mut vm = self.cell_vm(c.vm)?;
         let moving = vm.move_under_way().filter(|moving| moving.began == c.began).cloned();
-        let moving = moving.ok_or_else(|| wrong_state(format!("that move of VM `{}` is over", vm.name())))?;
+        let mut moving =
+            moving.ok_or_else(|| wrong_state(format!("that move of VM `{}` is over", vm.name())))?;
         let to = self.cell_name(moving.to);
         let phase = match &c.step {
             MoveStep::Moved(report) => {
-                self.event(Kind::Vm, vm.id, vm.name(), "moved", format!("to cell {to}"));
-                (vm.cell, vm.chosen_at, vm.moving) = (Some(moving.to), Some(self.at), None);
-                (vm.status, vm.task_state, vm.fault) = (report.status, report.task_state, None);
-                vm.node = report.node.clone().map(Shared::new);
-                (vm.reported, vm.on_site) = (report.revision, false);
-                (vm.updated_at, vm.revision) = (self.at, self.revision);
-                self.put_cell_vm(vm);
+                self.finish_move(vm, moving, report);
                 return Ok(Outcome::Vm(c.vm));
+            }
+            MoveStep::Prepared { was_on, changes } => {
+                // A repeated step must not replace the power state: the move may have stopped the VM since.
+                if !moving.is_preparing || !matches!(moving.phase, MovePhase::Copying { .. }) {
+                    return Err(wrong_state(format!("the move of VM `{}` is past this step", vm.name())));
+                }
+                (moving.is_preparing, moving.was_on) = (false, *was_on);
+                moving.changes = changes.iter().map(|change| limits::clip(change)).collect();
+                MovePhase::Copying { done_bytes: 0, total_bytes: 0 }
             }
             MoveStep::Phase(phase) => phase.clone(),
         };
-        let mut moving = moving;
         if matches!(phase, MovePhase::Switching { .. }) {
             // The deletion is asked for after this, however long the copy took.
             let known = vm.cell.and_then(|cell| self.state.cells.cells.get(&cell)).map(|cell| cell.known);
@@ -111,6 +98,25 @@ impl Cx<'_> {
         vm.revision = self.revision;
         self.put_cell_vm(vm);
         Ok(Outcome::Vm(c.vm))
+    }
+
+    /// Makes the copy in the new cell the VM.
+    fn finish_move(&mut self, mut vm: CellVm, moving: CellMove, report: &CellVmReport) {
+        if self.knows(7) {
+            vm.move_changes = moving.changes;
+            vm.move_changes.extend(report.fault.as_deref().map(limits::clip));
+            (vm.hypervisor, vm.ports) = (report.hypervisor, report.ports.clone());
+            (vm.flavor, vm.image) = (Shared::new(report.flavor.clone()), Shared::new(report.image.clone()));
+        }
+        let changes: String = vm.move_changes.iter().map(|change| format!("; {change}")).collect();
+        let message = format!("to cell {}{changes}", self.cell_name(moving.to));
+        self.event(Kind::Vm, vm.id, vm.name(), "moved", limits::clip(&message));
+        (vm.cell, vm.chosen_at, vm.moving) = (Some(moving.to), Some(self.at), None);
+        (vm.status, vm.task_state, vm.fault) = (report.status, report.task_state, None);
+        vm.node = report.node.clone().map(Shared::new);
+        (vm.reported, vm.on_site) = (report.revision, false);
+        (vm.updated_at, vm.revision) = (self.at, self.revision);
+        self.put_cell_vm(vm);
     }
 
     /// Has the VM go on in its cell, and what there is of a copy removed.

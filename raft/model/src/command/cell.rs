@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::records::access::AccessToken;
 use crate::records::cell::{AsOf, CellSummary, Top};
-use crate::records::cell_vm::{Demands, MovePhase};
+use crate::records::cell_vm::{CellPort, Demands, MovePhase};
 use crate::records::flavor::Flavor;
 use crate::records::guest::Keypair;
+use crate::records::node::HypervisorKind;
 use crate::records::project::Project;
 use crate::records::vm::{TaskState, VmStatus};
 use crate::values::id::{ClusterId, JoinTokenId, Revision, Timestamp, VmId};
@@ -145,6 +146,28 @@ pub struct CellVmReport {
     /// Whether the VM was created in its cell, not handed over by the top.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub on_site: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hypervisor: Option<HypervisorKind>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<CellPort>,
+}
+
+impl CellVmReport {
+    /// The first cluster version that stores `hypervisor` and `ports`.
+    pub const DETAILS_SINCE: u32 = 6;
+
+    /// Whether the report has fields that need [`Self::DETAILS_SINCE`].
+    pub fn has_details(&self) -> bool {
+        self.hypervisor.is_some() || !self.ports.is_empty()
+    }
+
+    /// The report without the fields that a cluster of `version` cannot store.
+    pub fn for_version(self, version: u32) -> Self {
+        match version >= Self::DETAILS_SINCE {
+            true => self,
+            false => Self { hypervisor: None, ports: Vec::new(), ..self },
+        }
+    }
 }
 
 /// States that the chosen cell did not take a VM, and has nothing of it nor ever will: another cell may be chosen.
@@ -229,6 +252,11 @@ pub struct ReportCellMove {
 #[serde(rename_all = "kebab-case")]
 pub enum MoveStep {
     Phase(MovePhase),
-    /// The VM is in the new cell, as that shows it.
+    /// The VM is in the new cell, as that shows it. The report's `fault` is the reason why the VM was not started there.
     Moved(Box<CellVmReport>),
+    /// The new cell has a place for the VM, which is stopped next. `was_on` is the power state that its own cell has just reported.
+    Prepared {
+        was_on: bool,
+        changes: Vec<String>,
+    },
 }

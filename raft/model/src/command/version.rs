@@ -1,7 +1,7 @@
 //! The cluster version that each command needs. A leader accepts no command beyond the cluster's version: a binary that
 //! knows only that version would stop at an unknown command, and silently skip an unknown field.
 
-use crate::command::{Command, CreateVm};
+use crate::command::{CellVmReport, Command, CreateVm, MoveStep};
 use crate::records::network::NetworkKind;
 
 impl Command {
@@ -15,6 +15,8 @@ impl Command {
                 6
             }
             Self::SetAgreedClock(_) => 6,
+            Self::ReportCell(report) if report.vms.iter().any(CellVmReport::has_details) => 6,
+            Self::ReportCellMove(report) if report.step.needs_version_6() => 6,
             Self::AddCell(_)
             | Self::SetCellEnabled(_)
             | Self::RemoveCell(_)
@@ -104,6 +106,16 @@ impl Command {
             | Self::CreateVolume(_)
             | Self::DeleteVolume(_)
             | Self::ShortenLease(_) => 1,
+        }
+    }
+}
+
+impl MoveStep {
+    fn needs_version_6(&self) -> bool {
+        match self {
+            Self::Phase(_) => false,
+            Self::Moved(report) => report.has_details(),
+            Self::Prepared { .. } => true,
         }
     }
 }

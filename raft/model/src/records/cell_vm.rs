@@ -14,13 +14,17 @@
 //! The request stays until the VM is built: whatever fails before, another cell can be tried. A VM that was created in its cell,
 //! or came with it, is built from its first report on.
 
+use std::net::Ipv4Addr;
+
 use serde::{Deserialize, Serialize};
 
-use crate::values::id::{ClusterId, Revision, Timestamp, VmId};
+use crate::values::id::{ClusterId, NetworkId, Revision, Timestamp, VmId};
 use crate::values::resources::Size;
 use crate::values::secret::Digest;
 use crate::values::shared::{Scoped, Shared};
 
+use super::node::HypervisorKind;
+use super::port::Mac;
 use super::vm::{TaskState, VmStatus};
 
 /// One VM of a cell, or one that waits for a cell.
@@ -39,6 +43,12 @@ pub struct CellVm {
     /// Name of the VM's node in its cell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<Shared<String>>,
+    /// The hypervisor of that node. None without a node, and if the cell or the top is too old to report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hypervisor: Option<HypervisorKind>,
+    /// The VM's network interfaces, if the cell has reported them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<CellPort>,
     pub size: Size,
     /// Names of flavor and image.
     pub flavor: Shared<String>,
@@ -60,6 +70,9 @@ pub struct CellVm {
     /// Its move to another cell; kept after it failed, with the reasons.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moving: Option<Shared<CellMove>>,
+    /// The settings that the VM could not keep in its last completed move, one sentence each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub move_changes: Vec<String>,
     pub created_at: Timestamp,
     /// When the VM's present cell was chosen; none for a VM that was created in its cell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -67,6 +80,19 @@ pub struct CellVm {
     /// When the status last changed, as far as the top knows.
     pub updated_at: Timestamp,
     pub revision: Revision,
+}
+
+/// A network interface of a VM of a cell. The top does not have the cell's networks, so it stores their names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CellPort {
+    pub network: String,
+    pub network_id: NetworkId,
+    pub mac: Mac,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ip: Option<Ipv4Addr>,
+    /// Published ports, such as `8080:80`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub publish: Vec<String>,
 }
 
 /// A request for a VM that is not built yet.
@@ -120,6 +146,13 @@ pub struct CellMove {
     pub seen_there: Revision,
     /// Whether the VM is started again at the end.
     pub was_on: bool,
+    /// True until the new cell has a place for the VM. Until then the move has not stopped the VM, and `was_on` is false. Moves that
+    /// begin before cluster version 6 skip this step, and take `was_on` from the last status that the cell reported.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_preparing: bool,
+    /// The settings that the VM cannot keep in the new cell, one sentence each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<String>,
     /// Whether the VM used the share of a quota that its cell has. Since the move began, it uses the quota itself.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub on_site: bool,

@@ -39,7 +39,7 @@ fn requested(id: u128, name: &str) -> NewCellVm {
     }
 }
 
-fn reported(id: u128, name: &str, status: VmStatus) -> CellVmReport {
+pub fn reported(id: u128, name: &str, status: VmStatus) -> CellVmReport {
     CellVmReport {
         id: VmId(uuid(id)),
         project: "default".into(),
@@ -54,6 +54,8 @@ fn reported(id: u128, name: &str, status: VmStatus) -> CellVmReport {
         created_at: Timestamp(1_700_000_000_000),
         revision: Revision(7),
         on_site: true,
+        hypervisor: None,
+        ports: Vec::new(),
     }
 }
 
@@ -193,7 +195,8 @@ fn top() -> Top {
 
 /// Entries with the fields that [`commands`] leave out, by the names of their files.
 pub fn full() -> Vec<(&'static str, Command)> {
-    vec![("CreateJoinToken-cells", token()), ("CreateVm-from-top", handed_over())]
+    let first = [("CreateJoinToken-cells", token()), ("CreateVm-from-top", handed_over())];
+    first.into_iter().chain(super::cell_moves::full()).collect()
 }
 
 /// A VM that a cell gets from its top.
@@ -218,7 +221,7 @@ fn handed_over() -> Command {
     })
 }
 
-fn token() -> Command {
+pub fn token() -> Command {
     Command::CreateJoinToken(CreateJoinToken {
         id: JoinTokenId(uuid(91)),
         secret: Digest([8; 32]),
@@ -231,9 +234,14 @@ fn token() -> Command {
 
 /// Applies commands under the rules that brought cells, and expects each to take effect.
 fn state_after(commands: impl IntoIterator<Item = Command>) -> State {
+    state_under(6, commands)
+}
+
+/// Applies commands under `rules`, and expects each to take effect.
+pub fn state_under(rules: u32, commands: impl IntoIterator<Item = Command>) -> State {
     let mut state = State::default();
     for command in commands {
-        let mut entry = Entry { rules: 6, ..entry(command) };
+        let mut entry = Entry { rules, ..entry(command) };
         entry.proposal.key = None;
         let applied = apply(&mut state, &entry);
         assert!(matches!(applied.reply, Reply::Done(_)), "{:?}: {:?}", entry.proposal.command, applied.reply);
@@ -242,7 +250,7 @@ fn state_after(commands: impl IntoIterator<Item = Command>) -> State {
     state
 }
 
-fn check(name: &str, state: &State) {
+pub fn check(name: &str, state: &State) {
     let bytes = snapshot::encode(state);
     let committed = committed(name, &bytes);
     assert_eq!(snapshot::decode(&committed).unwrap(), *state);

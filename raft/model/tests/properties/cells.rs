@@ -117,6 +117,8 @@ pub fn command() -> impl Strategy<Value = Command> {
                     created_at: Timestamp(1),
                     revision: Revision(u64::from(v)),
                     on_site: v % 2 == 0,
+                    hypervisor: None,
+                    ports: Vec::new(),
                 };
                 Command::ReportCell(ReportCell {
                     leadership: Revision(l),

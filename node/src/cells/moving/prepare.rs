@@ -1,0 +1,255 @@
+//! Creates the copy of a moving VM in its new cell, off and without a disk, while the VM still runs.
+//!
+//! The copy keeps every setting that the new cell accepts. If that cell refuses the VM's addresses or published ports, the copy is
+//! created without them, and they are then added one by one. Only the refused ones are lost, and each is named.
+
+use std::time::{Duration, Instant};
+
+use holm_api::vm::OnNoHost;
+use holm_api::{Code, CreateVm, Port, PortRequest, SetVmNetworks, Vm, VmBackup, header as holm};
+use holm_model::State;
+use holm_model::cell_vm::{CellMove, CellVm};
+use holm_model::vm::VmStatus;
+use hyper::Method;
+use serde::de::IgnoredAny;
+
+use super::{CREATE_TRIES, Halt, LOOK_AGAIN, create_key};
+use crate::cells::errand::{Speaker, TIMEOUT, Trouble, is_final, words};
+use crate::cells::exchange::VM;
+use crate::http::is_reserved_everywhere;
+
+/// Longest wait until the new cell has given the copy a host.
+const PLACING: Duration = Duration::from_secs(60);
+
+/// A network setting that another VM may have in the new cell. The number is the index of the interface.
+enum Setting {
+    Mac(usize, String),
+    Ip(usize, String),
+    Publish(String),
+}
+
+impl Setting {
+    /// The settings of the interfaces `wanted` that the interfaces `present` lack.
+    fn missing(wanted: &[Port], present: &[Port]) -> Vec<Self> {
+        let mut missing = Vec::new();
+        for (at, (wanted, present)) in wanted.iter().zip(present).enumerate() {
+            if wanted.mac != present.mac {
+                missing.push(Self::Mac(at, wanted.mac.clone()));
+            }
+            if wanted.ip != present.ip {
+                missing.extend(wanted.ip.clone().map(|ip| Self::Ip(at, ip)));
+            }
+        }
+        let is_closed = |publish: &String| present.iter().all(|port| !port.publish.contains(publish));
+        missing.extend(published(wanted).filter(is_closed).map(Self::Publish));
+        missing
+    }
+
+    /// The request that adds this setting to the interfaces `present`.
+    fn added_to(&self, present: &[Port]) -> SetVmNetworks {
+        // An interface keeps the MAC and the address that the request leaves out.
+        let unchanged =
+            |port: &Port| PortRequest { network: port.network_id.to_string(), ip: None, mac: None };
+        let (networks, publish) = (present.iter().map(unchanged).collect(), published(present).collect());
+        let mut request = SetVmNetworks { networks, publish, allow_reserved_ports: false };
+        match self {
+            Self::Mac(at, mac) => request.networks[*at].mac = Some(mac.clone()),
+            Self::Ip(at, ip) => request.networks[*at].ip = Some(ip.clone()),
+            Self::Publish(publish) => request.publish.push(publish.clone()),
+        }
+        request
+    }
+
+    /// Describes the loss of this setting for a VM that has the interfaces `present`.
+    fn describe_loss(&self, present: &[Port]) -> String {
+        match self {
+            Self::Mac(at, mac) => {
+                let port = &present[*at];
+                format!("MAC address {mac} on network `{}` is now {}", port.network, port.mac)
+            }
+            Self::Ip(at, ip) => {
+                let port = &present[*at];
+                let now = port.ip.as_deref().unwrap_or("assigned by the site's DHCP server");
+                format!("address {ip} on network `{}` is now {now}", port.network)
+            }
+            Self::Publish(publish) => format!("published port {publish} is closed"),
+        }
+    }
+}
+
+fn published(ports: &[Port]) -> impl Iterator<Item = String> {
+    ports.iter().flat_map(|port| port.publish.iter().cloned())
+}
+
+/// Names the differences between a VM and its copy, apart from their network settings.
+fn other_changes(record: &Vm, copy: &Vm) -> Vec<String> {
+    let mut changes = Vec::new();
+    let kernels = record.kernel.iter().zip(&copy.kernel);
+    for (before, now) in [(&record.image, &copy.image)].into_iter().chain(kernels) {
+        if before.name != now.name {
+            changes.push(format!("image `{}` is named `{}` in the new cell", before.name, now.name));
+        }
+    }
+    if record.flavor.name != copy.flavor.name {
+        changes.push(format!(
+            "flavor `{}` is not shared with the new cell: the VM keeps its sizes, but not the flavor's extra specs",
+            record.flavor.name
+        ));
+    }
+    if let Some(node) = &record.requested_node {
+        changes.push(format!("the VM is no longer limited to node {node}, which belongs to its former cell"));
+    }
+    changes
+}
+
+impl Speaker {
+    /// Makes sure that `there` has a copy of the VM on a host. Returns the settings that the copy lacks, one sentence each.
+    pub(super) async fn prepare(
+        &self,
+        there: &Speaker,
+        state: &State,
+        vm: &CellVm,
+        moving: &CellMove,
+        record: &Vm,
+        recipe: &VmBackup,
+    ) -> Result<Vec<String>, Halt> {
+        let path = format!("/v1/vms/{}", vm.id);
+        match there.find::<Vm>(&path).await? {
+            // The VM has left that cell a moment ago.
+            Some(former) if former.status == VmStatus::Deleting && former.node_up != Some(false) => {
+                return Err(Halt::retry("the other cell is still deleting an earlier copy"));
+            }
+            Some(_) => {}
+            None => {
+                let request = self.request_for_copy(there, state, record, recipe).await?;
+                there.create_copy(vm, moving, request).await?;
+            }
+        }
+        let copy = there.until_placed(&path).await?;
+        let mut changes = there.add_network_settings(&path, &record.ports, copy.ports.clone()).await?;
+        changes.extend(other_changes(record, &copy));
+        Ok(changes)
+    }
+
+    /// Brings the VM's images to `there`, and returns the request that creates the copy from them.
+    async fn request_for_copy(
+        &self,
+        there: &Speaker,
+        state: &State,
+        record: &Vm,
+        recipe: &VmBackup,
+    ) -> Result<CreateVm, Halt> {
+        let mut images = Vec::new();
+        for (image, here) in recipe.images.iter().zip([&record.image].into_iter().chain(&record.kernel)) {
+            let brought = self.bring_image(there, state, &record.project, image, here.id).await;
+            let what = format!("image `{}` cannot be copied", image.name);
+            images.push(brought.map_err(|halt| halt.about(&what))?.to_string());
+        }
+        let mut images = images.into_iter();
+        // A flavor of its former cell alone is not known there; the sizes are in the request.
+        let flavor = state.find_flavor(&recipe.vm.flavor);
+        Ok(CreateVm {
+            image: images.next().unwrap_or_default(),
+            kernel: images.next(),
+            flavor: flavor.map(|flavor| flavor.name.clone()).unwrap_or_default(),
+            node: None,
+            on_no_host: OnNoHost::Fail,
+            off: true,
+            ..recipe.vm.clone()
+        })
+    }
+
+    /// Has this cell create the VM under the id that it has, without the kinds of settings that the cell refuses.
+    async fn create_copy(&self, vm: &CellVm, moving: &CellMove, mut request: CreateVm) -> Result<(), Halt> {
+        let mut attempt = 0;
+        loop {
+            let headers = [
+                (holm::IDEMPOTENCY_KEY, create_key(vm, moving, attempt)),
+                (holm::SEEN, moving.seen_there.to_string()),
+                (holm::PROJECT, vm.project().to_owned()),
+                (holm::CALLER, self.caller()),
+            ];
+            let path = format!("{VM}/{}", vm.id);
+            let problem =
+                match self.ask::<IgnoredAny>(Method::POST, &path, &headers, Some(&request), TIMEOUT).await {
+                    Ok(_) => return Ok(()),
+                    Err(Trouble::Refused(problem)) if is_final(&problem) => problem,
+                    Err(trouble) => return Err(trouble.into()),
+                };
+            // A request of an earlier leader may have created it meanwhile.
+            if self.find::<IgnoredAny>(&format!("/v1/vms/{}", vm.id)).await?.is_some() {
+                return Ok(());
+            }
+            match problem.field.as_deref() {
+                // The cell refuses this before it uses the key.
+                Some("flavor") if !request.flavor.is_empty() => {
+                    request.flavor.clear();
+                    continue;
+                }
+                Some("ip") => request.networks.iter_mut().flatten().for_each(|port| port.ip = None),
+                Some("mac") => request.networks.iter_mut().flatten().for_each(|port| port.mac = None),
+                Some("publish") => request.publish.clear(),
+                _ if problem.code == Code::KeyReused => {}
+                _ => return Err(Halt::abandon(words(&problem))),
+            }
+            attempt += 1;
+            if attempt == CREATE_TRIES {
+                return Err(Halt::abandon(words(&problem)));
+            }
+        }
+    }
+
+    /// Waits until the copy has a host, and returns its record.
+    async fn until_placed(&self, path: &str) -> Result<Vm, Halt> {
+        let begin = Instant::now();
+        loop {
+            let copy = self.find::<Vm>(path).await?.ok_or_else(|| Halt::abandon("the copy was deleted"))?;
+            match copy.status {
+                VmStatus::Shutoff if copy.task_state.is_none() => return Ok(copy),
+                VmStatus::Build | VmStatus::Shutoff if begin.elapsed() < PLACING => {
+                    tokio::time::sleep(LOOK_AGAIN).await;
+                }
+                status => {
+                    let why =
+                        copy.fault.map_or_else(|| format!("the copy is {status}"), |fault| fault.message);
+                    return Err(Halt::Abandon(why));
+                }
+            }
+        }
+    }
+
+    /// Gives the copy, which has the interfaces `present`, each setting of `wanted` that this cell accepts. Names the others.
+    async fn add_network_settings(
+        &self,
+        path: &str,
+        wanted: &[Port],
+        mut present: Vec<Port>,
+    ) -> Result<Vec<String>, Halt> {
+        if !wanted.iter().map(|port| &port.network).eq(present.iter().map(|port| &port.network)) {
+            return Err(Halt::abandon("its networks were changed during the move. Repeat the move"));
+        }
+        let (path, headers) = (format!("{path}/networks"), [(holm::CALLER, self.caller())]);
+        let mut losses = Vec::new();
+        for setting in Setting::missing(wanted, &present) {
+            let mut request = setting.added_to(&present);
+            // The VM was already allowed to publish such a port. Earlier releases refuse the field and do not need it.
+            request.allow_reserved_ports =
+                matches!(&setting, Setting::Publish(port) if is_reserved_everywhere(port));
+            let mut added = self.ask::<Vm>(Method::PUT, &path, &headers, Some(&request), TIMEOUT).await;
+            if matches!(&added, Err(Trouble::Refused(problem)) if problem.code == Code::UnknownField) {
+                request.allow_reserved_ports = false;
+                added = self.ask(Method::PUT, &path, &headers, Some(&request), TIMEOUT).await;
+            }
+            match added {
+                Ok(copy) => present = copy.ports,
+                Err(Trouble::Refused(problem)) if is_final(&problem) => {
+                    let field = problem.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
+                    let why = problem.detail.strip_prefix(&field).unwrap_or(&problem.detail);
+                    losses.push(format!("{} ({why})", setting.describe_loss(&present)));
+                }
+                Err(trouble) => return Err(trouble.into()),
+            }
+        }
+        Ok(losses)
+    }
+}

@@ -1,0 +1,162 @@
+//! Relays a request about a VM to its cell. A cut link gives no sign of itself, so the cell must respond to a short request first.
+//! The caller then learns quickly that the cell is unreachable, and that the request was not sent.
+
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::extract::Request;
+use axum::http::{HeaderValue, Method, header};
+use axum::response::Response;
+use holm_api::{Code, header as holm};
+use holm_model::cell::Cell;
+use holm_model::cell_vm::CellVm;
+use holm_model::{Revision, State as Model};
+use http_body_util::{BodyExt, Limited};
+
+use crate::app::Shared;
+use crate::cells::links;
+use crate::http::server::proxy::{readdressed, relay};
+use crate::http::server::session::Session;
+use crate::http::server::{Failure, Result, timestamp};
+use crate::http::vms::convert;
+
+/// Time in which a reachable cell responds to a short request. `holm` gives a node 5 s, and must get the reason before that.
+const RESPONSE_TIME: Duration = Duration::from_secs(3);
+const SILENT: &str = "no response came over its connection";
+const NO_LINK: &str = "it has no connection to the top";
+/// Time limit for the head of a cell's answer. Disks are written with requests that take long.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
+/// Largest record of a VM, in bytes.
+const RECORD_MAX: usize = 4 << 20;
+
+/// Checks that the cell responds now.
+///
+/// # Errors
+/// The reason why it is unreachable.
+pub async fn check_link(app: &Shared, cell: &Cell) -> std::result::Result<(), String> {
+    if !cell.up {
+        return Err(NO_LINK.to_owned());
+    }
+    let probe = async {
+        let request = Request::get("/health").header(header::HOST, "cell").body(Body::empty());
+        let response = app.links.send(cell.id, request.expect("the request is constant")).await;
+        // The connection is used again only after the body was read. Any response shows that the link works.
+        let _ = Limited::new(response.map_err(|error| error.to_string())?.into_body(), RECORD_MAX)
+            .collect()
+            .await;
+        Ok(())
+    };
+    tokio::time::timeout(RESPONSE_TIME, probe).await.unwrap_or_else(|_| Err(SILENT.to_owned()))
+}
+
+/// Passes the request on to the VM's cell, which knows the VM by its id.
+pub async fn pass_on(
+    app: &Shared,
+    state: &Model,
+    vm: &CellVm,
+    rest: &str,
+    mut request: Request,
+) -> Result<Response> {
+    let Some(cell) = vm.cell.and_then(|cell| state.cells.cells.get(&cell)) else {
+        return Err(Failure::not_found(holm_model::Kind::Vm, vm.name()));
+    };
+    let is_delete = request.method() == Method::DELETE;
+    let unreachable = |why: String| {
+        let since = match cell.up {
+            true => String::new(),
+            false => format!(" since {}", timestamp(cell.up_changed_at)),
+        };
+        let (name, cell) = (vm.name(), &cell.name);
+        let failure = Failure::new(
+            Code::CellUnreachable,
+            format!("cell `{cell}`, which has VM `{name}`, does not answer{since}: {why}"),
+        );
+        match is_delete {
+            true => failure.hint(format!(
+                "`holm vm delete {name} --when-back` deletes it when the cell is back; `holm cell list` says which are away"
+            )),
+            false => failure.hint("the VM may still be running: ask a node of that cell"),
+        }
+    };
+    let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+    let patience = match rest {
+        // The record itself is a short request.
+        "" if is_read && cell.up => RESPONSE_TIME,
+        _ => {
+            check_link(app, cell).await.map_err(unreachable)?;
+            if matches!(rest, "/backup" | "/disk") { UPLOAD_TIMEOUT } else { ANSWER_TIMEOUT }
+        }
+    };
+    let ours = hyper::upgrade::on(&mut request);
+    let session = Session::of(&request);
+    let is_record = !matches!(rest, "/log" | "/console" | "/tunnel" | "/backup" | "/disk");
+    let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+    let mut request = readdressed(request, &format!("/v1/vms/{}{rest}{query}", vm.id), "cell")?;
+    let headers = request.headers_mut();
+    // The revisions of the top mean nothing in the cell.
+    headers.remove(holm::SEEN);
+    if let Ok(project) = HeaderValue::from_str(vm.project()) {
+        headers.insert(holm::PROJECT, project);
+    }
+    let sent = tokio::time::timeout(patience, app.links.send(cell.id, request)).await;
+    let lost = |why: String| match is_read {
+        true => unreachable(why),
+        false => Failure::new(Code::OutcomeUnknown, format!("cell `{}`: {why}", cell.name))
+            .hint(format!("the request may have taken effect: check with `holm vm show {}`", vm.name())),
+    };
+    let response = sent.map_err(|_| lost(SILENT.to_owned()))?.map_err(|error| match error {
+        links::Error::Away => unreachable(error.to_string()),
+        links::Error::Lost(_) => lost(error.to_string()),
+    })?;
+    let mut response = relay(app, ours, session, response);
+    response.headers_mut().remove(holm::REVISION);
+    if let Ok(revision) = HeaderValue::from_str(&Revision(state.revision.0).to_string()) {
+        response.headers_mut().insert(holm::REVISION, revision);
+    }
+    if !is_record {
+        return Ok(response);
+    }
+    edited(response, &cell.name, |record| {
+        if rest == "/explain" {
+            let decision = record.get("decision").and_then(|made| serde_json::from_value(made.clone()).ok());
+            let steps = convert::steps(state, vm, decision.as_ref());
+            record.insert("steps".to_owned(), serde_json::to_value(steps).expect("plain data"));
+        } else if record.contains_key("node_id") {
+            record.insert("cell".to_owned(), cell.name.clone().into());
+            record.insert("cell_up".to_owned(), true.into());
+            if !vm.move_changes.is_empty() {
+                record.insert("move_changes".to_owned(), vm.move_changes.clone().into());
+            }
+            let moving = serde_json::to_value(convert::cell_move(state, vm)).expect("plain data");
+            record.insert("cell_move".to_owned(), moving);
+        }
+    })
+    .await
+}
+
+type Object = serde_json::Map<String, serde_json::Value>;
+
+/// Lets `edit` add to a record what the cell cannot know; other answers pass.
+async fn edited(response: Response, cell: &str, edit: impl FnOnce(&mut Object)) -> Result<Response> {
+    let is_json = response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/json");
+    if !is_json || !response.status().is_success() {
+        return Ok(response);
+    }
+    let (mut parts, body) = response.into_parts();
+    let lost = |error: Box<dyn std::error::Error + Send + Sync>| {
+        Failure::new(Code::OutcomeUnknown, format!("the answer of cell `{cell}` was cut off: {error}"))
+            .hint("check the outcome with `holm vm show NAME`")
+    };
+    let bytes = Limited::new(body, RECORD_MAX).collect().await.map_err(lost)?.to_bytes();
+    let mut record: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
+    let bytes = match record.as_object_mut() {
+        Some(record) => {
+            edit(record);
+            Bytes::from(serde_json::to_vec(record).expect("it was JSON before"))
+        }
+        None => bytes,
+    };
+    parts.headers.remove(header::CONTENT_LENGTH);
+    Ok(Response::from_parts(parts, Body::from(bytes)))
+}
