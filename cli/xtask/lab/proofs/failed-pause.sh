@@ -1,7 +1,6 @@
 #!/bin/bash
 # A guest's volume hangs during a backup, so Cloud Hypervisor's `vm.pause` fails and leaves the guest frozen. Holm shows
 # the VM as paused, with the reason. When the volume responds again the guest runs, although the daemon was killed.
-# needs: real-time
 source /lab/proof.sh
 
 explain() {
@@ -39,7 +38,7 @@ start_node
 daemon=$!
 run holm image import /lab/disk-writer.elf --name writer
 run holm volume create data --path /mnt/storage/volume
-run holm vm create writer --image writer --memory 64M --disk 200G --volume data || fail "no VM"
+run holm vm create writer --image writer --memory 64M --disk 1G --volume data || fail "no VM"
 until_so 120 "the guest writes" counts_beyond 0
 
 run fsfreeze --freeze /mnt/storage
