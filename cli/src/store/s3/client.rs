@@ -23,6 +23,10 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 /// The retry time for cleanup, and for a store that has not responded yet, whose address is probably wrong.
 pub const BRIEFLY: Duration = Duration::from_secs(10);
+/// An attempt that lasts this long has transferred data, because a silent connection fails sooner.
+const LONG_ATTEMPT: Duration = Duration::from_secs(180);
+/// How often a long attempt restarts the retry time of one request.
+const LONG_ATTEMPTS_MAX: u32 = 5;
 
 pub struct Client {
     agent: Agent,
@@ -31,7 +35,8 @@ pub struct Client {
     /// How long one request is retried.
     pub retry_for: Duration,
     pub open_uploads: Mutex<OpenUploads>,
-    has_responded: AtomicBool,
+    /// Whether the store is known to exist, so that requests get the full retry time.
+    pub(super) has_responded: AtomicBool,
 }
 
 impl Client {
@@ -58,20 +63,29 @@ impl Client {
         mut attempt: impl FnMut() -> Result<T, Failure>,
     ) -> io::Result<T> {
         let endpoint = self.bucket.base_url().origin().ascii_serialization();
-        let (mut pause, mut first_failure) = (FIRST_PAUSE, None);
+        let (mut pause, mut first_failure, mut long_attempts) = (FIRST_PAUSE, None, 0);
+        let is_cleanup = limit < self.retry_for;
         loop {
+            let begun = Instant::now();
             let mut failure = match attempt() {
                 Ok(result) => return Ok(result),
                 Err(failure) if failure.is_temporary => failure,
                 Err(failure) => return Err(failure.into_error(&endpoint)),
             };
+            // On a slow link, sending one part can take longer than the whole retry time.
+            if begun.elapsed() > LONG_ATTEMPT && long_attempts < LONG_ATTEMPTS_MAX {
+                (first_failure, long_attempts) = (None, long_attempts + 1);
+            }
             let limit =
                 limit.min(if self.has_responded.load(Ordering::Relaxed) { self.retry_for } else { BRIEFLY });
             let failing = first_failure.get_or_insert_with(Instant::now).elapsed();
             let left = limit.saturating_sub(failing);
             if left.is_zero() {
-                // The next VM of the command does not wait as long for a store that is gone.
-                self.has_responded.store(false, Ordering::Relaxed);
+                // The next VM of the command does not wait as long for a store that is gone. A brief failure does not
+                // prove that it is.
+                if !is_cleanup {
+                    self.has_responded.store(false, Ordering::Relaxed);
+                }
                 failure.text += &format!(" (retried for {})", text::short(failing));
                 return Err(failure.into_error(&endpoint));
             }

@@ -266,6 +266,13 @@ fn retries_end_after_the_configured_time() {
 }
 
 #[test]
+fn failed_cleanup_does_not_shorten_later_retries() {
+    let (_server, bucket) = store([error(503, "SlowDown", "")]);
+    assert!(bucket.client.delete(DISK, Duration::ZERO).is_err());
+    assert!(bucket.client.has_responded.load(std::sync::atomic::Ordering::Relaxed));
+}
+
+#[test]
 fn private_authority_is_trusted_through_aws_ca_bundle() {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
