@@ -52,6 +52,8 @@ impl Directory {
             if meta.is_dir() {
                 self.collect(&path, found)?;
             } else if let Some(name) = path.strip_prefix(&self.root).ok().and_then(Path::to_str) {
+                // The size of a link must be that of the file which `open` reads.
+                let meta = if meta.is_symlink() { fs::metadata(&path).unwrap_or(meta) } else { meta };
                 found.push(super::File {
                     name: name.to_owned(),
                     bytes: meta.len(),

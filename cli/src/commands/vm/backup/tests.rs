@@ -164,6 +164,16 @@ fn backups_that_cannot_be_restored_do_not_count() {
 }
 
 #[test]
+fn disk_that_was_replaced_by_a_link_is_not_damaged() {
+    let share = Share::new();
+    let disk = share.dir.path().join(share.save(web(2020), 1)).join(DISK);
+    let moved = share.dir.path().join("archived-disk");
+    fs::rename(&disk, &moved).unwrap();
+    std::os::unix::fs::symlink(&moved, &disk).unwrap();
+    assert_eq!(share.catalog().backups[0].damage, None);
+}
+
+#[test]
 fn backups_without_a_disk_displace_none_with_one() {
     let share = Share::new();
     for year in 2001..=2009 {
