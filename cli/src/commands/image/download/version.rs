@@ -49,8 +49,11 @@ impl Version {
     /// The value for `If-Range`. A weak tag does not promise equal bytes, and a file that was modified in the second of the
     /// response can change again without a new date.
     pub fn validator(&self) -> Option<&str> {
-        let strong = self.etag.as_deref().filter(|tag| !tag.starts_with("W/"));
-        strong.or(self.modified.as_deref().filter(|_| self.modified != self.date))
+        self.strong_tag().or(self.modified.as_deref().filter(|_| self.modified != self.date))
+    }
+
+    fn strong_tag(&self) -> Option<&str> {
+        self.etag.as_deref().filter(|tag| !tag.starts_with("W/"))
     }
 
     /// Judges `later`, the response to a request for the bytes from `at` on. Some servers ignore `If-Range`, so the
@@ -68,6 +71,8 @@ impl Version {
         if later.range_start != Some(at) {
             return Verdict::Unproven("the server did not resume it");
         }
+        // An equal weak tag does not outweigh a new date.
+        let same_tag = same_tag.filter(|is_same| !is_same || self.strong_tag().is_some());
         let confirmed = same_tag.or(same_date).unwrap_or(same_place);
         match has_checksum || (self.validator().is_some() && confirmed) {
             true => Verdict::Continues,
@@ -92,6 +97,17 @@ mod tests {
         assert_eq!(validator(&[("etag", "\"1\""), ("last-modified", "May")]).as_deref(), Some("\"1\""));
         assert_eq!(validator(&[("etag", "W/\"1\""), ("last-modified", "May")]).as_deref(), Some("May"));
         assert_eq!(validator(&[("etag", "W/\"1\""), ("last-modified", "May"), ("date", "May")]), None);
+    }
+
+    #[test]
+    fn weak_tag_does_not_confirm_a_file_with_a_new_date() {
+        let first = version("a", 200, &[("etag", "W/\"1\""), ("last-modified", "May")]);
+        let judge = |date| {
+            let headers = [("etag", "W/\"1\""), ("last-modified", date), ("content-range", "bytes 4-9/10")];
+            first.judge(&version("a", 206, &headers), 4, false)
+        };
+        assert_eq!(judge("May"), Verdict::Continues);
+        assert!(matches!(judge("June"), Verdict::Unproven(_)));
     }
 
     #[test]
