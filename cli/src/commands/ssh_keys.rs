@@ -18,13 +18,16 @@ const FILE_MAX: u64 = 64 * 1024;
 /// # Errors
 /// When the file cannot be read, or is anything but one public key.
 pub fn read(file: &Path) -> Result<String, Error> {
-    let text = if file == Path::new("-") { text_file::read(std::io::stdin(), FILE_MAX) } else { open(file) };
-    let (name, hint) = (file.display(), "name the public key's file, which ends in .pub");
+    let (name, text) = match file == Path::new("-") {
+        true => ("standard input".to_owned(), text_file::read(std::io::stdin(), FILE_MAX)),
+        false => (file.display().to_string(), open(file)),
+    };
+    let hint = "name the public key's file, which ends in .pub";
     let text = text.map_err(|error| Error::usage(format!("cannot read {name}: {error}"), hint))?;
     let derive = format!(
         "{hint}. `ssh-keygen -y -f FILE` prints the public key, and `puttygen -L FILE` does for a .ppk"
     );
-    secrets::refuse_private_key(&name.to_string(), &text, &derive)?;
+    secrets::refuse_private_key(&name, &text, &derive)?;
     ssh_key::read(&text).map_err(|refusal| Error::failed(format!("{name} {refusal}")))
 }
 
