@@ -29,7 +29,7 @@ pub struct Network {
     pub vm_count: u64,
     pub created_at: Timestamp,
     pub revision: u64,
-    /// Only in the answer to the network's creation: nodes that it could not be checked against.
+    /// Only in the answer to the network's creation: nodes on which it may not work.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -111,6 +111,10 @@ pub struct HostInterface {
     /// Instructions that make the manager put the interface into a bridge; null if a `bridge` network can use the
     /// interface as it is.
     pub bridge_config: Option<String>,
+    /// For a VLAN interface: the number of its VLAN.
+    pub vlan: Option<u16>,
+    /// For a VLAN interface: the interface that carries it.
+    pub vlan_device: Option<String>,
 }
 
 /// A network for a VM, with the address that the VM asks for.

@@ -18,6 +18,8 @@ pub struct HostInterface {
     pub manager: Option<Manager>,
     /// Instructions for putting the interface into a bridge, if its manager has to do that before guests can use it.
     pub bridge_config: Option<String>,
+    /// For a VLAN interface: its VLAN, and the interface that carries it.
+    pub vlan: Option<(u16, String)>,
 }
 
 /// The interfaces that have an address or a manager, except the gateways of Holm's own networks.
@@ -37,6 +39,7 @@ pub fn list(managers: &Managers) -> io::Result<Vec<HostInterface>> {
         addresses: interface.addresses.iter().filter_map(|it| IpNet::new(it.ip, it.prefix).ok()).collect(),
         manager: interface.manager,
         bridge_config: bridge_config::for_interface(managers, &observed, *index),
+        vlan: interface.vlan.and_then(|(id, over)| Some((id, observed.interfaces.get(&over)?.name.clone()))),
     });
     Ok(described.collect())
 }

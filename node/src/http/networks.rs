@@ -71,6 +71,9 @@ async fn create(State(app): State<Shared>, change: Change<CreateNetwork>) -> Res
             Ok(Ok(accepted)) => {
                 let mut answer: Answer<Network> = created(&app, &intent, "/v1/networks", &accepted)?;
                 answer.body.warnings = conflicts::unchecked(&hosts);
+                if let Some(NetworkKind::Bridge(bridge)) = &wanted {
+                    answer.body.warnings.extend(conflicts::managed_vlans(bridge, &hosts));
+                }
                 return Ok(answer);
             }
             Ok(Err(reason)) => Failure::from(reason),

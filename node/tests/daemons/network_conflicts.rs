@@ -141,7 +141,7 @@ async fn network_that_conflicts_with_any_host_is_refused() {
     let refused = ask(&first, &ops, Method::POST, "/v1/networks", own.clone()).await.expect(422).json;
     assert_eq!(
         refused["detail"],
-        "subnet: 10.87.3.128/25 overlaps 10.87.3.0/24, the own network of node `n1`"
+        "subnet: 10.87.3.128/25 overlaps 10.87.3.0/24, a subnet that node `n1` uses itself"
     );
     ask(&first, &ops, Method::POST, "/v1/networks", with(own.clone(), "force", true)).await.expect(403);
     let chosen =

@@ -36,7 +36,8 @@ pub fn check(kind: &NetworkKind, hosts: &[Host]) -> Result<()> {
         NetworkKind::Nat { subnet } => {
             let mut subnets = node_subnets(hosts).filter(|(_, own)| !own.addr().is_loopback());
             let Some((node, own)) = subnets.find(|(_, own)| overlap(*own, *subnet)) else { return Ok(()) };
-            let message = format!("{subnet} overlaps {}, the own network of node `{node}`", own.trunc());
+            let message =
+                format!("{subnet} overlaps {}, a subnet that node `{node}` uses itself", own.trunc());
             Err(Failure::invalid("subnet", message)
                 .hint(format!("choose another `--subnet`, or omit it to get a free one; {OVERRIDE}")))
         }
@@ -79,6 +80,23 @@ fn check_device(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Result<
         "put {device} into a bridge in the host's own configuration, then repeat this command; {OVERRIDE}. {others}The \
          configuration for node `{first}` is:\n\n{config}"
     )))
+}
+
+/// A warning for each node whose host uses the network's VLAN itself, through a managed interface. Guests would have to
+/// share that interface, so it needs a bridge there.
+pub fn managed_vlans(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Vec<String> {
+    let warning = |host: &Host| {
+        let mut interfaces = host.interfaces.iter().flatten();
+        let own = interfaces.find(|own| own.vlan == *vlan && own.vlan_device.as_ref() == Some(device))?;
+        let (node, name) = (&host.node.name, &own.name);
+        let (manager, vlan) = own.manager.as_ref().zip(*vlan).filter(|_| own.bridge_config.is_some())?;
+        Some(format!(
+            "node `{node}` uses VLAN {vlan} itself, and {manager} manages its interface {name}. Put {name} into a bridge \
+             before VMs on this network start there. `holm network bridge-config {name} --node {node}` prints the \
+             configuration"
+        ))
+    };
+    hosts.iter().filter(|host| !host.node.witness).filter_map(warning).collect()
 }
 
 /// A warning for each node whose interfaces could not be checked.

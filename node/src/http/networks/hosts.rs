@@ -80,6 +80,8 @@ async fn own() -> Result<Vec<HostInterface>> {
         addresses: interface.addresses.iter().map(ToString::to_string).collect(),
         manager: interface.manager.map(|manager| manager.to_string()),
         bridge_config: interface.bridge_config,
+        vlan: interface.vlan.as_ref().map(|(id, _)| *id),
+        vlan_device: interface.vlan.map(|(_, device)| device),
     });
     Ok(shown.collect())
 }
