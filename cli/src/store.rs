@@ -2,6 +2,7 @@
 //! its name only when it is whole.
 
 mod directory;
+mod keepalive;
 pub mod mounts;
 mod s3;
 
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 pub use self::directory::Directory;
+pub use self::keepalive::keep_alive;
 use self::s3::Bucket;
 use crate::error::Error;
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use bytes::Bytes;
-use futures::Stream;
+use futures::{Stream, StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use uuid::Uuid;
@@ -17,7 +17,7 @@ use super::checksum::Sums;
 use super::download::Download;
 use super::kind;
 use crate::error::Error;
-use crate::store::Store;
+use crate::store::{self, Store};
 use crate::{secrets, text_file};
 
 /// Number of bytes in one read.
@@ -42,8 +42,8 @@ enum Origin {
     File(PathBuf),
     Input,
     Address(Arc<Download>),
-    /// A file beside backups.
-    Kept(Arc<dyn Store>, String),
+    /// A file beside backups, and the error with which reading it has failed.
+    Kept(Arc<dyn Store>, String, Arc<Mutex<Option<String>>>),
 }
 
 /// Whether the argument is a web address.
@@ -111,7 +111,13 @@ impl Source {
         let (mut reader, mut head) = (store.open(&name)?, Vec::new());
         reader.by_ref().take(kind::LOOKED_AT as u64).read_to_end(&mut head)?;
         let size_bytes = Some(size_bytes);
-        Ok(Self { origin: Origin::Kept(store, name), name: None, size_bytes, head, rest: Some(reader) })
+        Ok(Self {
+            origin: Origin::Kept(store, name, Arc::default()),
+            name: None,
+            size_bytes,
+            head,
+            rest: Some(reader),
+        })
     }
 
     /// The id of the upload: the same for the same file, unless it was changed, so that a repeated command resumes it.
@@ -143,7 +149,7 @@ impl Source {
                 "the link to the node was cut, and standard input cannot be read again: save it to a file first",
             )),
             Origin::Address(download) => Ok(Box::new(download.body_from(from))),
-            Origin::Kept(store, name) => {
+            Origin::Kept(store, name, _) => {
                 let mut reader = store.open(name)?;
                 io::copy(&mut reader.by_ref().take(from), &mut io::sink())?;
                 Ok(reader)
@@ -165,6 +171,16 @@ impl Source {
         {
             return Err(failure);
         }
+        let kept_failure = match &self.origin {
+            // The store has retried already.
+            Origin::Kept(store, name, failure) => match failure.lock().take() {
+                Some(error) => {
+                    return Err(Error::failed(format!("cannot read {}: {error}", store.show(name))));
+                }
+                None => Some(Arc::clone(failure)),
+            },
+            _ => None,
+        };
         let known = sums.lock().read_bytes();
         let mut at = from.min(known);
         let mut reader = self.reader(at).map_err(|error| Error::failed(error.to_string()))?;
@@ -195,6 +211,13 @@ impl Source {
                 at = end;
             }
         });
-        Ok(futures::stream::poll_fn(move |cx| receiver.poll_recv(cx)))
+        let chunks = futures::stream::poll_fn(move |cx| receiver.poll_recv(cx));
+        Ok(match kept_failure {
+            Some(failure) => {
+                let chunks = chunks.inspect_err(move |error| *failure.lock() = Some(error.to_string()));
+                store::keep_alive(chunks).left_stream()
+            }
+            None => chunks.right_stream(),
+        })
     }
 }

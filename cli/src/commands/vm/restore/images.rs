@@ -6,8 +6,8 @@ use crate::args::image::{Import, Kind};
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::image::{Source, import, is_held};
-use crate::commands::vm::backup::blocking;
 use crate::commands::vm::backup::images::file_of;
+use crate::commands::vm::backup::{blocking, cannot};
 use crate::error::Error;
 use crate::output;
 use crate::store;
@@ -29,8 +29,15 @@ pub async fn ensure(cx: &Context, root: Option<&str>, image: &BackupImage) -> Re
         hint: Some("import it with `holm image import`, and run this command again".to_owned()),
     };
     let (root, file, size) = (root.ok_or_else(missing)?.to_owned(), file_of(image), image.size_bytes);
-    let opened = blocking(move || Ok(Source::kept(store::open(&root)?, file, size)));
-    let mut source = opened.await?.map_err(|_| missing())?;
+    let opened = blocking(move || {
+        let store = store::open(&root)?;
+        let unreadable = cannot("read", &*store, &file);
+        match Source::kept(store, file, size) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+            source => source.map(Some).map_err(unreadable),
+        }
+    });
+    let mut source = opened.await?.ok_or_else(missing)?;
     // Another image may have the name.
     let namesake: Option<Image> = cx.client.find(&path::of("images", &image.name, "")?).await?;
     let name = match (known, namesake) {
