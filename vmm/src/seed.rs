@@ -21,6 +21,8 @@ pub(crate) use self::disk::write;
 /// anywhere but into the seed disk, and its `Debug` form hides it.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Seed {
+    /// The instance id of a restored guest, if it is not the VM's id.
+    pub instance_id: Option<VmId>,
     /// MACs of all interfaces that the VM is to have, in their order. A guest configures its network once: an interface
     /// that is missing at its first start may be there at the next.
     pub macs: Vec<String>,
@@ -40,10 +42,11 @@ impl fmt::Debug for Seed {
 #[derive(Clone, PartialEq, Eq)]
 struct Files([(&'static str, String); 3]);
 
-/// The instance id is the VM's own, so cloud-init sets a guest up once and never again, wherever it runs.
+/// cloud-init runs the user data, makes SSH host keys and configures the network whenever the instance id differs from the one
+/// stored on the disk. So the id follows the disk, wherever it runs and whichever VM it is restored into.
 fn files(seed: &Seed, vm: VmId, name: &str, nics: &[Nic]) -> Files {
     let metadata = json!({
-        "instance-id": vm.to_string(),
+        "instance-id": seed.instance_id.unwrap_or(vm).to_string(),
         "local-hostname": host_name(name),
         "public-keys": seed.ssh_keys,
     });
@@ -114,6 +117,13 @@ mod tests {
                 "public-keys": ["ssh-ed25519 AAAA me@\"here\""],
             })
         );
+    }
+
+    #[test]
+    fn restored_guest_keeps_the_instance_id_of_its_disk() {
+        let seed = Seed { instance_id: Some(VmId(uuid::Uuid::from_u128(3))), ..Seed::default() };
+        let files = files(&seed, VmId(uuid::Uuid::from_u128(7)), "web", &[]);
+        assert_eq!(file(&files, "meta-data")["instance-id"], "00000000-0000-0000-0000-000000000003");
     }
 
     #[test]

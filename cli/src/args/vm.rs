@@ -50,7 +50,7 @@ pub enum Verb {
     Move(Move),
     /// Saves a VM's disk and settings to a directory or an S3-compatible store, while its guest runs on.
     Backup(backup::Backup),
-    /// Makes a VM from a backup, on this cluster or another.
+    /// Makes a VM from a backup, on this cluster or another. Repeat the command to continue an interrupted restore.
     Restore(Box<backup::Restore>),
     /// Ends a step that a VM is stuck in; the next report of its node sets the VM's status. Steps end by themselves, so
     /// this should never be needed.

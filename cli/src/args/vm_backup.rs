@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use uuid::Uuid;
 
 use super::value::{BoundedWait, duration};
 
@@ -35,15 +36,22 @@ pub struct Backup {
 
 #[derive(Debug, Args)]
 pub struct Restore {
-    /// The folder of a backup, or of a VM with several, of which the latest is taken; as `holm vm backup` printed it.
-    #[arg(value_name = "BACKUP")]
-    pub from: String,
-    /// The name of the new VM [default: the name it had].
-    #[arg(long, value_name = "NAME", conflicts_with = "replace_disk")]
+    /// The folder of one backup, as `holm vm backup` printed it, or the folder above it for the latest backup of the VM.
+    #[arg(value_name = "BACKUP", required_unless_present = "abandon")]
+    pub from: Option<String>,
+    /// The name of the VM to create, or with --replace-disk to overwrite [default: the name in the backup].
+    #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
-    /// Put the disk back into the VM that has the name, which must be off, in place of the disk that it has now.
+    /// Overwrite the disk of the existing VM, which must be off, with one of its own backups.
     #[arg(long)]
     pub replace_disk: bool,
+    /// Use a backup of the VM with this id. Needed to choose between VMs that had the same name, and to overwrite a disk with
+    /// the backup of another VM.
+    #[arg(long, value_name = "ID")]
+    pub from_vm: Option<Uuid>,
+    /// Give up the unfinished restore of this VM. A VM that the restore created is deleted, and any other keeps its disk.
+    #[arg(long, value_name = "VM", conflicts_with_all = ["from", "name", "replace_disk", "from_vm", "node", "off"])]
+    pub abandon: Option<String>,
     /// Place the VM on this node only, by name or id.
     #[arg(long, conflicts_with = "replace_disk")]
     pub node: Option<String>,

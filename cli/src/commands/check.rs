@@ -5,6 +5,7 @@ mod failover;
 pub mod gather;
 mod judge;
 mod recovery;
+mod restores;
 
 use std::time::{Duration, Instant};
 

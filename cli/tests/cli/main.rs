@@ -21,5 +21,7 @@ mod s3;
 mod secrets;
 mod ssh;
 mod vm_backup;
+mod vm_restore;
+mod vm_restore_killed;
 mod vms;
 mod web_server;

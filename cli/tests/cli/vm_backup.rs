@@ -49,7 +49,7 @@ impl Site {
         file
     }
 
-    fn vm(&self, name: &str) -> Value {
+    pub fn vm(&self, name: &str) -> Value {
         serde_json::from_str(&self.dev.good(&["vm", "show", name, "-o", "json"])).expect("it is JSON")
     }
 
@@ -63,7 +63,7 @@ impl Site {
     }
 
     /// A sparse disk of a GiB that begins with `text`.
-    fn write_disk(&self, name: &str, text: &str) {
+    pub fn write_disk(&self, name: &str, text: &str) {
         let path = self.disk(name);
         fs::write(&path, text).expect("the VM has a directory");
         fs::OpenOptions::new()
@@ -73,7 +73,7 @@ impl Site {
             .expect("it can grow");
     }
 
-    fn assert_disk(&self, name: &str, text: &str) {
+    pub fn assert_disk(&self, name: &str, text: &str) {
         let path = self.disk(name);
         assert_eq!(fs::metadata(&path).expect("there is a disk").len(), GIB);
         let mut begin = vec![0; text.len()];
@@ -83,7 +83,7 @@ impl Site {
     }
 
     /// The folder that a backup of `web` to `place` printed.
-    fn backup(&self, place: &str, more: &[&str]) -> String {
+    pub fn backup(&self, place: &str, more: &[&str]) -> String {
         let args = [&["vm", "backup", "web", "--to", place, "-o", "json"], more].concat();
         let saved: Value = serde_json::from_str(&self.dev.good(&args)).expect("it is JSON");
         assert_eq!(saved["disk_bytes"], GIB, "{saved}");

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::image::ImageKind;
+use crate::restore::Predecessor;
 use crate::time::Timestamp;
 use crate::vm::CreateVm;
 
@@ -19,12 +20,24 @@ pub const FORMAT: u32 = 1;
 const PART_MAX: usize = 16 << 20;
 
 /// All that is needed to make a VM again, but its disk. Holds the VM's user data, which may be secret.
+///
+/// Earlier releases refuse unknown fields in `vm` and ignore them beside it, so additions to format 1 belong beside it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VmBackup {
     pub format: u32,
     /// Id of the VM.
     pub id: Uuid,
+    /// Name of the VM's cluster.
     pub cluster: String,
+    /// Id of the VM's cluster. Earlier releases did not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_id: Option<Uuid>,
+    /// The instance id that cloud-init got, if it is not the VM's id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance_id: Option<Uuid>,
+    /// The VMs that this one continues, the nearest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub predecessors: Vec<Predecessor>,
     pub project: String,
     pub taken_at: Timestamp,
     /// The request that creates the VM, with names that its cluster knew.

@@ -30,6 +30,7 @@ pub mod quantity;
 pub mod query;
 pub mod quota;
 pub mod rebalance;
+pub mod restore;
 pub mod scheduler;
 pub mod scheduling;
 pub mod ssh_key;
@@ -81,6 +82,7 @@ pub use query::{
 };
 pub use quota::{LendQuota, Quota, QuotaClass, SetQuota};
 pub use rebalance::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, Staying};
+pub use restore::{BeginRestore, Origin, Predecessor, Restore};
 pub use scheduler::{NPlusOne, SchedulerPolicy, SetSchedulerPolicy};
 pub use scheduling::{Effect, Operator, Requirement, Scheduling, Taint, Toleration};
 pub use time::Timestamp;

@@ -12,6 +12,7 @@ use crate::explain::{Advice, Decision};
 pub use crate::keep::{Availability, DiskLoss, EvacuateVm, Leaving, PatchVm, Recovery, RestartPolicy};
 use crate::network::{Port, PortRequest};
 use crate::node::Hypervisor;
+use crate::restore::{BeginRestore, Origin, Restore};
 use crate::scheduling::{Requirement, Scheduling, Term, Toleration};
 use crate::time::Timestamp;
 
@@ -122,6 +123,9 @@ pub struct CreateVm {
     /// Gives the VM a host, and leaves it off there until it is started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub off: bool,
+    /// Creates the VM off, with this restore begun.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<BeginRestore>,
     /// Number of VMs to create, named NAME-1, NAME-2 …; the answer is then a list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 1000)]
@@ -241,6 +245,12 @@ pub struct Vm {
     /// Progress of the VM's recovery from a failure, or of its way to another node.
     #[serde(default)]
     pub recovery: Recovery,
+    /// The VM's restore from a backup, until it is closed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Restore>,
+    /// The identity that the VM has taken from a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
     /// Further demands of the VM on its host.
     #[serde(default)]
     pub scheduling: Scheduling,
@@ -289,6 +299,13 @@ pub struct Vm {
     /// Only in the answer to the VM's creation, start or change: warnings about the cluster with this VM.
     #[serde(default)]
     pub warnings: Vec<String>,
+}
+
+impl Vm {
+    /// The VM's restore, while its disk has not arrived.
+    pub fn awaited_restore(&self) -> Option<&Restore> {
+        self.restore.as_ref().filter(|restore| restore.awaits_disk)
+    }
 }
 
 /// The flavor that the VM was made from, with the sizes it had then.

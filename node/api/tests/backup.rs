@@ -7,6 +7,9 @@ use uuid::Uuid;
 
 fn record() -> VmBackup {
     VmBackup {
+        cluster_id: None,
+        instance_id: None,
+        predecessors: Vec::new(),
         format: backup::FORMAT,
         id: Uuid::from_u128(1),
         cluster: "plant".into(),

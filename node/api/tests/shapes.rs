@@ -40,6 +40,8 @@ fn vm() -> Vm {
         cell_move: None,
         cell_up: None,
         move_changes: Vec::new(),
+        restore: None,
+        origin: None,
         ports: Vec::new(),
         id: id(1),
         name: "web".to_owned(),

@@ -152,7 +152,7 @@ impl Executor {
                 pci_devices: pci_devices(record)?,
                 volumes: volumes(state, record)?,
                 nics,
-                seed: seed(state, vm),
+                seed: seed(state, record),
                 cluster: Some(self.app.raft.identity().cluster),
                 start_order: record.spec.policies.start_order,
                 again: self.app.is_allowed_again(vm, run),
@@ -240,12 +240,13 @@ pub(super) fn wanted(state: &State, vm: VmId, epoch: Epoch, run: u64) -> Option<
 
 /// The seed for the guest's cloud-init. A VM from before there were networks and keys gets none: its guest would take
 /// itself for a new machine, and set itself up once more.
-fn seed(state: &State, vm: VmId) -> Option<Seed> {
-    let (given, ports) = (state.seeds.get(&vm), state.ports_of(vm));
+fn seed(state: &State, vm: &Vm) -> Option<Seed> {
+    let (given, ports) = (state.seeds.get(&vm.id), state.ports_of(vm.id));
     (given.is_some() || !ports.is_empty()).then(|| Seed {
+        instance_id: vm.origin.as_ref().and_then(|origin| origin.instance_id),
         macs: ports.iter().map(|port| port.mac.to_string()).collect(),
         ssh_keys: given.map(|given| given.ssh_keys.clone()).unwrap_or_default(),
-        user_data: given.and_then(|given| given.user_data.clone()),
+        user_data: given.and_then(|given| given.user_data.clone()).filter(|_| !vm.skips_user_data()),
     })
 }
 

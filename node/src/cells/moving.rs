@@ -6,6 +6,7 @@
 //! and the VM continues in its cell.
 
 mod disk;
+mod identity;
 mod images;
 mod prepare;
 
@@ -116,7 +117,7 @@ impl Speaker {
         let record = self.movable_vm(&path).await?;
         let recipe = self.find::<VmBackup>(&format!("{VM}/{}", vm.id)).await?;
         let recipe = recipe.ok_or_else(|| Halt::abandon(DELETED))?;
-        let changes = self.prepare(there, state, vm, moving, &record, &recipe).await?;
+        let (changes, restore) = self.prepare(there, state, vm, moving, &record, &recipe).await?;
         if moving.is_preparing {
             // The top's own list may be behind the cell, so only the cell knows whether the VM is on.
             let was_on = self.movable_vm(&path).await?.power == WantPower::On;
@@ -127,7 +128,9 @@ impl Speaker {
             tracing::warn!(vm = vm.name(), change, "a VM that moves to another cell loses a setting");
         }
         let record = self.shut_down(&path, moving).await?;
-        self.copy_disk(there, &path).await.map_err(|halt| halt.about("its disk cannot be copied"))?;
+        self.copy_disk(there, &path, restore)
+            .await
+            .map_err(|halt| halt.about("its disk cannot be copied"))?;
         Ok(MoveStep::Phase(MovePhase::Switching { copied: Revision(record.revision) }))
     }
 

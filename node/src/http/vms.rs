@@ -14,6 +14,7 @@ pub mod publish;
 pub mod recipe;
 pub mod records;
 pub mod recovery;
+pub mod restore;
 pub mod ssh_key;
 pub mod tunnel;
 
@@ -30,6 +31,7 @@ pub fn routes() -> OpenApiRouter<Shared> {
         .merge(networks::routes())
         .merge(backup::routes())
         .merge(disk::routes())
+        .merge(restore::routes())
         .merge(flavors::routes())
         .merge(keypairs::routes())
 }

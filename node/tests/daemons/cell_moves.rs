@@ -170,3 +170,28 @@ async fn refusal_to_send_an_image_is_shown_as_a_sentence() {
         "{message}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_vm_moves_once_it_has_its_disk_and_keeps_its_instance_id() {
+    let (top, cells) = top_with_cells(&["berlin", "hamburg"]).await;
+    let berlin = &cells[0];
+    import(berlin, "name=guest&kind=kernel", test_guest::elf(test_guest::Variant::Banner)).await;
+    let first = "01a2aeb5-937b-7740-a424-6ccb5b4200f8";
+    let restore = json!({"source": first, "taken_at": "2027-01-31T02:00:00.000Z", "disk_sha256": "none",
+        "origin": {"instance_id": first}});
+    let body = json!({"name": "web", "memory_mib": 16, "disk_gib": 1, "image": "guest", "restore": restore});
+    berlin.post("/v1/vms", body).await.expect(202);
+    until_listed(&top, &[listed("web", "berlin", "SHUTOFF")]).await;
+    top.post("/v1/vms/web/move", json!({"cell": "hamburg"})).await.expect(202);
+    let web = until_settled(&top, &cells).await;
+    assert!(web["cell_move"]["message"].as_str().is_some_and(|why| why.contains("is unfinished")), "{web}");
+
+    let packed = zstd::bulk::compress(b"receipts", 1).expect("packed");
+    let headers = [("holm-sha256", "none"), ("content-type", "application/octet-stream")];
+    top.send(Method::PUT, "/v1/vms/web/disk", &headers, packed.into()).await.expect(204);
+    top.post("/v1/vms/web/start", json!({})).await.expect(202);
+    let web = move_to_hamburg(&top, &cells).await;
+    assert_eq!((&web["cell"], &web["status"]), (&json!("hamburg"), &json!("ACTIVE")), "{web}");
+    assert_eq!((&web["origin"]["instance_id"], &web["restore"]), (&json!(first), &Value::Null));
+    assert_eq!(web["origin"]["predecessors"][0]["vm"], web["id"], "its backups from berlin stay its own");
+}

@@ -35,6 +35,7 @@ mod project;
 mod recovery;
 mod release;
 mod report;
+mod restore;
 mod scheduling;
 mod vm;
 mod volume;
@@ -210,6 +211,9 @@ impl Cx<'_> {
             Command::LendQuota(c) => self.lend_quota(c),
             Command::MoveCellVm(c) => self.move_cell_vm(c),
             Command::ReportCellMove(c) => self.report_cell_move(c),
+            Command::BeginRestore(c) => self.begin_restore(c),
+            Command::FinishRestore(c) => self.finish_restore(c),
+            Command::CloseRestore(c) => self.close_restore(c),
         }
     }
 }

@@ -12,6 +12,7 @@ mod member;
 mod network;
 mod node;
 mod project;
+mod restore;
 mod version;
 mod vm;
 mod volume;
@@ -42,6 +43,7 @@ pub use self::node::{
     SetNodeMaintenance, SetNodeUp, UnfenceNode, UpdateNode,
 };
 pub use self::project::{CreateProject, DeleteProject, UpdateProject};
+pub use self::restore::{BeginRestore, CloseRestore, FinishRestore};
 pub use self::vm::{
     BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EvacuateVm, MoveVms, NoHost, PlaceVms, Placement,
     PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm, SetVmPolicies,
@@ -203,6 +205,9 @@ pub enum Command {
     ReportCellMove(ReportCellMove),
     /// As `SetClock`, to a time on which most members' clocks agree: tokens keep their dates.
     SetAgreedClock(SetClock),
+    BeginRestore(BeginRestore),
+    FinishRestore(FinishRestore),
+    CloseRestore(CloseRestore),
 }
 
 impl Command {
@@ -295,6 +300,9 @@ impl Command {
             Self::LendQuota(_) => "LendQuota",
             Self::MoveCellVm(_) => "MoveCellVm",
             Self::ReportCellMove(_) => "ReportCellMove",
+            Self::BeginRestore(_) => "BeginRestore",
+            Self::FinishRestore(_) => "FinishRestore",
+            Self::CloseRestore(_) => "CloseRestore",
         }
     }
 }

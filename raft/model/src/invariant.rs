@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::records::access::AccessMode;
 use crate::records::guest::GuestSeed;
-use crate::records::vm::{Vm, VmStatus};
+use crate::records::vm::{Vm, VmStatus, WantPower};
 use crate::state::node_summary::NodeSummary;
 use crate::state::port_index::PortIndex;
 use crate::state::replicated::State;
@@ -246,6 +246,10 @@ fn check_vm(state: &State, vm: &Vm) -> Result<(), String> {
     }
     if vm.claim.is_none() && (vm.recovery.vacate.is_some() || vm.recovery.stopped_for.is_some()) {
         return Err(format!("VM {name}: is to leave a node, or was stopped for one, and is on none"));
+    }
+    if vm.awaited_restore().is_some() && (vm.power.want == WantPower::On || vm.recovery.stopped_for.is_some())
+    {
+        return Err(format!("VM {name}: is to run before its restored disk has arrived"));
     }
     if vm.claim.as_ref().is_some_and(|claim| claim.epoch.0 > state.revision) {
         return Err(format!("VM {name}: an epoch of the future"));

@@ -33,6 +33,7 @@ pub fn all(seen: &Seen) -> Vec<Finding> {
     findings.extend(failover::all(seen));
     findings.extend(recovery::all(seen));
     findings.extend(vms(seen));
+    findings.extend(super::restores::unfinished(seen));
     findings.extend(access(seen));
     findings.extend(cells(seen));
     findings

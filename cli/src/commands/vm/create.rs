@@ -67,6 +67,7 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
     let user_data = guest.user_data.as_deref().map(user_data::read).transpose()?;
     let ssh_keys = guest.ssh_keys.iter().map(|file| ssh_keys::read(file)).collect::<Result<Vec<_>, _>>()?;
     Ok(CreateVm {
+        restore: None,
         name: typed.name,
         flavor: typed.flavor.unwrap_or_default(),
         vcpus: typed.vcpus,

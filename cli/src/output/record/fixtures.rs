@@ -65,6 +65,8 @@ pub fn building() -> Vm {
         cell_move: None,
         cell_up: None,
         move_changes: Vec::new(),
+        restore: None,
+        origin: None,
         cell: None,
         ports: vec![holm_api::Port {
             network: "default".into(),

@@ -47,6 +47,7 @@ impl Record for Vm {
             project(&self.project),
             field("Status", status(self)),
             field("Reason", reason(self)),
+            optional("Restore", restore(self)),
             optional("In this step", in_step(self, now)),
             field("Power", format!("should be {power} (run {})", self.run)),
             field("Availability", availability(self)),
@@ -77,6 +78,14 @@ impl Record for Vm {
             field("Image", &self.image.name),
             optional("Kernel", self.kernel.as_ref().map(|kernel| &kernel.name)),
             optional("Command line", self.cmdline.as_ref()),
+            optional("Instance id", self.origin.as_ref().and_then(|origin| origin.instance_id)),
+            optional(
+                "User data",
+                self.origin
+                    .as_ref()
+                    .filter(|origin| origin.skips_user_data)
+                    .map(|_| "not run on the restored disk"),
+            ),
             field("Networks", network::ports(&self.ports)),
             field("Volumes", self.volumes.join(", ")),
             optional("Only on", self.requested_node.as_ref()),
@@ -114,8 +123,19 @@ impl Record for Vm {
         );
         let frozen = records.iter().filter(|vm| vm.status == VmStatus::Paused && vm.fault.is_some());
         lines.extend(frozen.map(|vm| format!("{} is paused: {}", vm.name, reason(vm))));
+        lines.extend(records.iter().filter_map(|vm| {
+            let next_step = vm.awaited_restore()?.next_step.as_ref()?;
+            Some(format!("The restore of VM {} is unfinished. {next_step}", vm.name))
+        }));
         lines
     }
+}
+
+/// The VM's unfinished restore, with the next step.
+fn restore(vm: &Vm) -> Option<String> {
+    let restore = vm.awaited_restore()?;
+    let next_step = restore.next_step.as_deref().unwrap_or_default();
+    Some(format!("unfinished, so the VM cannot start\n{next_step}"))
 }
 
 fn moving(to: &holm_api::CellMove) -> String {
@@ -187,6 +207,9 @@ pub fn status(vm: &Vm) -> String {
     let mut text = vm.status.to_string();
     if let Some(step) = vm.task_state {
         text += &format!(" ({step})");
+    }
+    if vm.awaited_restore().is_some() {
+        text += " (restore unfinished)";
     }
     if vm.node_up == Some(false) {
         text += " UNREACHABLE";

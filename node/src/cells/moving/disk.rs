@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
-use holm_api::{BackupNews, BackupPart, BackupParts, VmBackup, header as holm};
+use holm_api::{BackupNews, BackupPart, BackupParts, BeginRestore, VmBackup, header as holm};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::{Method, Response};
+use serde::de::IgnoredAny;
 
 use super::Halt;
-use crate::cells::errand::{Speaker, Trouble};
+use crate::cells::errand::{Speaker, TIMEOUT, Trouble};
 
 /// Time limit for the copy of a disk or an image. A dead connection is noticed much sooner, by TCP keepalive.
 pub const COPYING: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -64,19 +65,36 @@ impl Source {
 
 impl Speaker {
     /// Copies the disk of the VM at `path`, if it has one, from this cell to `there`.
-    pub(super) async fn copy_disk(&self, there: &Speaker, path: &str) -> Result<(), Halt> {
+    pub(super) async fn copy_disk(
+        &self,
+        there: &Speaker,
+        path: &str,
+        restore: Option<BeginRestore>,
+    ) -> Result<(), Halt> {
         let body = self.open(Method::GET, &format!("{path}/backup"), &[], Body::empty()).await?.into_body();
         let failure = Arc::new(OnceLock::new());
         let source = Source { body, parts: BackupParts::default(), failure: failure.clone() };
-        self.send_disk(there, path, source).await.map_err(|trouble| match failure.get() {
+        self.send_disk(there, path, source, restore).await.map_err(|trouble| match failure.get() {
             Some(why) => Halt::abandon(why),
             None => trouble.into(),
         })
     }
 
     /// Sends the disk on as it comes from the VM's cell. A body that ends early leaves no disk.
-    async fn send_disk(&self, there: &Speaker, path: &str, mut source: Source) -> Result<(), Trouble> {
+    async fn send_disk(
+        &self,
+        there: &Speaker,
+        path: &str,
+        mut source: Source,
+        restore: Option<BeginRestore>,
+    ) -> Result<(), Trouble> {
         let backup = source.record().await.map_err(|error| Trouble::Away(error.to_string()))?;
+        if let Some(mut restore) = restore {
+            // Only now is it known whether there is a disk. A restore without one releases the copy at once.
+            restore.disk_sha256.take_if(|_| backup.disk_bytes.is_none());
+            let (path, headers) = (format!("{path}/restore"), [(holm::CALLER, there.caller())]);
+            there.ask::<IgnoredAny>(Method::PUT, &path, &headers, Some(&restore), TIMEOUT).await?;
+        }
         let Some(total) = backup.disk_bytes else { return Ok(()) };
         self.copied.total.store(total, Ordering::Relaxed);
         self.copied.done.store(0, Ordering::Relaxed);

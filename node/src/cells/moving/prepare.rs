@@ -6,13 +6,16 @@
 use std::time::{Duration, Instant};
 
 use holm_api::vm::OnNoHost;
-use holm_api::{Code, CreateVm, Port, PortRequest, SetVmNetworks, Vm, VmBackup, header as holm};
+use holm_api::{
+    BeginRestore, Code, CreateVm, Port, PortRequest, SetVmNetworks, Vm, VmBackup, header as holm,
+};
 use holm_model::State;
 use holm_model::cell_vm::{CellMove, CellVm};
 use holm_model::vm::VmStatus;
 use hyper::Method;
 use serde::de::IgnoredAny;
 
+use super::identity::Arrival;
 use super::{CREATE_TRIES, Halt, LOOK_AGAIN, create_key};
 use crate::cells::errand::{Speaker, TIMEOUT, Trouble, is_final, words};
 use crate::cells::exchange::VM;
@@ -103,7 +106,8 @@ fn other_changes(record: &Vm, copy: &Vm) -> Vec<String> {
 }
 
 impl Speaker {
-    /// Makes sure that `there` has a copy of the VM on a host. Returns the settings that the copy lacks, one sentence each.
+    /// Makes sure that `there` has a copy of the VM on a host. Returns the settings that the copy lacks, one sentence each, and
+    /// the restore that gives it its disk, if that cell tracks restores.
     pub(super) async fn prepare(
         &self,
         there: &Speaker,
@@ -112,8 +116,9 @@ impl Speaker {
         moving: &CellMove,
         record: &Vm,
         recipe: &VmBackup,
-    ) -> Result<Vec<String>, Halt> {
+    ) -> Result<(Vec<String>, Option<BeginRestore>), Halt> {
         let path = format!("/v1/vms/{}", vm.id);
+        let arrival = Arrival { record, recipe, is_tracked: there.tracks_restores().await? };
         match there.find::<Vm>(&path).await? {
             // The VM has left that cell a moment ago.
             Some(former) if former.status == VmStatus::Deleting && former.node_up != Some(false) => {
@@ -122,13 +127,15 @@ impl Speaker {
             Some(_) => {}
             None => {
                 let request = self.request_for_copy(there, state, record, recipe).await?;
-                there.create_copy(vm, moving, request).await?;
+                there.create_copy(vm, moving, arrival.hold(request)).await?;
             }
         }
         let copy = there.until_placed(&path).await?;
         let mut changes = there.add_network_settings(&path, &record.ports, copy.ports.clone()).await?;
         changes.extend(other_changes(record, &copy));
-        Ok(changes)
+        let copy = there.find::<Vm>(&path).await?.ok_or_else(|| Halt::abandon("the copy was deleted"))?;
+        changes.extend(arrival.change(&copy));
+        Ok((changes, arrival.restore(&copy)))
     }
 
     /// Brings the VM's images to `there`, and returns the request that creates the copy from them.

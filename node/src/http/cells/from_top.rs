@@ -158,6 +158,7 @@ async fn tell_recipe(
     check(origin)?;
     let published = app.raft.read(READ_TIMEOUT).await?;
     let record = published.state.vms.get(&vm).ok_or_else(|| Failure::not_found(Kind::Vm, &vm.to_string()))?;
+    crate::http::vms::restore::check_is_finished(record)?;
     Ok(Json(recipe(&published.state, &project.of_record(&record.project), record, app.raft.now())))
 }
 

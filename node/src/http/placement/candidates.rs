@@ -205,6 +205,8 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         batch: None,
         recovery: Default::default(),
         from_top: false,
+        restore: None,
+        origin: None,
         created_at: Timestamp(u64::MAX),
         updated_at: Timestamp(0),
         revision: Default::default(),

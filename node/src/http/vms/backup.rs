@@ -74,6 +74,7 @@ async fn backup(
             let detail = format!("VM `{name}` is no longer on this node");
             return Err(Failure::new(Code::WrongState, detail).hint("try again"));
         };
+        super::restore::check_is_finished(record)?;
         let image = state.images.get(&record.spec.image);
         if image.is_some_and(|image| image.kind == ImageKind::Qcow2Disk && image.disk.is_none()) {
             let detail = format!("the disk of VM `{name}` is a qcow2 file, as the first release made them");

@@ -6,6 +6,7 @@ use holm_model::vm::{ObservedState, TaskState, Vm, VmPolicies, VmStatus, WantPow
 use holm_model::{self as model, State};
 use holm_sched::controllers::overdue;
 
+use super::restore::{shown_origin, shown_restore};
 use crate::http::networks::ports;
 use crate::http::nodes::convert::hypervisor;
 use crate::http::placement::convert::{amounts, decision, host_reason, scheduling};
@@ -53,6 +54,8 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         start_order: vm.spec.policies.start_order,
         start_delay_s: vm.spec.policies.start_delay_s,
         recovery: recovery(state, vm),
+        restore: shown_restore(vm),
+        origin: shown_origin(vm),
         scheduling: scheduling(state, project, &vm.spec.scheduling),
         decision: vm.decision.as_ref().map(|made| decision(state, project, made)),
         power: vm.power.want,
@@ -237,6 +240,8 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         start_order: 0,
         start_delay_s: 0,
         recovery: api::vm::Recovery::default(),
+        restore: None,
+        origin: None,
         scheduling: api::Scheduling::default(),
         decision: None,
         run: 0,

@@ -237,6 +237,9 @@ fn names(body: &CreateVm) -> Result<Vec<String>> {
 }
 
 fn check(body: &CreateVm) -> Result<()> {
+    if body.restore.is_some() && body.count.is_some() {
+        return Err(Failure::invalid("restore", "cannot be combined with `count`"));
+    }
     if let Some(cmdline) = &body.cmdline {
         limits::cmdline("cmdline", cmdline)?;
     }

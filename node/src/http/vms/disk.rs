@@ -1,5 +1,5 @@
 //! `PUT /v1/vms/{vm}/disk`: replaces the root disk of a VM that is off, on the node that holds it. The disk is there whole, or as it
-//! was.
+//! was. If a restore awaits the disk, the node reports its arrival, so the restore finishes even if the client is gone by then.
 
 use std::io::{self, Read};
 use std::path::PathBuf;
@@ -11,9 +11,10 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
 use holm_api::{Code, header as holm};
+use holm_model::command::{CloseRestore, FinishRestore};
 use holm_model::image::Image;
-use holm_model::vm::{Vm, VmStatus, WantPower};
-use holm_model::{Epoch, State, VmId, secret};
+use holm_model::vm::{UNKNOWN_DIGEST, Vm, VmStatus, WantPower};
+use holm_model::{Actor, Command, Epoch, Proposal, Reply, Revision, State, VmId, secret};
 use holm_vmm::packed_disk::{self, Unpacked};
 use holm_vmm::{disk, hypervisor};
 use sha2::{Digest, Sha256};
@@ -25,12 +26,14 @@ use super::console::{Place, place};
 use crate::app::{App, Shared, chain};
 use crate::http::server::extract::drain;
 use crate::http::server::proxy::forward_upload;
-use crate::http::server::{Failure, Named, Project, ProjectHeader, READ_TIMEOUT, Result};
+use crate::http::server::{Caller, Failure, Named, Project, ProjectHeader, READ_TIMEOUT, Result};
 
 /// Chunks of the body that wait to be unpacked.
 const CHUNKS: usize = 64;
 /// A disk without new bytes for this long has failed.
 const IDLE: Duration = Duration::from_secs(60);
+/// Time limit for recording the state of a restore.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub fn routes() -> OpenApiRouter<Shared> {
     OpenApiRouter::new().routes(routes!(put))
@@ -65,29 +68,40 @@ async fn replace(app: &App, vm: VmId, request: Request) -> Result<()> {
     let (parts, body) = request.into_parts();
     let digest = parts.headers.get(holm::SHA256).and_then(|digest| digest.to_str().ok());
     let admitted = match digest {
-        Some(_) => target(app, vm).await,
+        Some(digest) => target(app, vm, digest).await.map(|target| (target, digest)),
         None => Err(Failure::new(Code::InvalidHeader, "`Holm-Sha256` is missing").field("Holm-Sha256")),
     };
-    let Target { name, epoch, disk_bytes } = match admitted {
-        Ok(target) => target,
+    let (Target { name, project, epoch, disk_bytes, awaited, .. }, digest) = match admitted {
+        Ok(admitted) => admitted,
         Err(failure) => {
             drain(body).await;
             return Err(failure);
         }
     };
+    let actor = Actor { name: Caller::of(&parts.extensions)?.name, project };
     let path = disk::new_beside(&app.hypervisor.root_disk(vm));
     let path = path.map_err(|error| Failure::new(Code::Internal, error.to_string()))?;
     let (unpacked, received) = receive(body, path, disk_bytes).await?;
-    let is_expected = |digest: &str| digest == "none" || digest.eq_ignore_ascii_case(&received);
-    if !digest.is_some_and(is_expected) {
+    if digest != UNKNOWN_DIGEST && !digest.eq_ignore_ascii_case(&received) {
         let detail = format!("the bytes have the SHA-256 {received}; VM `{name}` keeps the disk that it had");
         return Err(Failure::new(Code::ChecksumMismatch, detail).field("Holm-Sha256"));
     }
     // The VM may have been started or deleted meanwhile.
-    if target(app, vm).await?.epoch != epoch {
+    let now = target(app, vm, digest).await?;
+    if now.epoch != epoch {
         return Err(
             Failure::new(Code::WrongState, format!("VM `{name}` was moved meanwhile")).hint("try again")
         );
+    }
+    if now.awaited != awaited {
+        let detail =
+            format!("another command has begun, finished or abandoned a restore of VM `{name}` meanwhile");
+        return Err(Failure::new(Code::WrongState, detail).hint(format!("check `holm vm show {name}`")));
+    }
+    if now.has_ready_restore {
+        // Its record would describe a disk that the VM no longer has.
+        let close = CloseRestore { vm, abandon: false, expected: None };
+        propose(app, &actor, Command::CloseRestore(close)).await?;
     }
     let cluster = app.raft.identity().cluster;
     let put = app.hypervisor.put_disk(vm, epoch, cluster, unpacked.path().to_owned()).await;
@@ -98,17 +112,33 @@ async fn replace(app: &App, vm: VmId, request: Request) -> Result<()> {
         error => Failure::new(Code::Internal, chain(&error)),
     })?;
     tracing::info!(%vm, %epoch, "the VM has a restored disk");
-    Ok(())
+    match awaited {
+        Some(began) => propose(app, &actor, Command::FinishRestore(FinishRestore { vm, epoch, began })).await,
+        None => Ok(()),
+    }
+}
+
+async fn propose(app: &App, actor: &Actor, command: Command) -> Result<()> {
+    let proposal =
+        Proposal { key: None, seen: app.raft.state().state.revision, actor: actor.clone(), command };
+    match app.raft.propose(proposal, WRITE_TIMEOUT).await?.reply {
+        Reply::Rejected(reason) => Err(reason.into()),
+        Reply::Done(_) | Reply::Duplicate(_) => Ok(()),
+    }
 }
 
 /// A placement whose disk may be replaced.
 struct Target {
     name: String,
+    project: String,
     epoch: Epoch,
     disk_bytes: u64,
+    /// The revision that began the restore which awaits this disk.
+    awaited: Option<Revision>,
+    has_ready_restore: bool,
 }
 
-async fn target(app: &App, vm: VmId) -> Result<Target> {
+async fn target(app: &App, vm: VmId, digest: &str) -> Result<Target> {
     let published = app.raft.read(READ_TIMEOUT).await?;
     let state = &published.state;
     let record = state.vms.get(&vm).ok_or_else(|| Failure::new(Code::NotFound, "the VM is gone"))?;
@@ -129,7 +159,19 @@ async fn target(app: &App, vm: VmId) -> Result<Target> {
     if disk_bytes == 0 {
         return wrong("has none", "create it with --disk".to_owned());
     }
-    Ok(Target { epoch: claim.epoch, name, disk_bytes })
+    let awaited = record.awaited_restore();
+    let expected = awaited.and_then(|restore| restore.request.disk_sha256.as_deref());
+    if expected.is_some_and(|expected| !expected.eq_ignore_ascii_case(digest)) {
+        return wrong("awaits the disk of another backup", record.restore_advice().unwrap_or_default());
+    }
+    Ok(Target {
+        name,
+        project: record.project.clone(),
+        epoch: claim.epoch,
+        disk_bytes,
+        awaited: awaited.map(|restore| restore.began),
+        has_ready_restore: awaited.is_none() && record.restore.is_some(),
+    })
 }
 
 /// Size of the VM's root disk; 0 if it has none.

@@ -70,7 +70,8 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     let user_data =
         user_data.map_err(|refusal| Failure::invalid("user_data", refusal))?.map(|read| read.text);
     let seed = GuestSeed { ssh_keys, user_data };
-    Ok(NewGuest { ports, seed: Some(seed).filter(|seed| !seed.is_empty()), off: body.off })
+    let restore = body.restore.as_ref().map(|restore| Box::new(super::restore::to_request(restore)));
+    Ok(NewGuest { ports, seed: Some(seed).filter(|seed| !seed.is_empty()), off: body.off, restore })
 }
 
 /// A warning for a guest in which nobody can log in.

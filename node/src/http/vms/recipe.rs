@@ -5,6 +5,7 @@ use holm_model::image::Image;
 use holm_model::vm::{Vm, WantPower};
 use holm_model::{ImageId, State};
 
+use super::restore::shown_origin;
 use crate::http::networks::ports;
 use crate::http::placement::convert::scheduling;
 use crate::http::server::{Project, node_name, timestamp};
@@ -19,10 +20,14 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         [] => Vec::new(),
         names => vec![format!("the data on its shared volumes ({})", names.join(", "))],
     };
+    let origin = shown_origin(vm).unwrap_or_default();
     VmBackup {
         format: backup::FORMAT,
         id: vm.id.0,
         cluster: state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default(),
+        cluster_id: state.cluster.as_ref().map(|cluster| cluster.id.0),
+        instance_id: origin.instance_id,
+        predecessors: origin.predecessors,
         project: vm.project.clone(),
         taken_at: timestamp(now),
         vm: request(state, project, vm),
@@ -87,10 +92,11 @@ fn request(state: &State, project: &Project, vm: &Vm) -> CreateVm {
                 .collect(),
         ),
         ssh_keys: seed.map(|seed| seed.ssh_keys.clone()).unwrap_or_default(),
-        user_data: seed.and_then(|seed| seed.user_data.clone()),
+        user_data: seed.and_then(|seed| seed.user_data.clone()).filter(|_| !vm.skips_user_data()),
         keypairs: Vec::new(),
         default_ssh_keys: Vec::new(),
         off: false,
+        restore: None,
         count: None,
         atomic: None,
     }

@@ -79,6 +79,7 @@ impl Cx<'_> {
     /// Ends the VM's claim on its node, and the moves and restarts planned there. The caller stores the VM.
     pub(super) fn end_claim(&mut self, vm: &mut Vm) {
         let Some(claim) = vm.claim.take() else { return };
+        vm.lose_restored_disk();
         vm.recovery.vacate = None;
         vm.recovery.next_restart_at = None;
         if vm.recovery.stopped_for.take().is_some() && vm.status != VmStatus::Deleting {
@@ -124,6 +125,7 @@ impl Cx<'_> {
     }
 
     pub(super) fn put_vm(&mut self, mut vm: Vm) {
+        vm.forget_spent_restore();
         vm.updated_at = self.at;
         vm.revision = self.revision;
         let task_before = self.state.vms.get(&vm.id).and_then(|before| before.task_state);

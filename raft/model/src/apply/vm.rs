@@ -3,6 +3,7 @@
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::apply::guest::check_seed;
 use crate::apply::policy::add;
+use crate::apply::restore::check_request;
 use crate::command::{CreateVm, DeleteVm, NewGuest, SetVmPower};
 use crate::records::flavor::{Flavor, Size};
 use crate::records::image::{Image, ImageKind};
@@ -41,6 +42,8 @@ impl Cx<'_> {
             check_seed(seed, self.image(c.image)?)?;
             self.check_seeds_fit(seed)?;
         }
+        let restore = guest.restore.filter(|_| self.knows(7));
+        restore.as_deref().map(check_request).transpose()?;
         self.check_quota(&usage)?;
         if !c.from_top {
             self.check_lent(&usage)?;
@@ -51,8 +54,9 @@ impl Cx<'_> {
             add(&mut self.state.usage_from_top, &self.actor.project, &usage);
         }
         let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
-        let want = if guest.off && self.knows(5) { WantPower::Off } else { WantPower::On };
-        let vm = Vm {
+        let is_off = guest.off && self.knows(5) || restore.is_some();
+        let want = if is_off { WantPower::Off } else { WantPower::On };
+        let mut vm = Vm {
             id: c.id,
             project: self.actor.project.clone(),
             name: c.name.clone(),
@@ -72,6 +76,8 @@ impl Cx<'_> {
             waiting_since: Some(self.at),
             recovery: Recovery::default(),
             from_top: c.from_top,
+            restore: None,
+            origin: None,
             created_at: self.at,
             updated_at: self.at,
             revision: self.revision,
@@ -85,6 +91,9 @@ impl Cx<'_> {
             self.state.put_seed(c.id, seed);
         }
         self.event(Kind::Vm, c.id, &c.name, "created", "");
+        if let Some(request) = restore {
+            self.open_restore(&mut vm, &request, true);
+        }
         self.put_vm(vm);
         Ok(Outcome::Vm(c.id))
     }
@@ -191,6 +200,9 @@ impl Cx<'_> {
         }
         if vm.status == VmStatus::Deleting {
             return Err(wrong_state(format!("VM `{}` is being deleted", vm.name)));
+        }
+        if c.want == WantPower::On {
+            self.check_has_restored_data(&vm)?;
         }
         let what = match (c.want, c.reboot) {
             (WantPower::On, false) => self.power_on(&mut vm, c.admitted)?,

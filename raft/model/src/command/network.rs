@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::records::guest::GuestSeed;
 use crate::records::network::NetworkKind;
 use crate::records::port::{Mac, Publish};
+use crate::records::vm::RestoreRequest;
 use crate::values::id::{NetworkId, Revision, VmId};
 
 /// Creates a network.
@@ -48,6 +49,9 @@ pub struct NewGuest {
     /// Gives the VM a host, and leaves it off there until somebody starts it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub off: bool,
+    /// Creates the VM off, with this restore begun.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Box<RestoreRequest>>,
 }
 
 impl NewGuest {

@@ -20,6 +20,7 @@ mod decision;
 mod observed;
 mod power;
 mod recovery;
+mod restore;
 mod spec;
 
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,9 @@ pub use self::decision::{Decision, HostReason, RUNNERS_UP_MAX, Reservation, Scor
 pub use self::observed::{Observed, ObservedState};
 pub use self::power::{Power, StopMode, WantPower};
 pub use self::recovery::{Recovery, Vacate};
+pub use self::restore::{
+    Origin, PREDECESSORS_MAX, Predecessor, Restore, RestoreRequest, UNKNOWN_DIGEST, shell_word,
+};
 pub use self::spec::{Availability, DiskLoss, OnNoHost, RestartPolicy, VmPolicies, VmSpec};
 
 /// One VM.
@@ -74,6 +78,12 @@ pub struct Vm {
     /// Whether the top of this cluster handed the VM over, and counts it in the project's quota.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub from_top: bool,
+    /// The VM's restore from a backup, until it is closed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Box<Restore>>,
+    /// The identity that the VM has taken from a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Box<Origin>>,
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub revision: Revision,

@@ -11,6 +11,7 @@ mod history;
 mod members;
 mod networks;
 mod projects;
+mod restores;
 mod rotation;
 mod samples;
 mod trouble;
@@ -152,6 +153,7 @@ fn snapshots_are_read_and_written_unchanged() {
         rotation::commands(),
         clock::commands(),
         cells::commands(),
+        restores::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

@@ -61,7 +61,7 @@ pub fn commands() -> Vec<Command> {
     ]
 }
 
-fn disk_image() -> Command {
+pub fn disk_image() -> Command {
     Command::CreateImage(CreateImage {
         id: ImageId(uuid(60)),
         name: "debian".into(),
@@ -91,7 +91,7 @@ fn guest() -> Command {
         image: ImageId(uuid(60)),
         scheduling: Default::default(),
         size: Some(Size { vcpus: 2, memory_mib: 2048, disk_gib: 20 }),
-        guest: NewGuest { ports: vec![port(50), published()], seed: Some(seed), off: false },
+        guest: NewGuest { ports: vec![port(50), published()], seed: Some(seed), ..NewGuest::default() },
         ..steered(GroupId(uuid(8)))
     })
 }

@@ -140,6 +140,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(rotation::commands());
     samples.extend(clock::commands());
     samples.extend(cells::commands());
+    samples.extend(restores::commands());
     for sample in &samples {
         match sample {
             Command::InitCluster(_)
@@ -227,6 +228,9 @@ pub fn samples() -> Vec<Command> {
             | Command::LendQuota(_)
             | Command::MoveCellVm(_)
             | Command::ReportCellMove(_)
+            | Command::BeginRestore(_)
+            | Command::FinishRestore(_)
+            | Command::CloseRestore(_)
             | Command::MoveVms(_) => {}
         }
     }

@@ -4,7 +4,7 @@ use holm_model::command::*;
 use holm_model::vm::{StopMode, TaskState};
 use holm_model::*;
 
-use crate::steps::{Step, boot, judged, vm_id};
+use crate::steps::{Step, boot, judged, restore_request, vm_id};
 
 /// Turns a step into a command that fits the state, unless the step asks for one that does not.
 pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
@@ -70,6 +70,19 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
         }
         Step::Clock { by_ms } if by_ms % 2 == 0 => {
             Command::SetAgreedClock(SetClock { leadership, by_ms: *by_ms })
+        }
+        Step::Restore { vm, step: 0, flag } => Command::BeginRestore(BeginRestore {
+            vm: vm_id(*vm),
+            request: restore_request(*flag),
+            expected: None,
+        }),
+        Step::Restore { vm, step: 1, .. } => {
+            let (_, epoch, _) = claim(state, *vm, false);
+            let began = state.vms.get(&vm_id(*vm)).and_then(|vm| Some(vm.restore.as_ref()?.began));
+            Command::FinishRestore(FinishRestore { vm: vm_id(*vm), epoch, began: began.unwrap_or_default() })
+        }
+        Step::Restore { vm, flag, .. } => {
+            Command::CloseRestore(CloseRestore { vm: vm_id(*vm), abandon: *flag, expected: None })
         }
         Step::Clock { by_ms } => Command::SetClock(SetClock { leadership, by_ms: *by_ms }),
         Step::Command(command) => command.clone(),

@@ -24,6 +24,12 @@ use crate::{access, cells};
 #[derive(Clone, Debug)]
 #[allow(clippy::large_enum_variant, reason = "most steps are commands")]
 pub enum Step {
+    /// Begins (0), finishes (1) or closes a restore. `flag` gives it a disk, or abandons it.
+    Restore {
+        vm: u8,
+        step: u8,
+        flag: bool,
+    },
     Command(Command),
     /// Place the waiting VMs among `vms` on this node, with the current leadership.
     Place {
@@ -224,6 +230,7 @@ pub fn step() -> impl Strategy<Value = Step> {
         6 => trouble(vm),
         3 => access::command().prop_map(Step::Command),
         3 => cells::command().prop_map(Step::Command),
+        2 => (0..8u8, 0..3u8, any::<bool>()).prop_map(|(vm, step, flag)| Step::Restore { vm, step, flag }),
     ]
 }
 
@@ -389,7 +396,17 @@ fn guest(vm: u8) -> NewGuest {
         2 => vec![NewPort { publish, ..on(NetworkId::default()) }],
         _ => vec![NewPort { ip: Some([10, 90, 0, 3].into()), ..on(network_id(0)) }],
     };
-    NewGuest { ports, seed: None, off: vm.is_multiple_of(5) }
+    let restore = (vm % 7 == 6).then(|| Box::new(restore_request(true)));
+    NewGuest { ports, seed: None, off: vm.is_multiple_of(5), restore }
+}
+pub fn restore_request(has_disk: bool) -> vm::RestoreRequest {
+    vm::RestoreRequest {
+        source: vm_id(0),
+        taken_at: "2027-01-31T02:00:00.000Z".into(),
+        place: Some("/backups/web".into()),
+        disk_sha256: has_disk.then(|| "a".repeat(64)),
+        origin: vm::Origin { instance_id: Some(vm_id(0)), ..vm::Origin::default() },
+    }
 }
 pub fn volume_id(n: u8) -> VolumeId {
     VolumeId(Uuid::from_u128(u128::from(n) + 7000))

@@ -1,116 +1,202 @@
-//! Fits the request of a backup to the cluster that takes it: another cluster, or the same one later.
+//! The settings of a backup that a restore may leave out when they conflict with the cluster, item by item.
 
-use holm_api::{Code, CreateVm, Node, Problem};
+use holm_api::{Availability, Code, CreateVm, PortRequest, Problem, Vm};
 
-use crate::client::path;
-use crate::commands::Context;
-use crate::error::Error;
-use crate::output;
+/// A field of the request that a VM can run without.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Setting {
+    Flavor,
+    Node,
+    Zone,
+    Group,
+    Failover,
+    DifferentHost,
+    SameHost,
+    Volume,
+    Network,
+    Mac,
+    Address,
+    PublishedPort,
+    SshKey,
+    Keypair,
+}
 
-/// The only node on which the VM ran, unless that is down: it may be the reason for the restore.
-pub async fn node_that_is_up(cx: &Context, node: Option<&str>) -> Result<Option<String>, Error> {
-    let Some(name) = node else { return Ok(None) };
-    let known: Option<Node> = cx.client.find(&path::of("nodes", name, "")?).await?;
-    if known.is_some_and(|node| !node.up) {
-        output::note(&format!("warning: node `{name}` is down: the VM may run on any node"));
-        return Ok(None);
+impl Setting {
+    /// The setting that `problem` refuses, if a VM can run without it.
+    pub fn refused_in(problem: &Problem) -> Option<Self> {
+        Some(match problem.field.as_deref() {
+            // Volumes are the only records that another VM can hold exclusively.
+            None if problem.code == Code::InUse => Self::Volume,
+            Some("flavor") if problem.code == Code::UnknownReference => Self::Flavor,
+            Some("node") => Self::Node,
+            Some("availability_zone") => Self::Zone,
+            Some("group") => Self::Group,
+            Some("availability") => Self::Failover,
+            Some("different_host") => Self::DifferentHost,
+            Some("same_host") => Self::SameHost,
+            Some("volumes") => Self::Volume,
+            Some("networks") => Self::Network,
+            Some("mac") => Self::Mac,
+            Some("ip") => Self::Address,
+            Some("publish") => Self::PublishedPort,
+            Some("ssh_keys") => Self::SshKey,
+            Some("keypairs") => Self::Keypair,
+            _ => return None,
+        })
     }
-    Ok(Some(name.to_owned()))
+
+    /// Names the items that `body` has of this setting, in their order.
+    pub fn items(self, body: &CreateVm) -> Vec<String> {
+        fn named<'a>(noun: &str, values: impl IntoIterator<Item = &'a String>) -> Vec<String> {
+            values.into_iter().map(|value| format!("{noun} {value}")).collect()
+        }
+        let ports = body.networks.iter().flatten();
+        match self {
+            Self::Flavor => named("flavor", Some(&body.flavor).filter(|flavor| !flavor.is_empty())),
+            Self::Node => named("its binding to node", &body.node),
+            Self::Zone => named("zone", &body.availability_zone),
+            Self::Group => named("server group", &body.group),
+            Self::Failover if body.availability == Availability::Failover => vec!["failover".to_owned()],
+            Self::Failover => Vec::new(),
+            Self::DifferentHost => named("--different-host", &body.different_host),
+            Self::SameHost => named("--same-host", &body.same_host),
+            Self::Volume => named("volume", &body.volumes),
+            Self::Network => named("network", ports.map(|port| &port.network)),
+            Self::Mac => named("MAC address", ports.filter_map(|port| port.mac.as_ref())),
+            Self::Address => named("address", ports.filter_map(|port| port.ip.as_ref())),
+            Self::PublishedPort => named("published port", &body.publish),
+            Self::SshKey => {
+                (1..=body.ssh_keys.len()).map(|number| format!("SSH key number {number}")).collect()
+            }
+            Self::Keypair => named("key pair", &body.keypairs),
+        }
+    }
+
+    /// Removes the item that [`Self::items`] lists at position `at`.
+    pub fn remove(self, body: &mut CreateVm, at: usize) {
+        fn clear(body: &mut CreateVm, at: usize, field: fn(&mut PortRequest) -> &mut Option<String>) {
+            let given = body.networks.iter_mut().flatten().map(field).filter(|value| value.is_some());
+            given.skip(at).take(1).for_each(|value| *value = None);
+        }
+        match self {
+            Self::Flavor => body.flavor.clear(),
+            Self::Node => body.node = None,
+            Self::Zone => body.availability_zone = None,
+            Self::Group => body.group = None,
+            Self::Failover => body.availability = Availability::Pinned,
+            Self::DifferentHost => drop(body.different_host.remove(at)),
+            Self::SameHost => drop(body.same_host.remove(at)),
+            Self::Volume => drop(body.volumes.remove(at)),
+            Self::Network => {
+                body.networks.iter_mut().for_each(|ports| drop(ports.remove(at)));
+                // A request without this field gets the network `default`.
+                body.networks.take_if(|ports| ports.is_empty());
+            }
+            Self::Mac => clear(body, at, |port| &mut port.mac),
+            Self::Address => clear(body, at, |port| &mut port.ip),
+            Self::PublishedPort => drop(body.publish.remove(at)),
+            Self::SshKey => drop(body.ssh_keys.remove(at)),
+            Self::Keypair => drop(body.keypairs.remove(at)),
+        }
+    }
+
+    /// Describes the replacement for one item that is removed from `body`, if there is one.
+    pub fn replacement(self, body: &CreateVm) -> Option<&'static str> {
+        match self {
+            Self::Flavor => Some("The VM keeps its sizes"),
+            Self::Node => Some("The VM may run on any node"),
+            Self::Failover => Some("The VM is pinned"),
+            Self::Network if self.items(body).len() == 1 => {
+                Some("The VM is on the network `default` instead")
+            }
+            Self::Mac | Self::Address => Some("The VM gets a new one"),
+            _ => None,
+        }
+    }
 }
 
-/// Leaves out of `body` what `problem` is about, and says so; none if the VM needs it.
-pub fn without(body: &mut CreateVm, problem: &Problem) -> Option<String> {
-    let field = problem.field.as_deref()?;
-    let is_missing = problem.code == Code::UnknownReference;
-    let left_out = match field {
-        "flavor" if is_missing => {
-            format!("there is no flavor `{}`: the VM keeps its sizes", std::mem::take(&mut body.flavor))
-        }
-        "node" if is_missing => {
-            format!("there is no node `{}`: the VM may run on any node", body.node.take()?)
-        }
-        "group" if is_missing => format!("there is no server group `{}`", body.group.take()?),
-        "different_host" | "same_host" if is_missing => {
-            body.different_host.clear();
-            body.same_host.clear();
-            "the VM loses --different-host and --same-host, because a VM that they name is missing".to_owned()
-        }
-        "volumes" if is_missing => {
-            format!(
-                "the VM gets no shared volumes, because at least one of them is missing: {}",
-                take(&mut body.volumes)?
-            )
-        }
-        "networks" if is_missing => {
-            let missing = body.networks.take()?.into_iter().map(|port| port.network).collect::<Vec<_>>();
-            body.publish.clear();
-            format!(
-                "the VM is on the network `default`, because at least one of its networks is missing: {}",
-                missing.join(", ")
-            )
-        }
-        "publish" => format!("its published ports are taken: {}", take(&mut body.publish)?),
-        "ip" | "mac" => {
-            let ports = body.networks.as_mut().filter(|ports| ports.iter().any(|port| port.mac.is_some()))?;
-            ports.iter_mut().for_each(|port| (port.ip, port.mac) = (None, None));
-            "the VM gets new addresses: its own are taken".to_owned()
-        }
-        _ => return None,
+/// Names the settings in `saved` that `vm` does not have. The record of a VM does not show its keys.
+pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
+    use Setting::{
+        Address, DifferentHost, Failover, Flavor, Group, Mac, Network, Node, PublishedPort, SameHost, Volume,
+        Zone,
     };
-    Some(left_out)
-}
-
-fn take(names: &mut Vec<String>) -> Option<String> {
-    Some(std::mem::take(names).join(", ")).filter(|names| !names.is_empty())
+    let port = |port: &holm_api::Port| PortRequest {
+        network: port.network.clone(),
+        ip: port.ip.clone(),
+        mac: Some(port.mac.clone()),
+    };
+    let present = CreateVm {
+        flavor: vm.flavor.name.clone(),
+        node: vm.requested_node.clone(),
+        availability_zone: vm.scheduling.availability_zone.clone(),
+        group: vm.scheduling.group.clone(),
+        availability: vm.availability,
+        different_host: vm.scheduling.different_host.clone(),
+        same_host: vm.scheduling.same_host.clone(),
+        volumes: vm.volumes.clone(),
+        networks: Some(vm.ports.iter().map(port).collect()),
+        publish: vm.ports.iter().flat_map(|port| port.publish.clone()).collect(),
+        ..CreateVm::default()
+    };
+    let shown = [
+        Flavor,
+        Node,
+        Zone,
+        Group,
+        Failover,
+        DifferentHost,
+        SameHost,
+        Volume,
+        Network,
+        Mac,
+        Address,
+        PublishedPort,
+    ];
+    let lacking = shown.into_iter().flat_map(|setting| {
+        let present = setting.items(&present);
+        setting.items(saved).into_iter().filter(move |item| !present.contains(item))
+    });
+    lacking.collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use holm_api::PortRequest;
-
     use super::*;
 
+    fn body() -> CreateVm {
+        let port = |network: &str, ip: Option<&str>, mac: &str| PortRequest {
+            network: network.to_owned(),
+            ip: ip.map(str::to_owned),
+            mac: Some(mac.to_owned()),
+        };
+        let networks = vec![
+            port("lan", None, "52:54:00:00:00:01"),
+            port("office", Some("10.0.0.7"), "52:54:00:00:00:02"),
+        ];
+        CreateVm { networks: Some(networks), ..CreateVm::default() }
+    }
+
     #[test]
-    fn restore_leaves_out_settings_that_the_cluster_lacks_and_names_each_once() {
-        let port = PortRequest {
-            network: "lan".into(),
-            ip: Some("10.0.0.7".into()),
-            mac: Some("52:54:00:00:00:01".into()),
-        };
-        let mut body = CreateVm {
-            flavor: "small".into(),
-            volumes: vec!["data".into()],
-            networks: Some(vec![port]),
-            ..CreateVm::default()
-        };
-        let problem = |code: Code, field: &str| Problem {
-            kind: String::new(),
-            title: String::new(),
-            status: code.status(),
-            code,
-            detail: String::new(),
-            field: Some(field.to_owned()),
-            request_id: String::new(),
-            quota: None,
-            hint: None,
-        };
-        for (code, field, named) in [
-            (Code::UnknownReference, "flavor", Some("`small`")),
-            (Code::UnknownReference, "volumes", Some("data")),
-            (Code::UnknownReference, "volumes", None),
-            (Code::InvalidField, "mac", Some("new addresses")),
-            (Code::InvalidField, "mac", None),
-            (Code::UnknownReference, "networks", Some("lan")),
-            (Code::InvalidField, "name", None),
-        ] {
-            let said = without(&mut body, &problem(code, field));
-            match named {
-                Some(named) => {
-                    assert!(said.as_ref().is_some_and(|said| said.contains(named)), "{field}: {said:?}")
-                }
-                None => assert_eq!(said, None, "{field}"),
-            }
-        }
-        assert_eq!(body, CreateVm::default());
+    fn address_is_removed_without_its_mac() {
+        let mut body = body();
+        assert_eq!(Setting::Address.items(&body), ["address 10.0.0.7"]);
+        Setting::Address.remove(&mut body, 0);
+        assert_eq!(Setting::Address.items(&body), [""; 0]);
+        assert_eq!(
+            Setting::Mac.items(&body),
+            ["MAC address 52:54:00:00:00:01", "MAC address 52:54:00:00:00:02"]
+        );
+    }
+
+    #[test]
+    fn only_the_last_network_is_replaced_by_the_default() {
+        let mut body = body();
+        assert_eq!(Setting::Network.replacement(&body), None);
+        Setting::Network.remove(&mut body, 0);
+        assert_eq!(Setting::Network.items(&body), ["network office"]);
+        assert_eq!(Setting::Network.replacement(&body), Some("The VM is on the network `default` instead"));
+        Setting::Network.remove(&mut body, 0);
+        assert_eq!(body.networks, None);
     }
 }

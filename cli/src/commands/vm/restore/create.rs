@@ -1,0 +1,137 @@
+//! Creates the VM of a backup, off. Each setting that the cluster refuses is left out and named.
+
+use holm_api::{CreateVm, Node, Problem, Vm};
+use hyper::Method;
+use serde::de::IgnoredAny;
+
+use super::choose::Destination;
+use super::fit::Setting;
+use super::source::Source;
+use super::{begin, identity, images, warn};
+use crate::args::vm_backup::Restore;
+use crate::client::path;
+use crate::commands::Context;
+use crate::commands::vm::backup::catalog::Entry;
+use crate::error::Error;
+use crate::output;
+
+/// The first sentence of the warnings about a restore that the cluster cannot record.
+pub const UNTRACKED: &str = "the cluster cannot track this restore, because a node runs an older release or does not answer (see `holm cluster upgrade`).";
+
+pub async fn run(
+    cx: &Context,
+    typed: &Restore,
+    source: &Source,
+    here: &Destination,
+    entry: &Entry,
+    name: &str,
+) -> Result<Vm, Error> {
+    let (kept, backup) = (&entry.kept, &entry.kept.backup);
+    if !here.made(backup) {
+        output::note(&format!("the backup is of VM {} in another cluster, {}", backup.id, backup.cluster));
+    }
+    if kept.disk.is_none() && backup.vm.disk_gib != Some(0) {
+        warn(&format!("the backup has no disk, so VM {name} starts from its image"));
+    }
+    let mut body = request(cx, typed, source, entry, name).await?;
+    let mut is_copy =
+        cx.client.find::<IgnoredAny>(&path::of("vms", &backup.id.to_string(), "")?).await?.is_some();
+    let vm: Vm = loop {
+        let origin = identity::for_new_vm(kept, &body, here, is_copy);
+        if origin.skips_user_data || !here.tracks_restores && identity::has_booted(kept) {
+            body.user_data = None;
+        }
+        body.restore = here.tracks_restores.then(|| begin::request(source, entry, origin));
+        let problem =
+            match cx.client.write(Method::POST, "/v1/vms", &body, &format!("holm vm show {name}")).await {
+                Ok(vm) => break vm,
+                Err(Error::Problem(problem)) => problem,
+                Err(error) => return Err(error),
+            };
+        // A node that the user typed is not a setting of the backup.
+        let setting =
+            Setting::refused_in(&problem).filter(|setting| *setting != Setting::Node || typed.node.is_none());
+        let Some(setting) = setting.filter(|setting| !setting.items(&body).is_empty()) else {
+            return Err(Error::Problem(problem));
+        };
+        let at = first_refused(cx, &body, setting).await?;
+        warn(&left_out(&body, setting, at, &problem));
+        setting.remove(&mut body, at);
+        is_copy |= setting == Setting::Mac;
+    };
+    output::warn(&vm.warnings);
+    if here.tracks_restores {
+        identity::warn_if_new_machine(kept, &vm);
+    } else {
+        warn(&format!(
+            "{UNTRACKED} If this command is interrupted, run `holm vm delete {name}` and restore again"
+        ));
+        identity::warn_new_machine(kept, name, "cannot keep its instance id in this cluster");
+    }
+    Ok(vm)
+}
+
+/// The request of the backup, with the images and the node of this cluster.
+async fn request(
+    cx: &Context,
+    typed: &Restore,
+    source: &Source,
+    entry: &Entry,
+    name: &str,
+) -> Result<CreateVm, Error> {
+    let backup = &entry.kept.backup;
+    let mut images = Vec::new();
+    for image in &backup.images {
+        images.push(images::ensure(cx, source.root.as_deref(), image).await?);
+    }
+    let mut images = images.into_iter();
+    let Some(image) = images.next() else {
+        return Err(Error::failed("the backup does not say from which image the VM was made"));
+    };
+    let node = match &typed.node {
+        Some(node) => Some(node.clone()),
+        None => node_that_is_up(cx, backup.vm.node.as_deref()).await?,
+    };
+    Ok(CreateVm { name: name.to_owned(), image, kernel: images.next(), node, off: true, ..backup.vm.clone() })
+}
+
+/// The only node on which the VM ran, unless that is down: it may be the reason for the restore.
+async fn node_that_is_up(cx: &Context, node: Option<&str>) -> Result<Option<String>, Error> {
+    let Some(name) = node else { return Ok(None) };
+    let known: Option<Node> = cx.client.find(&path::of("nodes", name, "")?).await?;
+    if known.is_some_and(|node| !node.up) {
+        warn(&format!("node `{name}` is down: the VM may run on any node"));
+        return Ok(None);
+    }
+    Ok(Some(name.to_owned()))
+}
+
+/// The position of the first item of `setting` that the cluster refuses. A refusal names only the field, so dry runs with
+/// shorter lists find the item.
+async fn first_refused(cx: &Context, body: &CreateVm, setting: Setting) -> Result<usize, Error> {
+    let count = setting.items(body).len();
+    let (mut accepted, mut refused) = (0, count);
+    while refused - accepted > 1 {
+        let length = accepted.midpoint(refused);
+        let mut shorter = body.clone();
+        (length..count).rev().for_each(|at| setting.remove(&mut shorter, at));
+        match cx
+            .client
+            .write::<IgnoredAny>(Method::POST, "/v1/vms?dry_run=true", &shorter, "holm vm list")
+            .await
+        {
+            Err(Error::Problem(problem)) if Setting::refused_in(&problem) == Some(setting) => {
+                refused = length
+            }
+            Err(error) if error.exit_code() != 1 => return Err(error),
+            Ok(_) | Err(_) => accepted = length,
+        }
+    }
+    Ok(accepted)
+}
+
+fn left_out(body: &CreateVm, setting: Setting, at: usize, problem: &Problem) -> String {
+    let (name, item, reason) = (&body.name, &setting.items(body)[at], &problem.detail);
+    let instead = setting.replacement(body).map(|instead| format!(". {instead}")).unwrap_or_default();
+    format!("VM {name} is restored without {item} ({reason}){instead}")
+}

@@ -1,0 +1,181 @@
+//! `holm vm restore` with real daemons: which backup it takes, which identity the guest gets, and which settings it leaves out.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::vm_backup::Site;
+
+impl Site {
+    /// A new directory for backups.
+    pub fn share(&self) -> String {
+        let place = self.path("nas");
+        fs::create_dir(&place).expect("a directory can be made");
+        place
+    }
+
+    /// The messages of a restore that must succeed.
+    pub fn restore(&self, args: &[&str]) -> String {
+        let output = self.dev.holm_with(&[&["vm", "restore"], args].concat(), &[]);
+        let messages = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.success(), "{args:?}: {messages}");
+        messages
+    }
+
+    fn create(&self, name: &str, options: &[&str]) {
+        let create = ["vm", "create", name, "--image", "debian", "--memory", "64M", "--disk", "1G"];
+        self.dev.good(&[&create[..], options].concat());
+    }
+
+    /// The record of a new backup of `vm`.
+    fn record_of(&self, vm: &str, place: &str) -> Value {
+        let folder = self.dev.good(&["vm", "backup", vm, "--to", place, "-o", "name"]);
+        record(folder.trim())
+    }
+}
+
+fn record(folder: &str) -> Value {
+    serde_json::from_slice(&fs::read(Path::new(folder).join("vm.json")).expect("it is a backup"))
+        .expect("it is JSON")
+}
+
+/// Removes the fields that earlier releases did not write.
+fn make_old(folder: &str) {
+    let mut record = record(folder);
+    for field in ["cluster_id", "order"] {
+        record.as_object_mut().and_then(|record| record.remove(field)).expect(field);
+    }
+    fs::write(Path::new(folder).join("vm.json"), record.to_string()).expect("it can be written");
+}
+
+/// The arguments of the command that `refusal` offers for the VM `id`.
+fn offered<'a>(refusal: &'a str, id: &Value) -> Vec<&'a str> {
+    let option = format!("--from-vm {}", id.as_str().expect("it is an id"));
+    let line = refusal.lines().find(|line| line.contains(&option)).unwrap_or_else(|| panic!("{refusal}"));
+    line.trim().strip_prefix("holm vm restore ").expect("it is a command").split(' ').collect()
+}
+
+#[test]
+fn two_clusters_with_one_share_each_get_their_own_data_back() {
+    let (Some(a), Some(b)) = (Site::new(), Site::new()) else { return };
+    let share = a.share();
+    let group = format!("{share}/web");
+    a.write_disk("web", "shop A");
+    b.write_disk("web", "shop B");
+    let (of_a, of_b) = (a.backup(&share, &[]), b.backup(&share, &[]));
+    let id_of_a = a.vm("web")["id"].clone();
+    a.dev.good(&["vm", "stop", "web", "--force"]);
+    a.write_disk("web", "spoilt");
+
+    let refusal = a.dev.bad(&["vm", "restore", &of_b, "--replace-disk"]);
+    assert!(
+        refusal.contains("holds no backup of VM `web`") && refusal.contains("(another cluster)"),
+        "{refusal}"
+    );
+    a.assert_disk("web", "spoilt");
+    let messages = a.restore(&[&offered(&refusal, &b.vm("web")["id"])[..], &["--off"]].concat());
+    assert!(messages.contains("gets the disk of another VM"), "{messages}");
+    a.assert_disk("web", "shop B");
+    assert_eq!(a.vm("web")["origin"]["skips_user_data"], true);
+    a.restore(&[&group, "--replace-disk"]);
+    a.assert_disk("web", "shop A");
+    assert_eq!(a.vm("web")["origin"], Value::Null, "the guest has its own identity again");
+
+    a.restore(&[&group, "--name", "copy"]);
+    a.assert_disk("copy", "shop A");
+
+    // Both clusters have the same name, which is all that old backups record.
+    make_old(&of_a);
+    make_old(&of_b);
+    a.dev.good(&["vm", "stop", "web", "--force"]);
+    a.write_disk("web", "spoilt");
+    a.restore(&[&group, "--replace-disk"]);
+    a.assert_disk("web", "shop A");
+    let refusal = a.dev.bad(&["vm", "restore", &group, "--name", "other"]);
+    assert!(refusal.contains("holds backups of several VMs"), "{refusal}");
+    a.restore(&offered(&refusal, &id_of_a));
+    a.assert_disk("other", "shop A");
+}
+
+#[test]
+fn new_vm_with_a_reused_name_is_not_overwritten() {
+    let Some(site) = Site::new() else { return };
+    let share = site.share();
+    site.backup(&share, &[]);
+    site.dev.good(&["vm", "delete", "web"]);
+    site.create("web", &[]);
+    site.write_disk("web", "the new VM");
+    site.dev.good(&["vm", "stop", "web", "--force"]);
+    let refusal = site.dev.bad(&["vm", "restore", &format!("{share}/web"), "--replace-disk"]);
+    assert!(refusal.contains("holds no backup of VM `web`") && refusal.contains("--from-vm"), "{refusal}");
+    site.assert_disk("web", "the new VM");
+}
+
+#[test]
+fn instance_id_survives_repeated_restores_and_a_copy_gets_no_user_data() {
+    let Some(site) = Site::new() else { return };
+    let (share, first) = (site.share(), site.vm("web"));
+    let group = format!("{share}/web");
+    make_old(&site.backup(&share, &[]));
+    for text in ["second life", "third life"] {
+        site.dev.good(&["vm", "delete", "web"]);
+        let messages = site.restore(&[&group, "--off"]);
+        assert!(!messages.contains("new machine"), "{messages}");
+        // The backup of the deleted VM counts as its own.
+        site.restore(&[&group, "--replace-disk"]);
+        let vm = site.vm("web");
+        assert_ne!(vm["id"], first["id"]);
+        assert_eq!((&vm["origin"]["instance_id"], &vm["ports"]), (&first["id"], &first["ports"]));
+        site.write_disk("web", text);
+        let saved = site.record_of("web", &share);
+        assert_eq!(saved["instance_id"], first["id"]);
+        assert_eq!(saved["vm"]["user_data"], "#cloud-config\npackages: [nginx]\n");
+    }
+
+    let messages = site.restore(&[&group, "--name", "copy"]);
+    assert!(
+        messages.contains("other MAC addresses") && messages.contains("user data is not run again"),
+        "{messages}"
+    );
+    site.assert_disk("copy", "third life");
+    let saved = site.record_of("copy", &share);
+    assert_eq!((&saved["instance_id"], &saved["vm"]["user_data"]), (&Value::Null, &Value::Null));
+}
+
+#[test]
+fn only_conflicting_items_are_left_out_and_each_is_named() {
+    let Some(site) = Site::new() else { return };
+    let share = site.share();
+    for (name, subnet) in [("front", "10.71.0.0/24"), ("back", "10.72.0.0/24"), ("lab", "10.73.0.0/24")] {
+        site.dev.good(&["network", "create", name, "--subnet", subnet]);
+    }
+    let options = "--network front --network back --network lab --ip 10.71.0.7 --publish 8080:80 --publish 8443:443 \
+                   --publish 5353:53/udp --different-host web --different-host gone";
+    site.create("gone", &["--node", "n1"]);
+    site.create("till", &options.split(' ').collect::<Vec<_>>());
+    site.write_disk("till", "receipts");
+    let (before, saved) = (site.vm("till"), site.record_of("till", &share));
+    site.dev.good(&["vm", "delete", "till", "gone"]);
+    site.dev.good(&["network", "delete", "lab"]);
+    site.create("rival", &["--network", "front", "--ip", "10.71.0.7", "--publish", "8443:22"]);
+
+    let messages = site.restore(&[&format!("{share}/till")]);
+    let named: Vec<_> = messages
+        .lines()
+        .filter_map(|line| line.split_once("is restored without ")?.1.split(" (").next())
+        .collect();
+    assert_eq!(
+        named,
+        ["network lab", "--different-host gone", "published port 8443:443", "address 10.71.0.7"],
+        "{messages}"
+    );
+    let after = site.vm("till");
+    assert_eq!(after["ports"][0]["publish"], json!(["8080:80", "5353:53/udp"]));
+    assert_eq!(
+        (&after["ports"][0]["mac"], &after["ports"][1]),
+        (&before["ports"][0]["mac"], &before["ports"][1])
+    );
+    assert_eq!(after["scheduling"]["different_host"], json!(["web"]));
+    assert_eq!(after["origin"]["instance_id"], saved["id"], "another address is no other identity");
+}

@@ -1,0 +1,113 @@
+//! Restores of VMs: the request that begins one, its record, and the identity that a VM takes from a backup.
+
+pub use holm_model::vm::{PREDECESSORS_MAX, UNKNOWN_DIGEST, shell_word};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
+
+use crate::backup::VmBackup;
+use crate::time::Timestamp;
+
+/// The first cluster version that tracks restores.
+pub const CLUSTER_VERSION: u32 = 6;
+
+/// Body of `PUT /v1/vms/{vm}/restore`, and `restore` in a request that creates a VM. The VM cannot be started until
+/// `PUT /v1/vms/{vm}/disk` has stored this disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BeginRestore {
+    /// Id of the VM that the backup was made of.
+    pub source: Uuid,
+    /// The time in the backup's record.
+    pub taken_at: Timestamp,
+    /// Where the client reads the backup, at most 1024 bytes. Holm shows it in the command that continues the restore.
+    #[serde(default)]
+    pub place: Option<String>,
+    /// SHA-256 of the packed disk in hex, or `none` if it is not known in advance. Null if the backup has no disk.
+    pub disk_sha256: Option<String>,
+    /// The VM's origin from the moment that it has the disk.
+    #[serde(default)]
+    pub origin: Origin,
+}
+
+/// A restore that has begun and was not closed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Restore {
+    /// Id of the VM that the backup was made of.
+    pub source: Uuid,
+    /// The time in the backup's record.
+    pub taken_at: Timestamp,
+    /// Where the client reads the backup. Null for a move between cells.
+    pub place: Option<String>,
+    /// Whether the restore created the VM.
+    pub created_vm: bool,
+    /// Whether the disk is still missing. Until it arrives, the VM cannot be started or backed up.
+    pub awaits_disk: bool,
+    /// How to continue or abandon the restore, while the disk is missing.
+    pub next_step: Option<String>,
+}
+
+/// Query of `DELETE /v1/vms/{vm}/restore`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct CloseRestoreQuery {
+    /// Gives up a restore whose disk has not arrived. The VM keeps the disk that it has.
+    pub abandon: bool,
+}
+
+/// The identity that a VM has taken from a backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct Origin {
+    /// The instance id that cloud-init gets. Null if it is the VM's id.
+    pub instance_id: Option<Uuid>,
+    /// Whether the user data is withheld from the guest, because cloud-init would run it on restored data.
+    pub skips_user_data: bool,
+    /// The VMs that this one continues, the nearest first. At most 16.
+    pub predecessors: Vec<Predecessor>,
+}
+
+/// An earlier VM whose backups count as backups of its successor.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Predecessor {
+    pub vm: Uuid,
+    /// Name of the cluster that the VM was in.
+    pub cluster: String,
+    /// The only backup that counts, if the predecessor may still run and make others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub taken_at: Option<Timestamp>,
+}
+
+impl Predecessor {
+    /// Whether `backup` counts as a backup of the successor.
+    pub fn covers(&self, backup: &VmBackup) -> bool {
+        self.vm == backup.id
+            && self.cluster == backup.cluster
+            && self.taken_at.as_ref().is_none_or(|taken_at| *taken_at == backup.taken_at)
+    }
+}
+
+impl VmBackup {
+    /// The instance id that cloud-init has stored on the disk.
+    pub fn guest_instance_id(&self) -> Uuid {
+        self.instance_id.unwrap_or(self.id)
+    }
+
+    /// Whether the network configuration on the disk works in a VM with these MAC addresses, where none stands for a new one.
+    ///
+    /// cloud-init writes that configuration once per instance id. It finds the interfaces by MAC address, names them by position
+    /// and uses DHCP, so another IP address or a missing last interface does no harm.
+    pub fn fits_interfaces<'a>(&self, macs: impl IntoIterator<Item = Option<&'a str>>) -> bool {
+        let mut saved = self.vm.networks.iter().flatten().map(|port| port.mac.as_deref());
+        macs.into_iter().all(|mac| mac.is_some() && saved.next() == Some(mac))
+    }
+
+    /// The predecessors of a VM that continues the VM of this backup. `has_ended` states that this VM makes no further backups.
+    pub fn predecessors_of_successor(&self, has_ended: bool) -> Vec<Predecessor> {
+        let taken_at = (!has_ended).then(|| self.taken_at.clone());
+        let nearest = Predecessor { vm: self.id, cluster: self.cluster.clone(), taken_at };
+        let earlier = self.predecessors.iter().filter(|earlier| **earlier != nearest);
+        std::iter::once(&nearest).chain(earlier).take(PREDECESSORS_MAX).cloned().collect()
+    }
+}

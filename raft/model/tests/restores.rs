@@ -1,0 +1,223 @@
+//! A VM does not run before the disk of its restore has arrived, and then has the identity of that disk.
+
+mod reports;
+
+use holm_model::command::*;
+use holm_model::flavor::Size;
+use holm_model::image::ImageKind;
+use holm_model::node::{DrainPinned, NodeReport};
+use holm_model::vm::{ObservedState, Origin, RestoreRequest, StopMode, Vm, WantPower};
+use holm_model::*;
+use uuid::Uuid;
+
+const BOOT: BootId = BootId(Uuid::from_u128(4));
+const NODE: NodeId = NodeId(1);
+const VM: VmId = VmId(Uuid::from_u128(5));
+const SOURCE: VmId = VmId(Uuid::from_u128(6));
+
+struct Cluster(State);
+
+impl Cluster {
+    /// One node with the VM `till`, which runs unless it is created with a restore.
+    fn with_vm(restore: Option<RestoreRequest>) -> Self {
+        let mut cluster = Self(State::default());
+        let (peer_addr, api_addr) = ("h:1".to_owned(), "h:2".to_owned());
+        let first_node =
+            AddNode { name: "n1".into(), peer_addr: peer_addr.clone(), api_addr: api_addr.clone() };
+        cluster.done(Command::InitCluster(InitCluster {
+            cluster: ClusterId::default(),
+            name: "shop".into(),
+            first_node,
+        }));
+        let classes = [ResourceClass::Vcpu, ResourceClass::MemoryMb, ResourceClass::DiskGb];
+        let report = NodeReport {
+            inventory: classes.map(|class| (class, Inventory::of(4096))).into(),
+            ..reports::empty(BOOT)
+        };
+        cluster.done(Command::ReportNode(ReportNode {
+            node: NODE,
+            sequence: 1,
+            peer_addr,
+            api_addr,
+            report,
+        }));
+        cluster.done(Command::BeginLeadership(BeginLeadership {
+            node: NODE,
+            term: 1,
+            incarnation: Incarnation::default(),
+        }));
+        let (leadership, image) = (cluster.leadership(), ImageId(Uuid::from_u128(2)));
+        cluster.done(Command::SetNodeUp(SetNodeUp { leadership, node: NODE, up: true }));
+        cluster.done(Command::CreateImage(CreateImage {
+            id: image,
+            name: "debian".into(),
+            kind: ImageKind::RawDisk,
+            size_bytes: 10,
+            sha256: "a".repeat(64),
+            holder: NODE,
+            properties: Default::default(),
+            disk: None,
+        }));
+        let observed = if restore.is_some() { ObservedState::Stopped } else { ObservedState::Running };
+        cluster.done(Command::CreateVm(CreateVm {
+            id: VM,
+            name: "till".into(),
+            flavor: FlavorId::default(),
+            image,
+            kernel: None,
+            cmdline: None,
+            node: None,
+            availability: Default::default(),
+            policies: Default::default(),
+            on_no_host: Default::default(),
+            scheduling: Default::default(),
+            admitted: None,
+            volumes: Vec::new(),
+            size: Some(Size { vcpus: 1, memory_mib: 64, disk_gib: 1 }),
+            guest: NewGuest { restore: restore.map(Box::new), ..NewGuest::default() },
+            from_top: false,
+        }));
+        let placements = vec![Placement { vm: VM, node: NODE, choice: None }];
+        cluster.done(Command::PlaceVms(PlaceVms { leadership, placements, atomic: true }));
+        cluster.report(cluster.vm().power.run, observed);
+        cluster
+    }
+
+    fn apply(&mut self, command: Command) -> Result<(), String> {
+        let actor = Actor { name: "admin".into(), project: "default".into() };
+        let proposal = Proposal { key: None, seen: self.0.revision, actor, command };
+        let reply = apply(&mut self.0, &Entry::new(Timestamp(1), proposal)).reply;
+        invariant::check(&self.0).unwrap();
+        if let Reply::Rejected(reason) = reply { Err(reason.to_string()) } else { Ok(()) }
+    }
+
+    fn done(&mut self, command: Command) {
+        self.apply(command).unwrap();
+    }
+
+    fn leadership(&self) -> Revision {
+        self.0.leadership.unwrap().revision
+    }
+
+    fn vm(&self) -> &Vm {
+        self.0.vms.get(&VM).unwrap()
+    }
+
+    fn report(&mut self, run: u64, state: ObservedState) {
+        let epoch = self.vm().claim.as_ref().unwrap().epoch;
+        let reports = vec![VmReport { vm: VM, epoch, run, state, armed_for: None, note: None }];
+        self.done(Command::ReportVms(ReportVms {
+            node: NODE,
+            boot_id: BOOT,
+            sequence: self.0.revision.0,
+            reports,
+        }));
+    }
+
+    fn finish(&self) -> Command {
+        let (epoch, began) =
+            (self.vm().claim.as_ref().unwrap().epoch, self.vm().restore.as_ref().unwrap().began);
+        Command::FinishRestore(FinishRestore { vm: VM, epoch, began })
+    }
+}
+
+fn request() -> RestoreRequest {
+    RestoreRequest {
+        source: SOURCE,
+        taken_at: "2027-01-31T02:00:00.000Z".into(),
+        place: Some("/mnt/my nas/till".into()),
+        disk_sha256: Some("b".repeat(64)),
+        origin: Origin { instance_id: Some(SOURCE), ..Origin::default() },
+    }
+}
+
+fn power(want: WantPower) -> Command {
+    Command::SetVmPower(SetVmPower {
+        vm: VM,
+        want,
+        reboot: false,
+        stop: StopMode::Force,
+        admitted: None,
+        expected: None,
+    })
+}
+
+fn begin() -> Command {
+    Command::BeginRestore(BeginRestore { vm: VM, request: request(), expected: None })
+}
+
+fn abandon() -> Command {
+    Command::CloseRestore(CloseRestore { vm: VM, abandon: true, expected: None })
+}
+
+#[test]
+fn vm_starts_only_after_its_disk_has_arrived() {
+    let mut cluster = Cluster::with_vm(Some(request()));
+    assert_eq!(
+        cluster.apply(power(WantPower::On)).unwrap_err(),
+        "the restore of VM `till` is unfinished. If no restore command is running, continue with `holm vm restore '/mnt/my nas/till' \
+         --name till`, or give up with `holm vm restore --abandon till`"
+    );
+    assert!(cluster.apply(abandon()).unwrap_err().contains("`holm vm delete till`"));
+    cluster.done(cluster.finish());
+    cluster.done(power(WantPower::On));
+    assert_eq!(cluster.vm().origin.as_ref().unwrap().instance_id, Some(SOURCE));
+    cluster.done(power(WantPower::Off));
+    assert_eq!(cluster.vm().restore, None, "the record ends with the first run");
+}
+
+#[test]
+fn end_of_a_drain_does_not_start_a_vm_that_awaits_its_disk() {
+    let mut cluster = Cluster::with_vm(None);
+    assert!(cluster.apply(begin()).unwrap_err().contains("is not off"));
+    let drain = Some(DrainRequest { stop_timeout_s: 1, pinned: DrainPinned::Stop });
+    cluster.done(Command::SetNodeDrain(SetNodeDrain { node: NODE, drain, expected: None }));
+    cluster.done(Command::StopForDrain(StopForDrain { leadership: cluster.leadership(), vms: vec![VM] }));
+    cluster.report(1, ObservedState::Stopped);
+    cluster.done(begin());
+    cluster.done(Command::SetNodeEnabled(SetNodeEnabled {
+        node: NODE,
+        enabled: true,
+        reason: None,
+        expected: None,
+    }));
+    assert_eq!(cluster.vm().power.want, WantPower::Off);
+}
+
+#[test]
+fn abandoned_restore_changes_no_identity_and_accepts_no_late_disk() {
+    let mut cluster = Cluster::with_vm(None);
+    cluster.done(power(WantPower::Off));
+    cluster.report(1, ObservedState::Stopped);
+    cluster.done(begin());
+    let late = cluster.finish();
+    cluster.done(abandon());
+    cluster.done(begin());
+    assert!(cluster.apply(late).unwrap_err().contains("abandoned or replaced"));
+    cluster.done(abandon());
+    cluster.done(power(WantPower::On));
+    assert_eq!(cluster.vm().origin, None);
+}
+
+#[test]
+fn vm_that_is_evacuated_before_its_first_start_awaits_its_disk_again() {
+    let mut cluster = Cluster::with_vm(Some(request()));
+    cluster.done(cluster.finish());
+    cluster.done(Command::SetNodeUp(SetNodeUp { leadership: cluster.leadership(), node: NODE, up: false }));
+    cluster.done(Command::EvacuateVm(EvacuateVm {
+        vm: VM,
+        confirm_node_off: true,
+        admitted: None,
+        expected: None,
+    }));
+    assert!(cluster.apply(power(WantPower::On)).unwrap_err().contains("is unfinished"));
+}
+
+#[test]
+fn recovered_cluster_learns_from_the_node_that_the_restore_had_finished() {
+    let mut cluster = Cluster::with_vm(Some(request()));
+    begin_generation(&mut cluster.0, Timestamp(2), "a backup", false, &Default::default());
+    cluster.report(1, ObservedState::Running);
+    assert_eq!((cluster.vm().awaited_restore(), cluster.vm().power.want), (None, WantPower::On));
+    assert_eq!(cluster.vm().origin.as_ref().unwrap().instance_id, Some(SOURCE));
+}
