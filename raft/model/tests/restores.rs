@@ -221,3 +221,12 @@ fn recovered_cluster_learns_from_the_node_that_the_restore_had_finished() {
     assert_eq!((cluster.vm().awaited_restore(), cluster.vm().power.want), (None, WantPower::On));
     assert_eq!(cluster.vm().origin.as_ref().unwrap().instance_id, Some(SOURCE));
 }
+
+#[test]
+fn recovery_with_a_clock_that_is_behind_still_guards_against_a_second_run() {
+    let mut cluster = Cluster::with_vm(None);
+    begin_generation(&mut cluster.0, Timestamp(0), "a backup", false, &Default::default());
+    invariant::check(&cluster.0).unwrap();
+    let risk = cluster.0.second_run_risk(cluster.vm(), None).unwrap();
+    assert!(risk.contains("may run on node `n1`"), "{risk}");
+}

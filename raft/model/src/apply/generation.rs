@@ -52,6 +52,7 @@ pub fn begin_generation(
     if !is_complete {
         // Lost entries may have admitted nodes, whose ids are never used again.
         cx.state.last_node_id.0 += LOST_NODES;
+        cx.date_vms_before_recovery();
         cx.hold_waiting_vms();
         cx.distrust_cells();
         // A lost entry may have pinned a VM, whose node then runs it on without a lease.
@@ -178,6 +179,7 @@ impl Cx<'_> {
             let message = "it waited for a cell when changes of the cluster were lost, and a cell may have built it since. If none of \
                            them lists it, start it";
             (vm.cell, vm.chosen_at, vm.reported) = (None, None, Revision::default());
+            vm.created_at = vm.created_at.min(self.at);
             (vm.status, vm.task_state, vm.updated_at) = (VmStatus::Error, None, self.at);
             (vm.fault, vm.revision) = (Some(message.to_owned().into()), self.revision);
             self.event(Kind::Vm, vm.id, vm.name(), "error", message);
@@ -198,6 +200,15 @@ impl Cx<'_> {
         let (id, name) = (cluster.id, cluster.name.clone());
         let message = format!("generation {number}, from {source} at revision {kept}");
         self.event(Kind::Cluster, id, &name, "recovered", message);
+    }
+
+    /// Only VMs that are not younger than the generation are guarded against a second run. If the clock is behind, their dates
+    /// are therefore set back, as for any other step of the clock.
+    fn date_vms_before_recovery(&mut self) {
+        let younger: Vec<_> = self.state.vms.values().filter(|vm| vm.created_at > self.at).cloned().collect();
+        for vm in younger {
+            self.put_vm(Vm { created_at: self.at, ..vm });
+        }
     }
 
     /// Lost entries may have given a host to a VM that waits here for one: started again, it would run twice.
