@@ -136,3 +136,25 @@ fn killed_replacement_of_a_disk_is_continued_or_abandoned() {
     site.dev.good(&["vm", "start", "web"]);
     site.assert_disk("web", "spoilt");
 }
+
+#[test]
+fn killed_restore_of_another_vms_backup_continues_only_with_from_vm() {
+    let Some(site) = Site::new() else { return };
+    let share = site.share();
+    let group = format!("{share}/web");
+    site.backup(&share, &[]);
+    let former = site.vm("web")["id"].as_str().expect("it is an id").to_owned();
+    site.dev.good(&["vm", "delete", "web"]);
+    site.dev.good(&["vm", "create", "web", "--image", "debian", "--memory", "64M", "--disk", "1G"]);
+    site.write_disk("web", "the new VM");
+    site.dev.good(&["vm", "stop", "web", "--force"]);
+    let args = [&group, "--replace-disk", "--from-vm", &former];
+    kill_at(&site, WITHIN_DISK, &args);
+
+    let refusal = site.dev.bad(&["vm", "restore", &group, "--replace-disk"]);
+    assert!(refusal.contains("holds no backup of VM `web`"), "{refusal}");
+    site.assert_disk("web", "the new VM");
+    let refusal = site.dev.bad(&["vm", "start", "web"]);
+    assert!(refusal.contains(&format!("--replace-disk --from-vm {former}")), "{refusal}");
+    assert_repetition_finishes(&site, &args);
+}

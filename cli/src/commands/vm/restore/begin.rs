@@ -124,7 +124,7 @@ impl<'a> Step<'a, '_> {
 
     /// The backup of the VM's restore, if this command repeats the one that began it.
     fn repeated_backup(&self, vm: &Vm) -> Option<&'a Entry> {
-        let Self { typed, source, .. } = *self;
+        let Self { typed, source, here, .. } = *self;
         let restore = vm.restore.as_ref()?;
         let backups = &source.catalog.backups;
         let at =
@@ -133,7 +133,9 @@ impl<'a> Step<'a, '_> {
         // A VM that was backed up since has been in use, and the user wants a new restore.
         let is_outdated =
             !restore.awaits_disk && backups[at + 1..].iter().any(|entry| entry.kept.backup.id == vm.id);
-        let is_repeated = (restore.created_vm || typed.replace_disk && is_same_place)
+        // A user who leaves out --from-vm the second time no longer asks for another VM's data.
+        let may_overwrite = typed.from_vm.is_some() || here.is_backup_of(vm, &backups[at].kept.backup);
+        let is_repeated = (restore.created_vm || typed.replace_disk && is_same_place && may_overwrite)
             && typed.from_vm.is_none_or(|id| id == restore.source)
             && (restore.awaits_disk || vm.status != VmStatus::Deleting)
             && !is_outdated;

@@ -106,11 +106,15 @@ impl Vm {
             DEFAULT => String::new(),
             project => format!(" --project {project}"),
         };
+        let replace = match restore.request.source {
+            _ if restore.created_vm => String::new(),
+            source if source == self.id => " --replace-disk".to_owned(),
+            source => format!(" --replace-disk --from-vm {source}"),
+        };
         let resume = match &restore.request.place {
             Some(place) => format!(
-                "If no restore command is running, continue with `holm vm restore {} --name {name}{}{project}`",
+                "If no restore command is running, continue with `holm vm restore {} --name {name}{replace}{project}`",
                 shell_word(place),
-                if restore.created_vm { "" } else { " --replace-disk" },
             ),
             None => format!(
                 "If the VM is moving from another cell, wait until the move ends. Otherwise send its disk to `PUT \
