@@ -179,3 +179,16 @@ fn only_conflicting_items_are_left_out_and_each_is_named() {
     assert_eq!(after["scheduling"]["different_host"], json!(["web"]));
     assert_eq!(after["origin"]["instance_id"], saved["id"], "another address is no other identity");
 }
+
+#[test]
+fn vm_that_got_another_network_since_its_backup_keeps_its_instance_id() {
+    let Some(site) = Site::new() else { return };
+    let share = site.share();
+    site.backup(&share, &[]);
+    site.dev.good(&["network", "create", "back", "--subnet", "10.72.0.0/24"]);
+    site.dev.good(&["vm", "stop", "web", "--force"]);
+    site.dev.good(&["vm", "set", "web", "--network", "default", "--network", "back"]);
+    let messages = site.restore(&[&format!("{share}/web"), "--replace-disk", "--off"]);
+    assert!(!messages.contains("new machine"), "{messages}");
+    assert_eq!(site.vm("web")["origin"], Value::Null);
+}

@@ -97,10 +97,14 @@ impl VmBackup {
     /// Whether the network configuration on the disk works in a VM with these MAC addresses, where none stands for a new one.
     ///
     /// cloud-init writes that configuration once per instance id. It finds the interfaces by MAC address, names them by position
-    /// and uses DHCP, so another IP address or a missing last interface does no harm.
+    /// and uses DHCP, so another IP address or a missing last interface does no harm. An interface that was added after the backup
+    /// stays unconfigured, as it did when it was added.
     pub fn fits_interfaces<'a>(&self, macs: impl IntoIterator<Item = Option<&'a str>>) -> bool {
-        let mut saved = self.vm.networks.iter().flatten().map(|port| port.mac.as_deref());
-        macs.into_iter().all(|mac| mac.is_some() && saved.next() == Some(mac))
+        let saved = self.vm.networks.as_deref().unwrap_or_default();
+        macs.into_iter().enumerate().all(|(at, mac)| match saved.get(at) {
+            Some(port) => mac.is_some() && port.mac.as_deref() == mac,
+            None => !saved.is_empty(),
+        })
     }
 
     /// The predecessors of a VM that continues the VM of this backup. `has_ended` states that this VM makes no further backups.
