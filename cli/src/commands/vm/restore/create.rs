@@ -54,7 +54,7 @@ pub async fn run(
         let Some(setting) = setting.filter(|setting| !setting.items(&body).is_empty()) else {
             return Err(Error::Problem(problem));
         };
-        let at = first_refused(cx, &body, setting).await?;
+        let (at, problem) = first_refused(cx, &body, setting, problem).await?;
         warn(&left_out(&body, setting, at, &problem));
         setting.remove(&mut body, at);
         is_copy |= setting == Setting::Mac;
@@ -106,9 +106,14 @@ async fn node_that_is_up(cx: &Context, node: Option<&str>) -> Result<Option<Stri
     Ok(Some(name.to_owned()))
 }
 
-/// The position of the first item of `setting` that the cluster refuses. A refusal names only the field, so dry runs with
-/// shorter lists find the item.
-async fn first_refused(cx: &Context, body: &CreateVm, setting: Setting) -> Result<usize, Error> {
+/// The position of the first item of `setting` that the cluster refuses, and the reason. A refusal names only the field, so dry
+/// runs with shorter lists find the item. `reason` is the refusal of the whole list, which may be about a later item.
+async fn first_refused(
+    cx: &Context,
+    body: &CreateVm,
+    setting: Setting,
+    mut reason: Box<Problem>,
+) -> Result<(usize, Box<Problem>), Error> {
     let count = setting.items(body).len();
     let (mut accepted, mut refused) = (0, count);
     while refused - accepted > 1 {
@@ -121,13 +126,13 @@ async fn first_refused(cx: &Context, body: &CreateVm, setting: Setting) -> Resul
             .await
         {
             Err(Error::Problem(problem)) if Setting::refused_in(&problem) == Some(setting) => {
-                refused = length
+                (refused, reason) = (length, problem);
             }
             Err(error) if error.exit_code() != 1 => return Err(error),
             Ok(_) | Err(_) => accepted = length,
         }
     }
-    Ok(accepted)
+    Ok((accepted, reason))
 }
 
 fn left_out(body: &CreateVm, setting: Setting, at: usize, problem: &Problem) -> String {
