@@ -64,7 +64,7 @@ async fn put(
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn replace(app: &App, vm: VmId, request: Request) -> Result<()> {
+async fn replace(app: &Shared, vm: VmId, request: Request) -> Result<()> {
     let (parts, body) = request.into_parts();
     let digest = parts.headers.get(holm::SHA256).and_then(|digest| digest.to_str().ok());
     let admitted = match digest {
@@ -103,6 +103,15 @@ async fn replace(app: &App, vm: VmId, request: Request) -> Result<()> {
         let close = CloseRestore { vm, abandon: false, expected: None };
         propose(app, &actor, Command::CloseRestore(close)).await?;
     }
+    // A client that disconnects now must not leave a new disk behind whose restore counts as unfinished.
+    let app = app.clone();
+    let storing = tokio::spawn(async move { store(&app, &actor, vm, now, unpacked).await });
+    storing.await.map_err(|error| Failure::new(Code::Internal, error.to_string()))?
+}
+
+/// Makes `unpacked` the VM's disk, and finishes the restore that awaits it.
+async fn store(app: &App, actor: &Actor, vm: VmId, target: Target, unpacked: Unpacked) -> Result<()> {
+    let Target { epoch, awaited, .. } = target;
     let cluster = app.raft.identity().cluster;
     let put = app.hypervisor.put_disk(vm, epoch, cluster, unpacked.path().to_owned()).await;
     put.map_err(|error| match error {
@@ -113,7 +122,7 @@ async fn replace(app: &App, vm: VmId, request: Request) -> Result<()> {
     })?;
     tracing::info!(%vm, %epoch, "the VM has a restored disk");
     match awaited {
-        Some(began) => propose(app, &actor, Command::FinishRestore(FinishRestore { vm, epoch, began })).await,
+        Some(began) => propose(app, actor, Command::FinishRestore(FinishRestore { vm, epoch, began })).await,
         None => Ok(()),
     }
 }
