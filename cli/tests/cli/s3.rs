@@ -95,6 +95,12 @@ fn backup_and_restore_survive_faults_of_the_store() {
     setup.run(&mut setup.holm("vm restore s3://backups/plant/web --name copy", &faults), 0);
     assert!(fs::read(setup.site.disk("copy")).expect("there is a disk").starts_with(&setup.noise));
     assert_eq!(setup.proxy.requests.lock().iter().filter(|head| head.contains("range: bytes=")).count(), 3);
+
+    let mut restore =
+        setup.holm("vm restore s3://backups/plant/web --name lost", &[("GET disk.raw", Fault::Cut)]);
+    let errors = setup.run(restore.env("HOLM_S3_RETRY_FOR", "0s"), 1);
+    let lost = format!("disk.raw.zst: http://{}: the connection to the store failed", setup.proxy.address);
+    assert!(errors.contains(&lost) && !errors.contains("holmd"), "{errors}");
 }
 
 #[test]
