@@ -138,7 +138,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if cfg!(debug_assertions) && !(arguments.quick && arguments.programs.is_some()) {
         return run_as_release(arguments);
     }
-    let programs = workspace::released(arguments.programs.as_deref())?;
+    let programs = workspace::released(arguments.programs.as_deref(), workspace::Profile::Dist)?;
     let mut report = Report::default();
     let result = measure(&programs, arguments, &mut report);
     // Print the measurements before a failure too.
@@ -152,7 +152,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 /// Runs this program again as a release build: a slow client would measure itself.
 fn run_as_release(arguments: &Arguments) -> anyhow::Result<()> {
-    let mut again = workspace::cargo(&["run", "--quiet", "--release", "--package", "xtask", "--", "bench"]);
+    let mut again =
+        workspace::cargo(&["run", "--quiet", "--profile=dist", "--package", "xtask", "--", "bench"]);
     if arguments.quick {
         again.arg("--quick");
     }

@@ -6,10 +6,8 @@ use std::collections::BTreeMap;
 
 use anyhow::bail;
 
-use crate::{process, workspace};
-
-/// The packages of a release.
-const SHIPPED: [&str; 4] = ["--package", "holm-node", "--package", "holm"];
+use crate::process;
+use crate::workspace::{self, SHIPPED};
 
 /// Compares the features of both builds.
 ///

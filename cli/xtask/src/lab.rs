@@ -80,7 +80,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         if arguments.programs.is_none() {
             step("Building holmd and holm");
         }
-        let Programs { holm, holmd } = workspace::released(arguments.programs.as_deref())?;
+        let Programs { holm, holmd } =
+            workspace::released(arguments.programs.as_deref(), workspace::Profile::Release)?;
         programs.extend([holm, holmd]);
     }
     let host = store.part(if needs.old_kernel { Part::OldHost } else { Part::Host })?;

@@ -36,7 +36,7 @@ pub struct Arguments {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let architecture = process::capture(Command::new("dpkg").arg("--print-architecture"))
         .context("a package is built with `dpkg-deb`, which Debian and Ubuntu have")?;
-    let programs = workspace::released(arguments.programs.as_deref())?;
+    let programs = workspace::released(arguments.programs.as_deref(), workspace::Profile::Dist)?;
     let version = match &arguments.version {
         Some(version) => version.clone(),
         None => version()?,

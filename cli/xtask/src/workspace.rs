@@ -8,11 +8,16 @@ use serde::Deserialize;
 
 use crate::process;
 
+/// The arguments of cargo that select the packages of a release.
+pub const SHIPPED: [&str; 4] = ["--package", "holm-node", "--package", "holm"];
+
 /// Cargo's profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Profile {
     Dev,
     Release,
+    /// The release profile with link-time optimisation.
+    Dist,
 }
 
 /// Paths of Holm's programs.
@@ -60,13 +65,13 @@ pub fn cargo(arguments: &[&str]) -> Command {
 /// # Errors
 /// When a program does not compile.
 pub fn build(profile: Profile) -> anyhow::Result<Programs> {
+    let shipped = |profile| {
+        built(&[&["build", "--profile", profile, "--bins"], &SHIPPED[..]].concat(), ["holm", "holmd"])
+    };
     let [holm, holmd] = match profile {
         Profile::Dev => programs(["holm", "holmd"])?,
-        // Built in the same way as a release.
-        Profile::Release => built(
-            &["build", "--release", "--package", "holm-node", "--package", "holm", "--bins"],
-            ["holm", "holmd"],
-        )?,
+        Profile::Release => shipped("release")?,
+        Profile::Dist => shipped("dist")?,
     };
     Ok(Programs { holm, holmd })
 }
@@ -93,12 +98,12 @@ fn built<const N: usize>(arguments: &[&str], names: [&str; N]) -> anyhow::Result
     Ok(paths.each_mut().map(|(_, path)| path.take().unwrap_or_default()))
 }
 
-/// The programs in `folder`, such as those of an earlier release; without one, those of this workspace, built for release.
+/// The programs in `folder`, such as those of an earlier release; without one, those of this workspace, built with `profile`.
 ///
 /// # Errors
 /// When a program is missing or does not compile.
-pub fn released(folder: Option<&Path>) -> anyhow::Result<Programs> {
-    let Some(folder) = folder else { return build(Profile::Release) };
+pub fn released(folder: Option<&Path>, profile: Profile) -> anyhow::Result<Programs> {
+    let Some(folder) = folder else { return build(profile) };
     let program = |name: &str| {
         let path = std::path::absolute(folder.join(name))?;
         anyhow::ensure!(path.is_file(), "{} has no program `{name}`", folder.display());

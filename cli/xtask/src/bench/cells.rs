@@ -27,7 +27,7 @@ const LOAD: Load = Load { clients: 16, count: 1 };
 /// When the states cannot be built, or a daemon does not start from them.
 pub fn at_scale(programs: &Programs, parent: &Path, quick: bool, report: &mut Report) -> anyhow::Result<()> {
     let folder = tempfile::Builder::new().prefix("cells-").tempdir_in(parent)?;
-    let mut build = workspace::cargo(&["run", "--quiet", "--release", "--package", "holm-sim", "--"]);
+    let mut build = workspace::cargo(&["run", "--quiet", "--profile=dist", "--package", "holm-sim", "--"]);
     build.arg("cells-at-scale").arg("--folder").arg(folder.path());
     if quick {
         build.args(["--cells", "5", "--hosts", "20", "--vms", "2000"]);

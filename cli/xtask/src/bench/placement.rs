@@ -12,7 +12,7 @@ use crate::workspace;
 /// When the benchmark does not compile, fails, or prints no results.
 pub fn measure(quick: bool) -> anyhow::Result<Vec<Measurement>> {
     let mut arguments =
-        vec!["run", "--quiet", "--release", "--package", "holm-sched", "--example", "placement_bench"];
+        vec!["run", "--quiet", "--profile=dist", "--package", "holm-sched", "--example", "placement_bench"];
     if quick {
         arguments.extend(["--", "--quick"]);
     }
