@@ -1,6 +1,8 @@
 //! `cargo xtask package`: a Debian package with both programs, the systemd units, completions and manual pages. The
 //! templates and the scripts that run at installation lie in `cli/xtask/package/`.
 
+mod notices;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -90,6 +92,12 @@ fn fill(tree: &Path, programs: &Programs) -> anyhow::Result<()> {
         let script = process::capture(Command::new(&programs.holm).args(["completion", shell]))?;
         put(&tree.join(file), script.as_bytes(), FILE)?;
     }
+    put(
+        &tree.join("usr/share/doc/holm/third-party-notices.txt"),
+        notices::of_dependencies()?.as_bytes(),
+        FILE,
+    )?;
+    put(&tree.join("usr/share/doc/holm/rust-library-notices.html"), &notices::of_standard_library()?, FILE)?;
     put(&tree.join("usr/share/doc/holm/copyright"), &fs::read(workspace::root().join("LICENSE"))?, FILE)
 }
 
