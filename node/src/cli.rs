@@ -1,6 +1,6 @@
 //! The command line of `holmd`, for operators and service managers.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
@@ -76,6 +76,9 @@ pub struct Node {
     /// Name of this node, unique in the cluster [default: the host's name].
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
+    /// IP address of this host for other nodes and for clients. Short for `--peer-listen IP:7461 --api-listen IP:7460`.
+    #[arg(long, value_name = "IP", conflicts_with_all = ["peer_listen", "api_listen"])]
+    pub address: Option<IpAddr>,
     /// Address of the peer service.
     #[arg(long, default_value = "127.0.0.1:7461", value_name = "IP:PORT")]
     pub peer_listen: SocketAddr,
@@ -95,6 +98,16 @@ pub struct Node {
     /// controls the cluster.
     #[arg(long, env = "HOLMD_INSECURE")]
     pub insecure: bool,
+}
+
+impl Node {
+    /// Replaces `--address` with the two listen addresses that it stands for.
+    pub fn expand_address(&mut self) {
+        if let Some(address) = self.address.take() {
+            self.peer_listen.set_ip(address);
+            self.api_listen.set_ip(address);
+        }
+    }
 }
 
 /// `holmd init`
@@ -320,6 +333,21 @@ pub enum Variant {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_address_sets_both_listen_addresses() {
+        let listens = |words: &str| {
+            let Command::Init(mut init) = Cli::try_parse_from(words.split(' ')).ok()?.command else {
+                return None;
+            };
+            init.node.expand_address();
+            Some(format!("{} {}", init.node.peer_listen, init.node.api_listen))
+        };
+        assert_eq!(listens("holmd init").unwrap(), "127.0.0.1:7461 127.0.0.1:7460");
+        assert_eq!(listens("holmd init --address 192.0.2.1").unwrap(), "192.0.2.1:7461 192.0.2.1:7460");
+        assert_eq!(listens("holmd init --address fd00::1").unwrap(), "[fd00::1]:7461 [fd00::1]:7460");
+        assert_eq!(listens("holmd init --address 192.0.2.1 --api-listen 192.0.2.1:80"), None);
+    }
 
     #[test]
     fn watchdog_timeout_is_read_as_people_write_durations() {

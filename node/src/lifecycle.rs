@@ -25,6 +25,7 @@ use crate::health::carriers;
 /// # Errors
 /// When the directory holds a node already, a setting is invalid, or a file cannot be written.
 pub fn init(mut args: Init) -> Result<()> {
+    args.node.expand_address();
     let config = config(&mut args.node)?;
     if let Some(file) = &args.restore {
         return restore(file, args.passphrase_file.as_deref(), &args.node.data_dir, &config);
@@ -105,6 +106,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, data_dir: &Path, config: &Con
 /// # Errors
 /// As [`init`], and when no member could be reached or the cluster refused the node.
 pub fn join(mut args: Join) -> Result<()> {
+    args.node.expand_address();
     let own = carriers().context("cannot list the addresses of this host")?;
     let own = own.iter().map(|carrier| carrier.address).collect();
     let invitation = args.token.take().map(read_token).transpose()?;
