@@ -3,6 +3,7 @@
 
 mod failover;
 pub mod gather;
+mod install;
 mod judge;
 mod recovery;
 mod restores;
@@ -85,6 +86,9 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
         cx.output.list(&wrong)?;
     } else {
         cx.output.list(&findings)?;
+    }
+    if cx.output.format == Format::Table {
+        crate::output::print(&install::instructions(&seen.nodes))?;
     }
     match wrong.len() {
         0 => Ok(()),
