@@ -15,6 +15,7 @@ fn config(listen: &str) -> Config {
         cpu: CpuConfig::default(),
         networks: NetworksConfig::default(),
         pci: Vec::new(),
+        web: Default::default(),
         log: LogConfig::default(),
     }
 }
