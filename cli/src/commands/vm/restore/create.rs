@@ -137,6 +137,9 @@ async fn first_refused(
 
 fn left_out(body: &CreateVm, setting: Setting, at: usize, problem: &Problem) -> String {
     let (name, item, reason) = (&body.name, &setting.items(body)[at], &problem.detail);
+    // The user typed no field of the request.
+    let field = problem.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
+    let reason = reason.strip_prefix(&field).unwrap_or(reason);
     let instead = setting.replacement(body).map(|instead| format!(". {instead}")).unwrap_or_default();
     format!("VM {name} is restored without {item} ({reason}){instead}")
 }
