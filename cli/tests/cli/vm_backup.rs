@@ -83,7 +83,7 @@ impl Site {
     }
 
     /// The folder that a backup of `web` to `place` printed.
-    pub fn backup(&self, place: &str, more: &[&str]) -> String {
+    fn backup(&self, place: &str, more: &[&str]) -> String {
         let args = [&["vm", "backup", "web", "--to", place, "-o", "json"], more].concat();
         let saved: Value = serde_json::from_str(&self.dev.good(&args)).expect("it is JSON");
         assert_eq!(saved["disk_bytes"], GIB, "{saved}");

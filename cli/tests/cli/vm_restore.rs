@@ -28,10 +28,11 @@ impl Site {
         self.dev.good(&[&create[..], options].concat());
     }
 
-    /// The record of a new backup of `vm`.
-    fn record_of(&self, vm: &str, place: &str) -> Value {
-        let folder = self.dev.good(&["vm", "backup", vm, "--to", place, "-o", "name"]);
-        record(folder.trim())
+    /// Backs up the first block of the VM's disk, which is quick to pack and unpack. Returns the folder of the backup.
+    pub fn save(&self, vm: &str, place: &str) -> String {
+        let disk = fs::OpenOptions::new().write(true).open(self.disk(vm)).expect("there is a disk");
+        disk.set_len(4096).expect("it can shrink");
+        self.dev.good(&["vm", "backup", vm, "--to", place, "-o", "name"]).trim().to_owned()
     }
 }
 
@@ -63,7 +64,7 @@ fn two_clusters_with_one_share_each_get_their_own_data_back() {
     let group = format!("{share}/web");
     a.write_disk("web", "shop A");
     b.write_disk("web", "shop B");
-    let (of_a, of_b) = (a.backup(&share, &[]), b.backup(&share, &[]));
+    let (of_a, of_b) = (a.save("web", &share), b.save("web", &share));
     let id_of_a = a.vm("web")["id"].clone();
     a.dev.good(&["vm", "stop", "web", "--force"]);
     a.write_disk("web", "spoilt");
@@ -102,7 +103,7 @@ fn two_clusters_with_one_share_each_get_their_own_data_back() {
 fn new_vm_with_a_reused_name_is_not_overwritten() {
     let Some(site) = Site::new() else { return };
     let share = site.share();
-    site.backup(&share, &[]);
+    site.save("web", &share);
     site.dev.good(&["vm", "delete", "web"]);
     site.create("web", &[]);
     site.write_disk("web", "the new VM");
@@ -117,7 +118,7 @@ fn instance_id_survives_repeated_restores_and_a_copy_gets_no_user_data() {
     let Some(site) = Site::new() else { return };
     let (share, first) = (site.share(), site.vm("web"));
     let group = format!("{share}/web");
-    make_old(&site.backup(&share, &[]));
+    make_old(&site.save("web", &share));
     for text in ["second life", "third life"] {
         site.dev.good(&["vm", "delete", "web"]);
         let messages = site.restore(&[&group, "--off"]);
@@ -128,7 +129,7 @@ fn instance_id_survives_repeated_restores_and_a_copy_gets_no_user_data() {
         assert_ne!(vm["id"], first["id"]);
         assert_eq!((&vm["origin"]["instance_id"], &vm["ports"]), (&first["id"], &first["ports"]));
         site.write_disk("web", text);
-        let saved = site.record_of("web", &share);
+        let saved = record(&site.save("web", &share));
         assert_eq!(saved["instance_id"], first["id"]);
         assert_eq!(saved["vm"]["user_data"], "#cloud-config\npackages: [nginx]\n");
     }
@@ -139,7 +140,7 @@ fn instance_id_survives_repeated_restores_and_a_copy_gets_no_user_data() {
         "{messages}"
     );
     site.assert_disk("copy", "third life");
-    let saved = site.record_of("copy", &share);
+    let saved = record(&site.save("copy", &share));
     assert_eq!((&saved["instance_id"], &saved["vm"]["user_data"]), (&Value::Null, &Value::Null));
 }
 
@@ -155,7 +156,7 @@ fn only_conflicting_items_are_left_out_and_each_is_named() {
     site.create("gone", &["--node", "n1"]);
     site.create("till", &options.split(' ').collect::<Vec<_>>());
     site.write_disk("till", "receipts");
-    let (before, saved) = (site.vm("till"), site.record_of("till", &share));
+    let (before, saved) = (site.vm("till"), record(&site.save("till", &share)));
     site.dev.good(&["vm", "delete", "till", "gone"]);
     site.dev.good(&["network", "delete", "lab"]);
     site.create("rival", &["--network", "front", "--ip", "10.71.0.7", "--publish", "8443:22"]);

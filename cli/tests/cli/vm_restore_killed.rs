@@ -35,7 +35,7 @@ fn kill_at(site: &Site, cut: &'static [u8], args: &[&str]) {
     });
     let mut command = Command::new(&site.dev.holm);
     command.args(["vm", "restore"]).args(args).env_clear().env("HOLM_ENDPOINTS", format!("http://{address}"));
-    let mut holm = command.stdout(Stdio::null()).spawn().expect("holm can be started");
+    let mut holm = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("holm can be started");
     let connections = has_reached.recv_timeout(Duration::from_secs(120));
     holm.kill().and_then(|()| holm.wait()).expect("holm can be killed");
     for connection in connections.expect("the command reaches the step") {
@@ -91,7 +91,7 @@ fn killed_restore_of_a_new_vm_is_continued_or_abandoned() {
     let Some(site) = Site::new() else { return };
     let share = site.share();
     let group = format!("{share}/web");
-    site.backup(&share, &[]);
+    site.save("web", &share);
     for cut in [BEFORE_DISK, WITHIN_DISK, BEFORE_START, BEFORE_CLOSE] {
         site.dev.good(&["vm", "delete", "web"]);
         kill_at(&site, cut, &[&group]);
@@ -118,7 +118,7 @@ fn killed_replacement_of_a_disk_is_continued_or_abandoned() {
     let Some(site) = Site::new() else { return };
     let share = site.share();
     let args = [&format!("{share}/web"), "--replace-disk"];
-    site.backup(&share, &[]);
+    site.save("web", &share);
     let spoil_and_kill = |cut| {
         site.dev.good(&["vm", "stop", "web", "--force"]);
         site.write_disk("web", "spoilt");
