@@ -1,6 +1,6 @@
 //! Creates the VM of a backup, off. Each setting that the cluster refuses is left out and named.
 
-use holm_api::{CreateVm, Node, Problem, Vm};
+use holm_api::{Code, CreateVm, Node, Problem, Vm};
 use hyper::Method;
 use serde::de::IgnoredAny;
 
@@ -36,18 +36,24 @@ pub async fn run(
     let mut body = request(cx, typed, source, entry, name).await?;
     let mut is_copy =
         cx.client.find::<IgnoredAny>(&path::of("vms", &backup.id.to_string(), "")?).await?.is_some();
+    let mut is_tracked = here.tracks_restores;
     let vm: Vm = loop {
         let origin = identity::for_new_vm(kept, &body, here, is_copy);
-        if origin.skips_user_data || !here.tracks_restores && identity::has_booted(kept) {
+        if origin.skips_user_data || !is_tracked && identity::has_booted(kept) {
             body.user_data = None;
         }
-        body.restore = here.tracks_restores.then(|| begin::request(source, entry, origin));
+        body.restore = is_tracked.then(|| begin::request(source, entry, origin));
         let problem =
             match cx.client.write(Method::POST, "/v1/vms", &body, &format!("holm vm show {name}")).await {
                 Ok(vm) => break vm,
                 Err(Error::Problem(problem)) => problem,
                 Err(error) => return Err(error),
             };
+        // After a failover, a node of an older release may answer.
+        if is_tracked && problem.code == Code::UnknownField {
+            is_tracked = false;
+            continue;
+        }
         // A node that the user typed is not a setting of the backup.
         let setting =
             Setting::refused_in(&problem).filter(|setting| *setting != Setting::Node || typed.node.is_none());
@@ -60,7 +66,7 @@ pub async fn run(
         is_copy |= setting == Setting::Mac;
     };
     output::warn(&vm.warnings);
-    if here.tracks_restores {
+    if is_tracked {
         identity::warn_if_new_machine(kept, &vm);
     } else {
         warn(&format!(
