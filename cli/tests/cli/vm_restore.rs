@@ -185,7 +185,7 @@ fn only_conflicting_items_are_left_out_and_each_is_named() {
 fn vm_that_got_another_network_since_its_backup_keeps_its_instance_id() {
     let Some(site) = Site::new() else { return };
     let share = site.share();
-    site.backup(&share, &[]);
+    site.save("web", &share);
     site.dev.good(&["network", "create", "back", "--subnet", "10.72.0.0/24"]);
     site.dev.good(&["vm", "stop", "web", "--force"]);
     site.dev.good(&["vm", "set", "web", "--network", "default", "--network", "back"]);

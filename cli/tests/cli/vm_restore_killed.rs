@@ -142,7 +142,7 @@ fn killed_restore_of_another_vms_backup_continues_only_with_from_vm() {
     let Some(site) = Site::new() else { return };
     let share = site.share();
     let group = format!("{share}/web");
-    site.backup(&share, &[]);
+    site.save("web", &share);
     let former = site.vm("web")["id"].as_str().expect("it is an id").to_owned();
     site.dev.good(&["vm", "delete", "web"]);
     site.dev.good(&["vm", "create", "web", "--image", "debian", "--memory", "64M", "--disk", "1G"]);
