@@ -92,9 +92,9 @@ runcmd:
   - echo ran >>/var/local/setup-runs
 USER_DATA
 
-# The three commands of the README.
+# The three commands of the README. The host has space for two disks of this size, so a copy fits too.
 run holm image import /images/debian.qcow2 --name debian || fail "no import"
-run holm vm create web --image debian --memory 2G --disk 20G --user-data /root/user-data || fail "no VM"
+run holm vm create web --image debian --memory 2G --disk 10G --user-data /root/user-data || fail "no VM"
 logged_in
 run holm vm ssh web -- whoami
 run holm image show debian
@@ -103,9 +103,9 @@ examine
 key=${facts[host_key]} instance_id=${facts[instance_id]}
 same "address" "$(guest ip -4 -brief address show scope global | awk '{ print $3 }' | cut -d / -f 1)" \
     "$(holm vm show web -o json | jq -r '.ports[0].ip')"
-same "disk in bytes" "$(guest lsblk --bytes --noheadings --nodeps --output SIZE /dev/vda | tr -d ' ')" $((20 << 30))
+same "disk in bytes" "$(guest lsblk --bytes --noheadings --nodeps --output SIZE /dev/vda | tr -d ' ')" $((10 << 30))
 size_mib=$(guest df --output=size --block-size=1M / | tail -n 1 | tr -d ' ')
-[ "$size_mib" -gt 19500 ] || fail "the root file system has only $size_mib MiB"
+[ "$size_mib" -gt 9500 ] || fail "the root file system has only $size_mib MiB"
 echo "root file system: $size_mib MiB"
 
 run holm vm set web --publish 8080:80
