@@ -96,7 +96,7 @@ impl Core {
                 || state.has_unrecorded_expiry(now)
                 || is_agreed && state.has_postponed_expiry(now);
             let set = SetClock { leadership: leadership.revision, by_ms: apart_ms.unwrap_or(0) };
-            is_needed.then(|| if is_agreed { Command::SetAgreedClock(set) } else { Command::SetClock(set) })
+            is_needed.then_some(if is_agreed { Command::SetAgreedClock(set) } else { Command::SetClock(set) })
         };
         if command().is_some() {
             // Entries stamped before are applied before, and no entry is stamped until the clock is set.
