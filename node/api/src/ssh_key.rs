@@ -24,7 +24,7 @@ impl fmt::Display for Refusal {
             Self::Rfc4716 => {
                 "is in the format of other SSH programs: `ssh-keygen -i -f FILE` prints it as OpenSSH does"
             }
-            Self::Several => "has several lines: give each key by itself, on one line",
+            Self::Several => "has several lines that are not comments: give one key at a time, on one line",
             Self::Invalid => "is not a public SSH key: give a line as `ssh-ed25519 AAAA… name`",
         })
     }
@@ -73,7 +73,8 @@ fn parse(line: &str) -> Option<(String, PublicKey)> {
     without_options(line).or_else(|| {
         let (options, rest) = split_field(line);
         let (rest, key) = without_options(rest)?;
-        ConfigOpts::new(options).ok().map(|_| (format!("{options} {rest}"), key))
+        // OpenSSH allows spaces between quotes, which are the only ones in this field. The crate refuses them.
+        ConfigOpts::new(options.replace(' ', "_")).ok().map(|_| (format!("{options} {rest}"), key))
     })
 }
 
