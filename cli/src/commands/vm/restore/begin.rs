@@ -92,7 +92,9 @@ impl<'a> Step<'a, '_> {
             return match repeated {
                 Some(entry) => self.resume(vm, entry),
                 None if typed.replace_disk => {
-                    self.replace(choose::for_disk(source, here, typed, &vm)?, vm).await
+                    let entry = choose::for_disk(source, here, typed, &vm)?;
+                    warn_if_backup_differs(&vm, entry);
+                    self.replace(entry, vm).await
                 }
                 None => Err(taken(&vm, typed)),
             };
@@ -115,6 +117,7 @@ impl<'a> Step<'a, '_> {
             return self.resume(vm, entry);
         }
         check_node_is_up(&vm)?;
+        warn_if_backup_differs(&vm, entry);
         output::note(&format!(
             "VM {name} has no data yet and cannot continue its restore, so it is created again"
         ));
@@ -212,6 +215,17 @@ impl<'a> Step<'a, '_> {
     }
 }
 
+/// The backup of an unfinished restore may have been deleted since, for example by `--keep`.
+fn warn_if_backup_differs(vm: &Vm, entry: &Entry) {
+    let backup = &entry.kept.backup;
+    if let Some(restore) = vm.awaited_restore().filter(|restore| !is_of(restore, backup)) {
+        warn(&format!(
+            "the unfinished restore of VM {} used the backup from {}. This command uses the backup from {} instead",
+            vm.name, restore.taken_at, backup.taken_at
+        ));
+    }
+}
+
 fn taken(vm: &Vm, typed: &Restore) -> Error {
     let name = &vm.name;
     if let Some(restore) = vm.awaited_restore() {
@@ -235,7 +249,10 @@ fn taken(vm: &Vm, typed: &Restore) -> Error {
 fn check_can_take_disk(vm: &Vm, entry: &Entry) -> Result<(), Error> {
     let name = &vm.name;
     if entry.kept.disk.is_none() {
-        return Err(Error::failed("there is no disk in the backup: the VM had none"));
+        let detail = "there is no disk in the backup: the VM had none".to_owned();
+        let hint =
+            "a VM gets its disk when it first starts. Name the folder of a backup that was made after that";
+        return Err(Error::Failed { detail, hint: Some(hint.to_owned()) });
     }
     check_has_node(vm)?;
     if vm.task_state.is_none() && matches!(vm.status, VmStatus::Shutoff | VmStatus::Error) {
