@@ -158,3 +158,21 @@ fn killed_restore_of_another_vms_backup_continues_only_with_from_vm() {
     assert!(refusal.contains(&format!("--replace-disk --from-vm {former}")), "{refusal}");
     assert_repetition_finishes(&site, &args);
 }
+
+#[test]
+fn repeated_restore_warns_when_its_backup_was_deleted_meanwhile() {
+    let Some(site) = Site::new() else { return };
+    let share = site.share();
+    let args = [&format!("{share}/web"), "--name", "copy", "--off"];
+    site.save("web", &share);
+    kill_at(&site, WITHIN_DISK, &args);
+    let shown = site.dev.good(&["vm", "show", "copy"]);
+    assert!(shown.contains("continue with --off"), "{shown}");
+    site.dev.good(&["vm", "backup", "web", "--to", &share, "--keep", "1"]);
+
+    let messages = site.restore(&args);
+    assert!(
+        messages.contains("warning: the unfinished restore of VM copy used the backup from"),
+        "{messages}"
+    );
+}

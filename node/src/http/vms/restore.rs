@@ -88,13 +88,19 @@ pub fn to_request(body: &BeginRestore) -> vm::RestoreRequest {
 
 pub fn shown_restore(vm: &vm::Vm) -> Option<api::Restore> {
     let restore = vm.restore.as_deref()?;
+    // The record does not contain the options of the interrupted command.
+    let off = if restore.request.place.is_some() {
+        ". To keep the VM off afterwards, continue with --off"
+    } else {
+        ""
+    };
     Some(api::Restore {
         source: restore.request.source.0,
         taken_at: holm_api::Timestamp(restore.request.taken_at.clone()),
         place: restore.request.place.clone(),
         created_vm: restore.created_vm,
         awaits_disk: vm.awaited_restore().is_some(),
-        next_step: vm.restore_advice(),
+        next_step: vm.restore_advice().map(|advice| advice + off),
     })
 }
 
