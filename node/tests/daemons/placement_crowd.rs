@@ -35,6 +35,10 @@ async fn a_hundred_creates_at_once_hold_every_group_and_the_quota() {
     ] {
         n1.post("/v1/server-groups", body).await.expect(201);
     }
+    // On a busy machine a node can report a condition, which by default outweighs the soft rule.
+    let mut weighers = n1.get("/v1/scheduler").await.expect(200).json["weighers"].clone();
+    weighers["Health"] = json!(0);
+    n1.put("/v1/scheduler", json!({"weighers": weighers})).await.expect(200);
     n1.put("/v1/quotas/default", json!({"limits": {"VMS": QUOTA}})).await.expect(200);
 
     let created = create(&daemons).await;
