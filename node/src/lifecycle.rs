@@ -89,9 +89,9 @@ fn restore(file: &Path, passphrase: Option<&Path>, data_dir: &Path, config: &Con
     holm_raft::restore_cluster(node, state, &format!("the backup of {taken_at}"))?;
     say(&format!(
         "Cluster `{name}` is restored as of {taken_at} (revision {revision}), with node `{}`.\nNext: {}\nThen add other machines \
-         as new nodes: {admit}.{images}\nThe nodes of before ({}) and their VMs stay in the records, and nothing of them \
+         as new nodes: {admit}.{images}\nThe previous nodes ({}) and their VMs stay in the records, and none of these VMs \
          starts elsewhere by itself. For each of these machines:\n  it still runs: `holmd recover --follow {peer_addr}` on it brings it \
-         back with its VMs\n  it is off for good: `holm node remove NODE --confirm-node-off`, then `holm vm start VM` makes each VM anew \
+         back with its VMs\n  it is permanently off: `holm node remove NODE --confirm-node-off`, then `holm vm start VM` rebuilds each VM \
          from its image\n  it was stolen: remove it, then `holm access rotate` makes its keys worthless\nNo VM starts elsewhere until every one of \
          these machines is back or removed. `holm check` lists the remaining steps.",
         config.name,

@@ -316,7 +316,7 @@ fn after(found: &Findings, missing: &[Member]) -> String {
     let _ = writeln!(
         text,
         "The records of {lost} stay, with their VMs. On a machine that comes back, run `holmd recover --follow`. For each \
-         that is gone for good: `holm node remove NAME --confirm-node-off`. Then `holm vm start VM` starts each of its VMs \
+         that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then `holm vm start VM` starts each of its VMs \
          on another node, with a new disk. `holm check` lists the remaining steps."
     );
     text.trim_end().to_owned()

@@ -274,8 +274,8 @@ fn check_has_node(vm: &Vm) -> Result<(), Error> {
 fn check_node_is_up(vm: &Vm) -> Result<(), Error> {
     let (name, Some(node), Some(false)) = (&vm.name, &vm.node, vm.node_up) else { return Ok(()) };
     let hint = format!(
-        "start that machine; if it is gone for good, `holm node replace {node}`, `holm vm delete {name}`, and restore it without \
-         --replace-disk"
+        "start that node. If it is permanently lost, run `holm node replace {node}` and `holm vm delete {name}`, and then \
+         restore the VM without --replace-disk"
     );
     Err(Error::Failed { detail: format!("VM `{name}` is on node `{node}`, which is down"), hint: Some(hint) })
 }
