@@ -1,5 +1,5 @@
-//! REST, version 1: a module for each resource, and `server`, which serves them all. Resources use `server`, never the
-//! other way round.
+//! REST, version 1: a module for each resource, and `server`, which they share. Handlers parse a request, call an operation in
+//! [`crate::ops`] and render its result.
 
 mod access;
 mod cells;
@@ -12,25 +12,26 @@ mod server;
 mod vms;
 mod volumes;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
-use axum::http::{HeaderValue, Uri, header};
+use axum::http::{HeaderValue, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, on};
 use futures::FutureExt;
 use holm_api::Code;
-use utoipa_axum::router::OpenApiRouter;
 use uuid::Uuid;
 
-pub use self::server::caller::TOKEN_PREFIX;
-use self::server::problem::{Failure, render};
-pub use self::server::rights::is_listed as has_listed_roles;
-pub use self::server::timestamp;
-use self::server::{Traffic, edge, gate, openapi, problem};
-pub use self::vms::publish::is_reserved_everywhere;
+use self::server::problem::render;
+use self::server::route::RightsTable;
+use self::server::{Route, Traffic, edge, gate, openapi, route};
 use crate::app::Shared;
+use crate::ops::Failure;
+
+pub use self::server::caller::TOKEN_PREFIX;
+pub use crate::ops::timestamp;
 
 /// The answer to a request in plain text where the cluster is closed.
 pub fn plain_text_refused() -> Response {
@@ -46,45 +47,66 @@ pub fn plain_text_refused() -> Response {
 
 /// Every path of the REST API.
 pub fn router(app: Shared) -> Router {
-    let traffic = Arc::new(Traffic::default());
-    let (router, _) = routes().split_for_parts();
-    router
-        .merge(openapi::route(document))
-        .fallback(|uri: Uri| async move { problem::no_such_route(uri.path()) })
-        .layer(middleware::from_fn_with_state((app.clone(), traffic), around))
-        .with_state(app)
+    let routes = routes();
+    let server = Server { app: app.clone(), traffic: Arc::default(), rights: RightsTable::new(&routes) };
+    let mut router = Router::new();
+    for Route { method, path, handler, .. } in routes {
+        let method = MethodFilter::try_from(method).expect("routes have standard methods");
+        let handle = move |State(app): State<Shared>, request: Request| handler(request, app);
+        router = router.route(&path, on(method, handle));
+    }
+    router.layer(middleware::from_fn_with_state(Arc::new(server), around)).with_state(app)
+}
+
+/// The data of the layer around all handlers.
+struct Server {
+    app: Shared,
+    traffic: Arc<Traffic>,
+    rights: RightsTable,
 }
 
 /// The steps round every handler, from the outside in. They are one layer, since each layer clones all layers within it for each
 /// request.
-async fn around(
-    State((app, traffic)): State<(Shared, Arc<Traffic>)>,
-    mut request: Request,
-    next: Next,
-) -> Response {
-    request.extensions_mut().insert(Arc::clone(&traffic));
+async fn around(State(server): State<Arc<Server>>, mut request: Request, next: Next) -> Response {
+    let Server { app, traffic, rights } = &*server;
+    request.extensions_mut().insert(Arc::clone(traffic));
     DefaultBodyLimit::disable().apply(&mut request);
     let handle = |request| match app.raft.state().state.cells.is_empty() {
         true => next.run(request).left_future(),
         false => Box::pin(cells::to_cells(app.clone(), request, next)).right_future(),
     };
-    edge::edge(&traffic, request, |request| Box::pin(gate::gate(&app, request, handle))).await
+    edge::edge(traffic, request, |request| Box::pin(gate::gate(app, rights, request, handle))).await
 }
 
 /// The OpenAPI document of [`router`].
 pub fn document() -> utoipa::openapi::OpenApi {
-    openapi::complete(routes().into_openapi())
+    openapi::document(&routes())
 }
 
-fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::with_openapi(openapi::base())
-        .merge(vms::routes())
-        .merge(nodes::routes())
-        .merge(placement::routes())
-        .merge(cluster::routes())
-        .merge(images::routes())
-        .merge(networks::routes())
-        .merge(volumes::routes())
-        .merge(access::routes())
-        .merge(cells::routes())
+/// Lists every route as its method, its path and its rights, such as `GET /v1/vms reader project`.
+pub fn declared_rights() -> Vec<String> {
+    routes().iter().map(|route| format!("{} {} {}", route.method, route.path, route.rights)).collect()
+}
+
+/// Few clients request the document, so it is built for the first of them.
+async fn serve_document() -> Response {
+    static JSON: LazyLock<String> =
+        LazyLock::new(|| document().to_pretty_json().expect("the document is plain data"));
+    ([(header::CONTENT_TYPE, "application/json")], JSON.as_str()).into_response()
+}
+
+fn routes() -> Vec<Route> {
+    [
+        vms::routes(),
+        nodes::routes(),
+        placement::routes(),
+        cluster::routes(),
+        images::routes(),
+        networks::routes(),
+        volumes::routes(),
+        access::routes(),
+        cells::routes(),
+        vec![route!(GET, "/openapi.json", serve_document, Reader, Project)],
+    ]
+    .concat()
 }

@@ -1,6 +1,8 @@
 //! The OpenAPI document is part of the API: a changed snapshot is a changed API.
 
 use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
 
 #[test]
 fn the_openapi_document_matches_its_golden_file() {
@@ -30,10 +32,47 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
     }
 }
 
-// As a unit test, this would compile every handler a second time.
+/// A change of `route_rights.txt` changes who may do what. Its lines are: method, path, least role, scope, and `cells` if the
+/// secret of a cell is accepted.
 #[test]
-fn every_route_has_a_row_in_the_table_of_roles() {
-    let routes = holm_node::http::document().paths.paths.into_keys();
-    let missing: Vec<_> = routes.filter(|route| !holm_node::http::has_listed_roles(route)).collect();
-    assert_eq!(missing, Vec::<String>::new(), "see http/server/rights.rs");
+fn every_route_declares_the_reviewed_rights() {
+    let declared = holm_node::http::declared_rights();
+    let declared: BTreeSet<&str> = declared.iter().map(String::as_str).collect();
+    let reviewed: BTreeSet<&str> = include_str!("route_rights.txt").lines().collect();
+    let differences: Vec<_> = declared.symmetric_difference(&reviewed).collect();
+    assert!(differences.is_empty(), "the routes differ from node/tests/route_rights.txt: {differences:#?}");
+}
+
+#[test]
+fn every_documented_operation_states_its_role() {
+    let document = serde_json::to_value(holm_node::http::document()).unwrap();
+    let reviewed = include_str!("route_rights.txt");
+    for (path, item) in document["paths"].as_object().unwrap() {
+        for (method, operation) in item.as_object().unwrap() {
+            let [role, scope] = ["x-holm-role", "x-holm-scope"].map(|key| operation[key].as_str().unwrap());
+            let rights = format!("{} {path} {role} {scope}", method.to_uppercase());
+            assert!(reviewed.lines().any(|line| line.starts_with(&rights)), "{rights}");
+        }
+    }
+}
+
+#[test]
+fn operations_do_not_depend_on_http() {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let (mut paths, mut checked) = (vec![source.join("ops.rs"), source.join("ops")], 0);
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = fs::read_to_string(&path).unwrap();
+            let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+            let mut words = code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && c != '_'));
+            let forbidden =
+                ["axum", "hyper", "hyper_util", "http_body_util", "utoipa", "StatusCode", "HeaderMap"];
+            assert_eq!(words.find(|word| forbidden.contains(word)), None, "{}", path.display());
+            assert!(!text.contains("http::") && !text.contains("::http"), "{}", path.display());
+            checked += 1;
+        }
+    }
+    assert!(checked > 10, "only {checked} files were found");
 }

@@ -5,14 +5,8 @@ mod audit_log;
 mod join_tokens;
 mod status;
 
-use utoipa_axum::router::OpenApiRouter;
+use crate::http::server::Route;
 
-use crate::app::Shared;
-
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .merge(status::routes())
-        .merge(join_tokens::routes())
-        .merge(access_tokens::routes())
-        .merge(audit_log::routes())
+pub fn routes() -> Vec<Route> {
+    [status::routes(), join_tokens::routes(), access_tokens::routes(), audit_log::routes()].concat()
 }

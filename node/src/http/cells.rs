@@ -9,17 +9,10 @@ mod records;
 mod relay;
 mod top;
 
+use crate::http::server::Route;
+
 pub use self::forward::to_cells;
 
-use utoipa_axum::router::OpenApiRouter;
-
-use crate::app::Shared;
-
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .merge(records::routes())
-        .merge(moving::routes())
-        .merge(top::routes())
-        .merge(from_cells::routes())
-        .merge(from_top::routes())
+pub fn routes() -> Vec<Route> {
+    [records::routes(), moving::routes(), top::routes(), from_cells::routes(), from_top::routes()].concat()
 }

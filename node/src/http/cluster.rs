@@ -11,19 +11,19 @@ pub mod policy;
 pub mod projects;
 pub mod quotas;
 
-use utoipa_axum::router::OpenApiRouter;
+use crate::http::server::Route;
 
-use crate::app::Shared;
-
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .merge(members::routes())
-        .merge(policy::routes())
-        .merge(aggregates::routes())
-        .merge(groups::routes())
-        .merge(projects::routes())
-        .merge(quotas::routes())
-        .merge(events::routes())
-        .merge(health::routes())
-        .merge(backup::routes())
+pub fn routes() -> Vec<Route> {
+    [
+        members::routes(),
+        policy::routes(),
+        aggregates::routes(),
+        groups::routes(),
+        projects::routes(),
+        quotas::routes(),
+        events::routes(),
+        health::routes(),
+        backup::routes(),
+    ]
+    .concat()
 }

@@ -7,10 +7,8 @@ mod range;
 mod records;
 mod uploads;
 
-use utoipa_axum::router::OpenApiRouter;
+use crate::http::server::Route;
 
-use crate::app::Shared;
-
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().merge(records::routes()).merge(uploads::routes())
+pub fn routes() -> Vec<Route> {
+    [import::routes(), records::routes(), uploads::routes()].concat()
 }

@@ -12,23 +12,28 @@ use holm_model::network::{self, Addresses, Bridge, NetworkKind};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, NetworkId, State as Model, VmId, command, port};
 use ipnet::Ipv4Net;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use self::hosts::Host;
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Project,
-    ProjectHeader, Record, Result, ShowRequest, View, WriteHeaders, attempt, checked_name, created,
-    timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, ProjectHeader, Record, Route,
+    ShowRequest, View, WriteHeaders, created, route,
 };
+use crate::ops::{Basis, Failure, Project, Result, attempt, checked_name, timestamp};
 
 /// How often another free subnet is chosen because a concurrent request took the last one.
 const SUBNET_TRIES: usize = 32;
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, delete)).merge(hosts::routes())
+pub fn routes() -> Vec<Route> {
+    let mut routes = vec![
+        route!(create, Operator, Project),
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
+        route!(delete, Operator, Project),
+    ];
+    routes.extend(hosts::routes());
+    routes
 }
 
 /// Create a network. With `kind: nat` it needs no more than a name. A network that conflicts with a host's own
@@ -67,7 +72,7 @@ async fn create(State(app): State<Shared>, change: Change<CreateNetwork>) -> Res
     };
     let mut intent = intent;
     for _ in 0..SUBNET_TRIES {
-        let refused = match attempt(&app.raft, &intent, Basis::Local, build).await {
+        let refused = match attempt(&app.raft, &intent, Basis::Local, &build).await {
             Ok(Ok(accepted)) => {
                 let mut answer: Answer<Network> = created(&app, &intent, "/v1/networks", &accepted)?;
                 answer.body.warnings = conflicts::unchecked(&hosts);

@@ -4,10 +4,8 @@ pub mod convert;
 pub mod drain;
 pub mod records;
 
-use utoipa_axum::router::OpenApiRouter;
+use crate::http::server::Route;
 
-use crate::app::Shared;
-
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().merge(records::routes()).merge(drain::routes())
+pub fn routes() -> Vec<Route> {
+    [records::routes(), drain::routes()].concat()
 }

@@ -12,17 +12,17 @@ pub mod replay;
 pub mod scheduler;
 pub mod what_if;
 
-use utoipa_axum::router::OpenApiRouter;
+use crate::http::server::Route;
 
-use crate::app::Shared;
-
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .merge(explain::routes())
-        .merge(replay::routes())
-        .merge(scheduler::routes())
-        .merge(candidates::routes())
-        .merge(what_if::routes())
-        .merge(n_plus_one::routes())
-        .merge(rebalance::routes())
+pub fn routes() -> Vec<Route> {
+    [
+        explain::routes(),
+        replay::routes(),
+        scheduler::routes(),
+        candidates::routes(),
+        what_if::routes(),
+        n_plus_one::routes(),
+        rebalance::routes(),
+    ]
+    .concat()
 }

@@ -18,20 +18,21 @@ pub mod restore;
 pub mod ssh_key;
 pub mod tunnel;
 
-use utoipa_axum::router::OpenApiRouter;
+use crate::http::server::Route;
 
-use crate::app::Shared;
-
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .merge(records::routes())
-        .merge(recovery::routes())
-        .merge(console::routes())
-        .merge(tunnel::routes())
-        .merge(networks::routes())
-        .merge(backup::routes())
-        .merge(disk::routes())
-        .merge(restore::routes())
-        .merge(flavors::routes())
-        .merge(keypairs::routes())
+pub fn routes() -> Vec<Route> {
+    [
+        create::routes(),
+        records::routes(),
+        recovery::routes(),
+        console::routes(),
+        tunnel::routes(),
+        networks::routes(),
+        backup::routes(),
+        disk::routes(),
+        restore::routes(),
+        flavors::routes(),
+        keypairs::routes(),
+    ]
+    .concat()
 }

@@ -4,18 +4,23 @@ use axum::extract::State;
 use holm_api::{CreateVolume, Deleted, List, ProjectListQuery, ReadQuery, Volume};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, State as Model, VolumeId, command, limits, volume};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Project, ProjectHeader,
-    Record, Result, ShowRequest, View, WriteHeaders, checked_name, created, perform, timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, ProjectHeader, Record, Route,
+    ShowRequest, View, WriteHeaders, created, route,
 };
+use crate::ops::{Basis, Project, Result, checked_name, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        // A volume is a path on the hosts, which can be any of their disks.
+        route!(create, Administrator, Project),
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
+        route!(delete, Administrator, Project),
+    ]
 }
 
 /// Create the record of a shared volume, whose storage must exist already.

@@ -19,7 +19,7 @@ use super::identity::Arrival;
 use super::{CREATE_TRIES, Halt, LOOK_AGAIN, create_key};
 use crate::cells::errand::{Speaker, TIMEOUT, Trouble, is_final, words};
 use crate::cells::exchange::VM;
-use crate::http::is_reserved_everywhere;
+use crate::reserved_ports::is_reserved_everywhere;
 
 /// Longest wait until the new cell has given the copy a host.
 const PLACING: Duration = Duration::from_secs(60);

@@ -9,18 +9,22 @@ use holm_model::secret::Digest;
 use holm_model::{Command, State as Model, access, command};
 use holm_trust::holder_of;
 use holm_trust::token::new_secret;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::app::Shared;
 use crate::http::server::caller::TOKEN_PREFIX;
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Project, Record,
-    Result, ShowRequest, View, WriteHeaders, checked_name, created, perform, timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, ShowRequest, View,
+    WriteHeaders, created, route,
 };
+use crate::ops::{Basis, Failure, Project, Result, checked_name, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(create, Administrator, Cluster),
+        route!(list, Administrator, Cluster),
+        route!(show, Administrator, Cluster),
+        route!(delete, Administrator, Cluster),
+    ]
 }
 
 /// Create a token of a person or a program. Only this answer holds the `token` for `Authorization: Bearer`.

@@ -9,20 +9,19 @@ use futures::future::join_all;
 use holm_api::{AuditLog, AuditQuery, AuditRecord, Code, Timestamp, Unanswered, header as holm};
 use holm_model::node::Node;
 use holm_model::reply::Kind;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::app::{App, Shared};
 use crate::audit::{Key, Record, Selection};
 use crate::http::server::proxy::was_forwarded;
-use crate::http::server::{Caller, Failure, Query, Result, checked_limit, node_name, timestamp};
+use crate::http::server::{Query, Route, checked_limit, route};
+use crate::ops::{Caller, Failure, Result, node_name, timestamp};
 use crate::peer;
 
 /// Time limit for the records of another node.
 const ANSWER: Duration = Duration::from_secs(5);
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(list))
+pub fn routes() -> Vec<Route> {
+    vec![route!(list, Administrator, Cluster)]
 }
 
 /// List writes, joins of nodes and refused requests, newest first, as all nodes have recorded them. Each node keeps at least the

@@ -8,26 +8,29 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::secret::Digest;
 use holm_model::{Command, JoinTokenId, NodeId, State as Model, access, command, node};
 use holm_trust::token::{CellInvitation, Invitation, new_secret};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use crate::app::{App, Shared};
 use crate::cells::conduct::fingerprint;
 use crate::http::nodes::records::find;
-use crate::http::server::recovery::await_own_report;
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Project, Record,
-    Result, View, WriteHeaders, created, node_name, perform, timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, View, WriteHeaders,
+    created, route,
 };
+use crate::ops::recovery::await_own_report;
+use crate::ops::{Basis, Failure, Project, Result, node_name, perform, timestamp};
 
 /// Validity of a token unless the request gives another, in seconds.
 const TTL_S: u64 = 3_600;
 /// Number of members whose addresses a token holds. The joining node tries one after the other.
 const ADDRESSES: usize = 5;
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(create, Administrator, Cluster),
+        route!(list, Administrator, Cluster),
+        route!(delete, Administrator, Cluster),
+    ]
 }
 
 /// Create a token that admits nodes, or cells with `for_cells`. Only this answer holds the `token` for `holmd join` or `holm cell join`.

@@ -4,16 +4,18 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{AccessStatus, NodeAccess, ReadQuery, SetAccess, WhoAmI};
 use holm_model::{Command, State as Model, command};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Basis, Caller, Change, NoBody, Query, Result, Snapshot, WriteHeaders, perform,
-};
+use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
+use crate::ops::{Basis, Caller, Result, Snapshot, perform};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(show, set)).routes(routes!(rotate)).routes(routes!(whoami))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(show, Reader, Project),
+        route!(set, Administrator, Project),
+        route!(rotate, Administrator, Project),
+        route!(whoami, Reader, Project),
+    ]
 }
 
 /// Show which credentials the cluster requires, and which nodes have a key.

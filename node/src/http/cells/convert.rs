@@ -4,7 +4,7 @@ use holm_api as api;
 use holm_model::cell::{Amounts, Cell};
 use holm_model::{State, Timestamp};
 
-use crate::http::server::timestamp;
+use crate::ops::timestamp;
 
 pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
     let summary = cell.summary.clone().unwrap_or_default();

@@ -13,11 +13,9 @@ use holm_model::{Command, State as Model};
 
 use super::relay::{check_link, pass_on};
 use crate::app::Shared;
-use crate::http::server::{
-    Accepted, Answer, Basis, Caller, Change, Failure, NoBody, Project, READ_TIMEOUT, Result, Snapshot,
-    perform,
-};
+use crate::http::server::{Answer, Change, NoBody};
 use crate::http::vms::convert;
+use crate::ops::{Accepted, Basis, Caller, Failure, Project, READ_TIMEOUT, Result, Snapshot, perform};
 
 const VM: &str = "/v1/vms/{vm}";
 

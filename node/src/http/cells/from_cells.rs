@@ -4,25 +4,25 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use holm_api::Code;
 use holm_model::command::{AddCell, RemoveCell};
 use holm_model::{ClusterId, Command};
 use hyper::client::conn::http1;
-use utoipa_axum::router::OpenApiRouter;
 
 use crate::app::Shared;
 use crate::cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, LINK, Names, PROTOCOL};
 use crate::http::server::session::Session;
-use crate::http::server::{Basis, Caller, Change, Failure, NoBody, READ_TIMEOUT, Result, perform, upgrade};
+use crate::http::server::{Change, NoBody, Route, route, upgrade};
+use crate::ops::{Basis, Caller, Failure, READ_TIMEOUT, Result, perform};
 
 /// They are not in the API's document: only another cluster calls them.
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .route(JOIN, post(join))
-        .route(CLASHES, post(clashes))
-        .route(LINK, get(link))
-        .route(LEAVE, post(leave))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(POST, JOIN, join, Reader, Cluster).also_for_cells(),
+        route!(POST, CLASHES, clashes, Reader, Cluster).also_for_cells(),
+        route!(GET, LINK, link, Reader, Cluster).also_for_cells(),
+        route!(POST, LEAVE, leave, Reader, Cluster).also_for_cells(),
+    ]
 }
 
 fn not_for_people() -> Failure {

@@ -6,14 +6,12 @@ use axum::body::to_bytes;
 use axum::extract::{Path, Request, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Extension, Json};
 use holm_api::{Code, CreateVm, VmBackup};
 use holm_model::cell::Top;
 use holm_model::command::{CopyCommon, DeleteVm, SetTop};
 use holm_model::vm::VmStatus;
 use holm_model::{Actor, Command, IdempotencyKey, Kind, Proposal, Reason, Reply, State as Model, VmId};
-use utoipa_axum::router::OpenApiRouter;
 
 use crate::app::{App, Shared};
 use crate::cells::exchange::{
@@ -21,10 +19,12 @@ use crate::cells::exchange::{
     WantedImage,
 };
 use crate::cells::{fetch, news, take_back};
-use crate::http::server::{Caller, Change, Failure, NoBody, Project, READ_TIMEOUT, Result, run_blocking};
+use crate::http::server::{Change, NoBody, Route, route};
 use crate::http::vms::create::create_under;
 use crate::http::vms::recipe::recipe;
 use crate::listen::Origin;
+use crate::ops::vms::restore::check_is_finished;
+use crate::ops::{Caller, Failure, Project, READ_TIMEOUT, Result, run_blocking};
 
 /// Longest wait for news.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -33,14 +33,16 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMON_MAX: usize = 32 << 20;
 
 /// They are not in the API's document: only another cluster calls them.
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .route(NEWS, post(tell_news))
-        .route(IMAGE, post(image))
-        .route(COMMON, post(copy_common))
-        .route(&format!("{VM}/{{vm}}"), get(tell_recipe).post(create))
-        .route(&format!("{VM}/{{vm}}/release"), post(release))
-        .route(&format!("{VM}/{{vm}}/take-back"), post(give_back))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(POST, NEWS, tell_news, Administrator, Cluster),
+        route!(POST, IMAGE, image, Administrator, Cluster),
+        route!(POST, COMMON, copy_common, Administrator, Cluster),
+        route!(GET, &format!("{VM}/{{vm}}"), tell_recipe, Operator, Project),
+        route!(POST, &format!("{VM}/{{vm}}"), create, Operator, Project),
+        route!(POST, &format!("{VM}/{{vm}}/release"), release, Operator, Project),
+        route!(POST, &format!("{VM}/{{vm}}/take-back"), give_back, Operator, Project),
+    ]
 }
 
 fn check(origin: Origin) -> Result<()> {
@@ -158,7 +160,7 @@ async fn tell_recipe(
     check(origin)?;
     let published = app.raft.read(READ_TIMEOUT).await?;
     let record = published.state.vms.get(&vm).ok_or_else(|| Failure::not_found(Kind::Vm, &vm.to_string()))?;
-    crate::http::vms::restore::check_is_finished(record)?;
+    check_is_finished(record)?;
     Ok(Json(recipe(&published.state, &project.of_record(&record.project), record, app.raft.now())))
 }
 

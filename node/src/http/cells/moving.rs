@@ -6,18 +6,15 @@ use holm_api::{Code, MoveVm, Vm};
 use holm_model::Command;
 use holm_model::command::MoveCellVm;
 use holm_model::reply::Kind;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::forward::find;
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Basis, Change, Failure, MatchHeader, Named, READ_TIMEOUT, Result, WriteHeaders, perform,
-};
+use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, route};
 use crate::http::vms::convert;
+use crate::ops::{Basis, Failure, READ_TIMEOUT, Result, perform};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(move_vm))
+pub fn routes() -> Vec<Route> {
+    vec![route!(move_vm, Operator, Project)]
 }
 
 /// Move a VM of a cell, with its disk, to another cell. It is shut down for that, and started again there if it was on. If the other

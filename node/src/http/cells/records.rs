@@ -7,18 +7,22 @@ use axum::http::StatusCode;
 use holm_api::{Cell, Deleted, List, ListQuery, PatchCell, ReadQuery, RemoveCellQuery};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{ClusterId, Command, State as Model, command};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Project, Query, Record,
-    Result, ShowRequest, View, WriteHeaders, change,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Query, Record, Route,
+    ShowRequest, View, WriteHeaders, change, route,
 };
+use crate::ops::{Project, Result};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(show, patch, delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(list, Reader, Cluster),
+        route!(show, Reader, Cluster),
+        route!(patch, Administrator, Cluster),
+        route!(delete, Administrator, Cluster),
+    ]
 }
 
 /// List the cells of this cluster.

@@ -17,8 +17,8 @@ use crate::app::Shared;
 use crate::cells::links;
 use crate::http::server::proxy::{readdressed, relay};
 use crate::http::server::session::Session;
-use crate::http::server::{Failure, Result, timestamp};
 use crate::http::vms::convert;
+use crate::ops::{Failure, Result, timestamp};
 
 /// Time in which a reachable cell responds to a short request. `holm` gives a node 5 s, and must get the reason before that.
 const RESPONSE_TIME: Duration = Duration::from_secs(3);

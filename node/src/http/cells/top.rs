@@ -7,18 +7,19 @@ use holm_model::command::SetTop;
 use holm_model::secret::{Digest, Secret};
 use holm_model::{Command, State as Model, cell, limits};
 use holm_trust::token::{CellInvitation, new_secret};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::app::Shared;
 use crate::cells::call::{self, Way, post};
 use crate::cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, NAMES_AT_ONCE, Names};
-use crate::http::server::{
-    Answer, Basis, Change, Failure, NoBody, Query, READ_TIMEOUT, Result, Snapshot, WriteHeaders, perform,
-};
+use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
+use crate::ops::{Basis, Failure, READ_TIMEOUT, Result, Snapshot, perform};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(show, join, leave))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(show, Reader, Cluster),
+        route!(join, Administrator, Cluster),
+        route!(leave, Administrator, Cluster),
+    ]
 }
 
 /// Show the top of this cluster. 404 if the cluster has joined none.

@@ -10,24 +10,26 @@ use holm_api::{
 };
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{AggregateId, Command, NodeId, State as Model, aggregate, command, limits};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::http::nodes::convert::{overrides, to_overrides, vms_on};
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Named, Project,
-    Query, Record, Result, ShowRequest, Snapshot, View, WriteHeaders, changed, checked_name, created, find,
-    node_ref, perform, timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Query, Record, Route,
+    ShowRequest, View, WriteHeaders, changed, created, find, route,
 };
+use crate::ops::{Basis, Failure, Project, Result, Snapshot, checked_name, node_ref, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(show, patch, delete))
-        .routes(routes!(zones))
-        .routes(routes!(zone))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(create, Administrator, Cluster),
+        route!(list, Reader, Cluster),
+        route!(show, Reader, Cluster),
+        route!(patch, Administrator, Cluster),
+        route!(delete, Administrator, Cluster),
+        route!(zones, Reader, Project),
+        route!(zone, Reader, Project),
+    ]
 }
 
 /// Create an aggregate.

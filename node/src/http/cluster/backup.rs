@@ -5,15 +5,17 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use holm_api::Code;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::app::Shared;
-use crate::http::server::{Failure, Result, Snapshot};
+use crate::http::server::{Route, route};
 use crate::listen::Origin;
+use crate::ops::{Failure, Result, Snapshot};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(save))
+pub fn routes() -> Vec<Route> {
+    vec![
+        // The backup contains the keys of the cluster.
+        route!(save, Administrator, Cluster),
+    ]
 }
 
 /// The whole state of the cluster as of one revision, with its keys: what `holm cluster backup` encrypts and saves. Images and disks

@@ -16,14 +16,13 @@ use holm_model::reply::Kind;
 use holm_model::{Revision, State as Model, shared};
 use holm_raft::Published;
 use tokio::sync::watch;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::app::Shared;
-use crate::http::server::{Answer, Caller, Failure, Query, Result, Snapshot, checked_limit, timestamp};
+use crate::http::server::{Answer, Query, Route, checked_limit, route};
+use crate::ops::{Caller, Failure, Result, Snapshot, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(since))
+pub fn routes() -> Vec<Route> {
+    vec![route!(since, Reader, Project)]
 }
 
 /// Events after a revision. As a stream, each `id` is a revision to resume from (`Last-Event-ID`); the stream waits for

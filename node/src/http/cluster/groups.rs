@@ -7,19 +7,23 @@ use holm_api::{
 };
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, GroupId, State as Model, command, group, vm};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Project,
-    ProjectHeader, Record, Result, ShowRequest, View, WriteHeaders, change, checked_name, created, node_name,
-    perform, timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Record,
+    Route, ShowRequest, View, WriteHeaders, change, created, route,
 };
+use crate::ops::{Basis, Project, Result, checked_name, node_name, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, patch, delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(create, Operator, Project),
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
+        route!(patch, Operator, Project),
+        route!(delete, Operator, Project),
+    ]
 }
 
 /// Create a server group.

@@ -8,18 +8,17 @@ use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::{Extension, Json};
 use holm_api::Health;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::metrics::render;
 use crate::app::Shared;
-use crate::http::server::{Traffic, node_name};
+use crate::http::server::{Route, Traffic, route};
+use crate::ops::node_name;
 
 /// How long a probe waits for the leader: less than the time limit of usual monitoring.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(probe)).routes(routes!(metrics))
+pub fn routes() -> Vec<Route> {
+    vec![route!(probe, Reader, Public), route!(metrics, Reader, Cluster)]
 }
 
 /// Whether this node can serve. 200 when ready, 503 when not; it is live when it answers at all.

@@ -11,19 +11,19 @@ use holm_model::node::Node;
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{Command, State as Model};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::policy;
 use crate::app::{App, Shared};
 use crate::http::nodes::convert::role;
-use crate::http::server::{
-    Answer, Basis, Change, Failure, NoBody, Query, Result, Snapshot, WriteHeaders, node_name, node_ref,
-    perform, timestamp,
-};
+use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
+use crate::ops::{Basis, Failure, Result, Snapshot, node_name, node_ref, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(show)).routes(routes!(checkpoint)).routes(routes!(upgrade))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(show, Reader, Project),
+        route!(upgrade, Administrator, Project),
+        route!(checkpoint, Reader, Public),
+    ]
 }
 
 /// Show the cluster as the answering node sees it.

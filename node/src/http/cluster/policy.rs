@@ -9,17 +9,19 @@ use holm_model::cluster_policy::{
 };
 use holm_model::{Command, State as Model, Timestamp, command, limits};
 use holm_sched::controllers::fencing;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::app::Shared;
-use crate::http::server::{
-    Accepted, Answer, Basis, Change, Failure, Intent, MatchHeader, NoBody, Query, Result, Snapshot,
-    WriteHeaders, perform, timestamp,
-};
+use crate::http::server::{Answer, Change, MatchHeader, NoBody, Query, Route, WriteHeaders, route};
+use crate::ops::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(show, patch)).routes(routes!(show_freeze, begin_freeze, end_freeze))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(show, Reader, Cluster),
+        route!(patch, Administrator, Cluster),
+        route!(show_freeze, Reader, Cluster),
+        route!(begin_freeze, Administrator, Cluster),
+        route!(end_freeze, Administrator, Cluster),
+    ]
 }
 
 /// Show the cluster's policy: leases, fencing, and how long a rebooted node waits.

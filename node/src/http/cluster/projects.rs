@@ -8,19 +8,23 @@ use axum::http::StatusCode;
 use holm_api::{CreateProject, Deleted, List, ListQuery, PatchProject, Project, ReadQuery};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, ProjectId, State as Model, command, project};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::http::server::{
-    self, Answer, Basis, Change, DeleteRequest, Failure, Intent, Keys, ListRequest, Listed, MatchHeader,
-    Named, Record, Result, ShowRequest, View, WriteHeaders, change, changed, checked_name, perform,
-    timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Record, Route, ShowRequest,
+    View, WriteHeaders, change, changed, route,
 };
+use crate::ops::{Basis, Failure, Intent, Result, checked_name, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, patch, delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(create, Administrator, Cluster),
+        route!(list, Reader, Cluster),
+        route!(show, Reader, NamedProject),
+        route!(patch, Administrator, NamedProject),
+        route!(delete, Administrator, NamedProject),
+    ]
 }
 
 /// Create a project: names, quotas and placement are its own, and a token may be bound to it. Requests choose it by
@@ -134,7 +138,7 @@ impl Record for Project {
     const KIND: Kind = Kind::Project;
     type Id = ProjectId;
 
-    fn find(state: &Model, _: &server::Project, name: &str) -> Result<Option<ProjectId>> {
+    fn find(state: &Model, _: &crate::ops::Project, name: &str) -> Result<Option<ProjectId>> {
         Ok(state.find_project(name).map(|project| project.id))
     }
 

@@ -9,18 +9,21 @@ use holm_api::{LendQuota, List, ListQuery, Quota, QuotaClass, ReadQuery, SetQuot
 use holm_model::cell::Loan;
 use holm_model::reply::Kind;
 use holm_model::{ClusterId, Command, ResourceClass, Resources, State as Model, command, quota};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::projects::find;
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Basis, Change, Failure, Keys, ListRequest, Listed, Named, Query, Result, Snapshot, View,
-    WriteHeaders, perform,
+    Answer, Change, Keys, ListRequest, Listed, Named, Query, Route, View, WriteHeaders, route,
 };
+use crate::ops::{Basis, Failure, Result, Snapshot, perform};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(show, set)).routes(routes!(lend))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(list, Reader, Cluster),
+        route!(show, Reader, NamedProject),
+        route!(set, Administrator, NamedProject),
+        route!(lend, Administrator, NamedProject),
+    ]
 }
 
 /// List the quotas of all projects.

@@ -3,7 +3,7 @@
 use holm_api as api;
 use holm_model::{self as model, State};
 
-use crate::http::server::{node_ref, timestamp};
+use crate::ops::{node_ref, timestamp};
 
 pub fn image(state: &State, image: &model::image::Image) -> api::Image {
     api::Image {

@@ -17,13 +17,15 @@ use super::convert;
 use super::inspect::{Inspected, inspect};
 use crate::app::{App, Shared, chain};
 use crate::http::server::extract::drain;
-use crate::http::server::{
-    Accepted, Answer, Basis, Failure, Intent, READ_TIMEOUT, Repeated, Result, WriteHeaders, checked_name,
-    perform,
-};
+use crate::http::server::{Answer, Repeated, Route, WriteHeaders, route};
+use crate::ops::{Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, checked_name, perform};
 
 /// An upload without new bytes for this long has failed.
 const UPLOAD_IDLE: Duration = Duration::from_secs(60);
+
+pub fn routes() -> Vec<Route> {
+    vec![route!(create, Operator, Project)]
+}
 
 /// Import an image: the body is the file. Disks may be raw, qcow2, vmdk, vdi, vhd, vhdx or ova, and packed.
 #[utoipa::path(post, path = "/v1/images", tag = "images",
@@ -32,7 +34,7 @@ const UPLOAD_IDLE: Duration = Duration::from_secs(60);
         ("Holm-Sha256" = Option<String>, Header, description = "What the bytes must hash to, in hex")),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 201, body = Image)))]
-pub(super) async fn create(
+async fn create(
     State(app): State<Shared>,
     query: Result<ImportQuery>,
     request: Request,
@@ -130,7 +132,7 @@ async fn admit(app: &App, parts: &request::Parts, query: ImportQuery) -> Result<
     limits::map("property", &properties)?;
     let sha256 = announced_sha256(&parts.headers)?;
     let canonical = sha256.as_deref().unwrap_or_default();
-    let intent = Intent::new(parts, canonical.as_bytes())?;
+    let intent = Intent::of(parts, canonical.as_bytes())?;
     intent.refuse_if_match()?;
     let published = app.raft.read(READ_TIMEOUT).await?;
     intent.refuse_seen_ahead(&published.state)?;

@@ -10,7 +10,7 @@ use holm_vmm::image_store::{self, Verified};
 
 use super::import::store_failure;
 use crate::app::{App, chain};
-use crate::http::server::{Failure, Result};
+use crate::ops::{Failure, Result};
 
 /// The first cluster version whose records describe the disk of an image.
 const DISKS_SINCE: u32 = 2;

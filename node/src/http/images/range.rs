@@ -14,7 +14,7 @@ use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncSeekExt};
 use tokio_util::io::ReaderStream;
 
-use crate::http::server::{Failure, Result};
+use crate::ops::{Failure, Result};
 
 /// Bytes read from disk at a time.
 const CHUNK: usize = 128 * 1024;

@@ -7,23 +7,24 @@ use axum::response::Response;
 use holm_api::{Code, Deleted, Image, List, ProjectListQuery, ReadQuery};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, ImageId, State as Model, command, image};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use super::range::serve;
 use crate::app::Shared;
 use crate::http::server::proxy::{forward, was_forwarded};
 use crate::http::server::{
-    Answer, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Named, Project, ProjectHeader,
-    Query, Record, Result, ShowRequest, Snapshot, View, WriteHeaders,
+    Answer, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Query, Record,
+    Route, ShowRequest, View, WriteHeaders, route,
 };
+use crate::ops::{Failure, Project, Result, Snapshot};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .routes(routes!(super::import::create, list))
-        .routes(routes!(show, delete))
-        .routes(routes!(data))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
+        route!(delete, Operator, Project),
+        route!(data, Reader, Project).also_for_cells(),
+    ]
 }
 
 /// List the images a project may use, its own and those of `default`, oldest first.

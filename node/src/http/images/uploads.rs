@@ -5,17 +5,20 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use holm_api::{Code, Upload, UploadQuery};
 use holm_vmm::image_store::Turn;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use super::import::{Cut, fill, store_failure};
 use crate::app::Shared;
 use crate::http::server::extract::drain;
-use crate::http::server::{Failure, Named, Query, Result};
+use crate::http::server::{Named, Query, Route, route};
+use crate::ops::{Failure, Result};
 
-pub(super) fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(append, show, delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(append, Operator, Project),
+        route!(show, Operator, Project),
+        route!(delete, Operator, Project),
+    ]
 }
 
 fn id(Named(name): Named) -> Result<String> {

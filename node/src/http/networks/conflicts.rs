@@ -7,7 +7,7 @@ use holm_model::network::{Bridge, NetworkKind};
 use ipnet::Ipv4Net;
 
 use super::hosts::Host;
-use crate::http::server::{Failure, Result};
+use crate::ops::{Failure, Result};
 
 const OVERRIDE: &str = "an administrator can create the network anyway with `--force` (`force` in REST)";
 

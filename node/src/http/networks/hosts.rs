@@ -11,12 +11,11 @@ use holm_api::{Code, HostInterface, HostInterfaces, header as holm};
 use holm_model::node::Node;
 use holm_model::reply::Kind;
 use holm_net::managers::Managers;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::app::{App, Shared};
 use crate::http::server::proxy::forward;
-use crate::http::server::{Caller, Failure, Named, Result, run_blocking};
+use crate::http::server::{Named, Route, route};
+use crate::ops::{Caller, Failure, Result, run_blocking};
 use crate::peer;
 
 /// Time limit for another node's answer.
@@ -28,8 +27,11 @@ pub struct Host {
     pub interfaces: std::result::Result<Vec<HostInterface>, String>,
 }
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(list_interfaces))
+pub fn routes() -> Vec<Route> {
+    vec![
+        // This shows the host's own network configuration.
+        route!(list_interfaces, Administrator, Cluster),
+    ]
 }
 
 /// List the network interfaces of a node's host, with the service that manages each of them.

@@ -6,13 +6,12 @@ use holm_api as api;
 use holm_model::node::{Fence, Node};
 use holm_model::vm::{Availability, Vm};
 use holm_model::{self as model, NodeId, ResourceClass, State};
-use holm_raft::Load;
-use holm_raft::RaftStatus;
+use holm_raft::{Load, RaftStatus};
 use holm_sched::drain_outlook::{self, Left, Next, Outlook, may_run};
 
 use crate::agent::load;
 use crate::http::placement::convert::{host_reason, taint, thousandths};
-use crate::http::server::{Failure, Result, node_name, timestamp, vm_name};
+use crate::ops::{Failure, Result, node_name, timestamp, vm_name};
 
 pub fn hypervisor(facts: &model::node::HypervisorFacts) -> api::Hypervisor {
     api::Hypervisor { kind: facts.kind, version: facts.version.clone(), reason: facts.reason.clone() }

@@ -14,25 +14,27 @@ use holm_model::vm::{Availability, DEFAULT_STOP_TIMEOUT_S, Vm};
 use holm_model::{Command, State as Model, limits, node};
 use holm_sched::Policy;
 use holm_sched::drain_outlook::{Outlook, may_run};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use super::records::find;
 use crate::app::Shared;
 use crate::http::placement::dry_run::state_after;
 use crate::http::server::{
-    Answer, Basis, Change, Failure, MatchHeader, Named, NoBody, Query, Record, Result, Snapshot,
-    WriteHeaders, change, changed, perform, run_blocking, vm_name,
+    Answer, Change, MatchHeader, Named, NoBody, Query, Record, Route, WriteHeaders, change, changed, route,
 };
+use crate::ops::{Basis, Failure, Result, Snapshot, perform, run_blocking, vm_name};
 
 /// Number of VMs that a refusal names; more would hide the rest of the sentence.
 const NAMES_MAX: usize = 8;
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .routes(routes!(drain, show_drain, cancel_drain))
-        .routes(routes!(begin_maintenance, end_maintenance))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(drain, Administrator, Cluster),
+        route!(show_drain, Reader, Cluster),
+        route!(cancel_drain, Administrator, Cluster),
+        route!(begin_maintenance, Administrator, Cluster),
+        route!(end_maintenance, Administrator, Cluster),
+    ]
 }
 
 /// Empty a node: it is cordoned, failover VMs leave it, and pinned ones are stopped or kept. On a node that is being

@@ -8,25 +8,29 @@ use axum::http::StatusCode;
 use holm_api::{Code, Deleted, Effect, List, ListQuery, Node, PatchNode, ReadQuery, RemoveNodeQuery};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, NodeId, State as Model, command, limits, node};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use crate::app::Shared;
 use crate::http::placement::convert::to_taint;
-use crate::http::server::recovery::await_own_report;
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Failure, Keys, ListRequest, Listed, MatchHeader, Named, Project, Query,
-    Record, Result, ShowRequest, View, WriteHeaders, change,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Query, Record, Route,
+    ShowRequest, View, WriteHeaders, change, route,
 };
+use crate::ops::recovery::await_own_report;
+use crate::ops::{Failure, Project, Result};
 
 /// How long a removal waits for the node to lose its vote; `holm` waits five seconds for an answer.
 const LEAVING: Duration = Duration::from_secs(3);
 const STILL_VOTES: &str = "a removed node still votes, and a majority may need it: leave its machine on, start the nodes that \
                            are down, and repeat the removal on a member until this message is gone";
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(show, patch, remove))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(list, Reader, Cluster),
+        route!(show, Reader, Cluster),
+        route!(patch, Administrator, Cluster),
+        route!(remove, Administrator, Cluster),
+    ]
 }
 
 /// List nodes.

@@ -19,18 +19,17 @@ use holm_model::vm::{Availability, OnNoHost, Power, StopMode, TaskState, Vm, VmS
 use holm_model::{FlavorId, ImageId, NodeId, Resources, State as Model, Timestamp, VmId, limits};
 use holm_sched::candidates::Demand;
 use holm_sched::{Batch, Policy};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use self::question::{Of, Question};
 use super::convert;
 use super::explain::explanation_by;
 use crate::app::Shared;
-use crate::http::server::{Answer, Failure, Project, ProjectHeader, Result, Snapshot, run_blocking};
+use crate::http::server::{Answer, ProjectHeader, Route, route};
+use crate::ops::{Failure, Project, Result, Snapshot, run_blocking};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(list))
+pub fn routes() -> Vec<Route> {
+    vec![route!(list, Reader, Cluster)]
 }
 
 /// Say which nodes would take a VM now, by every enabled filter but those about its image.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use holm_api as api;
 use holm_model::{self as model, State, VmId};
 
-use crate::http::server::{Failure, Project, Result, node_name, timestamp};
+use crate::ops::{Failure, Project, Result, node_name, timestamp};
 
 pub fn host_reason(state: &State, reason: &model::vm::HostReason) -> api::vm::HostReason {
     api::vm::HostReason {

@@ -9,7 +9,7 @@ use holm_sched::reasons::Reasons;
 use super::explain::{explanation, none_fits};
 use super::{convert, n_plus_one, refusals};
 use crate::clock;
-use crate::http::server::{Failure, Project, Result, node_name, vm_name};
+use crate::ops::{Failure, Project, Result, node_name, vm_name};
 
 /// Explains the first VM on every node and, with several VMs, the placement of each: `ids` in the order of `names`.
 ///

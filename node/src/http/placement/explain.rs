@@ -9,17 +9,14 @@ use holm_model::vm::{Vm, VmStatus};
 use holm_model::{NodeId, State as Model, feasible};
 use holm_sched::explain::{Further, Verdict as Answered};
 use holm_sched::{Policy, ignored};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Failure, Named, Project, ProjectHeader, Query, Result, Snapshot, node_name, run_blocking,
-};
+use crate::http::server::{Answer, Named, ProjectHeader, Query, Route, route};
+use crate::ops::{Failure, Project, Result, Snapshot, node_name, run_blocking};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(explain))
+pub fn routes() -> Vec<Route> {
+    vec![route!(explain, Reader, Project)]
 }
 
 /// Explain a VM's placement, node by node.

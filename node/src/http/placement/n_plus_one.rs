@@ -13,23 +13,22 @@ use holm_sched::admissible_prefix::admissible_prefix;
 use holm_sched::admission::{admitted_at, brings_failover, is_judged, objections};
 use holm_sched::n_plus_one::Loss;
 use holm_sched::what_if::{Voters, hindrances_of_any_loss};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use crate::app::{App, Shared};
 use crate::clock;
-use crate::http::server::recovery::{await_own_report, refuse_second_run};
-use crate::http::server::{
-    Accepted, Answer, Basis, Failure, Intent, Project, Query, READ_TIMEOUT, Result, Snapshot, attempt,
-    node_name, run_blocking, vm_name,
+use crate::http::server::{Answer, Query, Route, route};
+use crate::ops::recovery::{await_own_report, refuse_second_run};
+use crate::ops::{
+    Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, attempt, node_name,
+    run_blocking, vm_name,
 };
 
 /// How often a judgement is repeated because other writes took room meanwhile.
 pub const TRIES: u32 = 16;
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(show))
+pub fn routes() -> Vec<Route> {
+    vec![route!(show, Reader, Cluster)]
 }
 
 /// Say whether the cluster could lose any one node and still hold its failover VMs.
@@ -113,7 +112,7 @@ pub async fn perform_admitted(
             refuse_second_run(state, &command).map(|()| command)
         };
         tries -= 1;
-        match attempt(&app.raft, intent, basis, admitted).await? {
+        match attempt(&app.raft, intent, basis, &admitted).await? {
             Ok(accepted) => return Ok((accepted, warnings)),
             Err(Reason::Unadmitted { .. }) if tries > 0 => {}
             Err(reason) => return Err(reason.into()),

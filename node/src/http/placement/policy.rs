@@ -8,7 +8,7 @@ use holm_model::reply::Kind;
 use holm_model::{self as model, ImageId, State};
 
 use super::convert::thousandths;
-use crate::http::server::{Failure, Result};
+use crate::ops::{Failure, Result};
 
 /// The policy in force. An isolated image is shown as `PROJECT/NAME`, which means this image in every project.
 pub fn shown_policy(state: &State) -> api::SchedulerPolicy {

@@ -12,23 +12,19 @@ use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode};
 use holm_model::{Command, NodeId, Reason, State as Model, VmId};
 use holm_sched::Policy;
 use holm_sched::rebalance::{Bounds, Move, Plan, under_way};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::n_plus_one::TRIES;
 use crate::app::Shared;
-use crate::http::server::{
-    Accepted, Answer, Basis, Change, Failure, Query, Result, Snapshot, WriteHeaders, attempt, node_name,
-    run_blocking, vm_name,
-};
+use crate::http::server::{Answer, Change, Query, Route, WriteHeaders, route};
+use crate::ops::{Accepted, Basis, Failure, Result, Snapshot, attempt, node_name, run_blocking, vm_name};
 
 /// Greatest number of moves in a plan.
 const MOVES_MAX: u32 = 100;
 /// Number of unmovable VMs that are named for each reason.
 const NAMES_MAX: usize = 10;
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(plan, start))
+pub fn routes() -> Vec<Route> {
+    vec![route!(plan, Reader, Cluster), route!(start, Administrator, Cluster)]
 }
 
 /// Plan moves for a better balance. Nothing changes.
@@ -70,7 +66,7 @@ async fn start(
             return Ok(Answer::read(&snapshot, Rebalance { applied, moves: Vec::new(), ..shown }));
         };
         tries -= 1;
-        match attempt(&app.raft, &intent, Basis::Local, |_| Ok(command.clone())).await? {
+        match attempt(&app.raft, &intent, Basis::Local, &|_| Ok(command.clone())).await? {
             Ok(accepted) => return begun(accepted, bounds).await,
             // Another write took room meanwhile: plan again.
             Err(Reason::Unadmitted { .. }) if tries > 0 => {}

@@ -6,18 +6,14 @@ use holm_api::{Code, ReadQuery, Replay};
 use holm_model::State as Model;
 use holm_model::vm::Decision;
 use holm_raft::HistoryError;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Failure, Named, Project, ProjectHeader, Query, READ_TIMEOUT, Result, Snapshot, node_name,
-    run_blocking,
-};
+use crate::http::server::{Answer, Named, ProjectHeader, Query, Route, route};
+use crate::ops::{Failure, Project, READ_TIMEOUT, Result, Snapshot, node_name, run_blocking};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(replay))
+pub fn routes() -> Vec<Route> {
+    vec![route!(replay, Reader, Project)]
 }
 
 /// Repeat the last decision about a VM, on the state on which it was made, and compare.

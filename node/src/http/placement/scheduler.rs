@@ -6,18 +6,19 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{ReadQuery, SchedulerPolicy, SetSchedulerPolicy};
 use holm_model::{Command, command, policy};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::n_plus_one;
 use super::policy::{isolate_by_id, shown_policy, to_policy};
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Basis, Change, Intent, MatchHeader, NoBody, Query, Result, Snapshot, WriteHeaders, perform,
-};
+use crate::http::server::{Answer, Change, MatchHeader, NoBody, Query, Route, WriteHeaders, route};
+use crate::ops::{Basis, Intent, Result, Snapshot, perform};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(show, set, reset))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(show, Reader, Cluster),
+        route!(set, Administrator, Cluster),
+        route!(reset, Administrator, Cluster),
+    ]
 }
 
 /// Show the scheduler's policy, and all known filters and weighers.

@@ -9,16 +9,15 @@ use holm_api::{Code, Move, Planned, ReadQuery, Stay, WhatIf};
 use holm_model::reply::Kind;
 use holm_model::{NodeId, State as Model};
 use holm_sched::what_if::{self, Voters};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use super::n_plus_one::voters;
 use crate::app::Shared;
-use crate::http::server::{Answer, Failure, Repeated, Result, Snapshot, node_name, run_blocking, vm_name};
+use crate::http::server::{Answer, Repeated, Route, route};
+use crate::ops::{Failure, Result, Snapshot, node_name, run_blocking, vm_name};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(ask))
+pub fn routes() -> Vec<Route> {
+    vec![route!(ask, Reader, Cluster)]
 }
 
 /// Show where the VMs of nodes would go if these were lost or drained.

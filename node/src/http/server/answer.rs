@@ -6,8 +6,7 @@ use holm_api::{Deleted, header as holm};
 use holm_model::Revision;
 use serde::Serialize;
 
-use super::read::Snapshot;
-use super::write::Accepted;
+use crate::ops::{Accepted, Snapshot};
 
 /// An answer with status 2xx, and the facts that its headers carry.
 pub struct Answer<T> {

@@ -1,5 +1,5 @@
-//! The caller of a request: name, role and project. The gate (`gate.rs`) puts a [`Caller`] into every request. Handlers take
-//! the visible projects and the actor of events from it.
+//! Identifies the [`Caller`] from the connection and the headers. The gate (`gate.rs`) puts the caller into every
+//! request.
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
@@ -7,28 +7,13 @@ use axum::http::{Extensions, HeaderMap, HeaderValue, header};
 use holm_api::{Code, header as holm};
 use holm_model::access::{Access, AccessMode, AccessRole};
 use holm_model::secret::Digest;
-use holm_model::{ClusterId, JoinTokenId, NodeId, State, Timestamp, limits};
+use holm_model::{NodeId, Timestamp, limits};
 
-use super::problem::{Failure, Result};
 use crate::listen::Origin;
+use crate::ops::{Caller, Failure, Result};
 
-/// The name of root, and of callers without a token while the cluster is open. No access token can have this name.
-const ROOT: &str = "admin";
-/// Beginnings of the names of cells and of joining ones, by which they are known within a request. No token has such a name.
-const CELL: &str = "cell/";
-const CELL_TOKEN: &str = "cell-token/";
 /// Beginning of every access token, by which leaked tokens can be searched for.
 pub const TOKEN_PREFIX: &str = "holm_";
-
-/// The sender of a request, and its rights.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Caller {
-    /// Name of the caller in events and in the audit log.
-    pub name: String,
-    pub role: AccessRole,
-    /// The only project that the caller has access to; none for all projects.
-    pub project: Option<String>,
-}
 
 /// The proof of identity that came with a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,16 +50,6 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
 }
 
 impl Caller {
-    /// The caller that may do everything.
-    pub fn root() -> Self {
-        Self { name: ROOT.to_owned(), role: AccessRole::Administrator, project: None }
-    }
-
-    /// The caller of a route that needs no credential.
-    pub fn anybody() -> Self {
-        Self { name: "anybody".to_owned(), role: AccessRole::Reader, project: None }
-    }
-
     /// The caller that the gate put into the request.
     ///
     /// # Errors
@@ -82,30 +57,6 @@ impl Caller {
     pub fn of(extensions: &Extensions) -> Result<Self> {
         let caller = extensions.get::<Self>().cloned();
         caller.ok_or_else(|| Failure::new(Code::Internal, "the request came in without a caller"))
-    }
-
-    /// The cell, or the cluster that is about to become one, whose secret came with a request. It may make the calls of cells only.
-    pub fn of_cell(credential: Credential, state: &State, now: Timestamp) -> Option<Self> {
-        let Credential::Token(secret) = credential else { return None };
-        let name = match state.cells.of_secret(secret) {
-            Some(cell) => format!("{CELL}{}", cell.id),
-            None => {
-                let mut tokens = state.access.join_tokens.values().filter(|token| token.for_cells);
-                let token = tokens.find(|token| token.secret == secret && token.expires_at > now)?;
-                format!("{CELL_TOKEN}{}", token.id)
-            }
-        };
-        Some(Self { name, role: AccessRole::Reader, project: None })
-    }
-
-    /// The cell that the caller is.
-    pub fn cell(&self) -> Option<ClusterId> {
-        self.name.strip_prefix(CELL)?.parse().ok()
-    }
-
-    /// The token for cells by which the caller wants to join.
-    pub fn cell_token(&self) -> Option<JoinTokenId> {
-        self.name.strip_prefix(CELL_TOKEN)?.parse().ok()
     }
 
     /// Finds the owner of the credential in `access`, in a cluster of `mode`. Returns none for an unknown token, which this replica may not have
@@ -125,10 +76,7 @@ impl Caller {
             Credential::None if *origin == Origin::Local || mode != AccessMode::Closed => {
                 Ok(Some(Self::root()))
             }
-            Credential::None => {
-                let failure = Failure::new(Code::Unauthenticated, "this cluster requires an access token");
-                Err(failure.field("Authorization").hint(GET_A_TOKEN))
-            }
+            Credential::None => Err(Self::unauthenticated("this cluster requires an access token")),
             Credential::Top => match headers.get(holm::CALLER) {
                 Some(caller) => Self::from_header(caller).map(Some),
                 None => Err(Failure::new(Code::InvalidHeader, "the top did not name the caller")),
@@ -145,32 +93,15 @@ impl Caller {
             {
                 Ok(Some(Self::root()))
             }
-            Credential::Token(secret) | Credential::Certificate(secret) => match access.token_of(secret) {
-                Some(token) if token.has_expired(now) => {
-                    let detail = format!("the access token `{}` has expired", token.name);
-                    Err(Failure::new(Code::Unauthenticated, detail).field("Authorization").hint(GET_A_TOKEN))
-                }
-                Some(token) => Ok(Some(Self {
-                    name: token.name.clone(),
-                    role: token.role,
-                    project: token.project.clone(),
-                })),
-                None => Ok(None),
-            },
+            Credential::Token(secret) | Credential::Certificate(secret) => {
+                Self::of_token(secret, access, now)
+            }
         }
-    }
-
-    /// The refusal of a token that the cluster does not know.
-    pub fn unknown() -> Failure {
-        let detail = "the cluster does not know this access token or certificate: it was deleted, or is another cluster's";
-        Failure::new(Code::Unauthenticated, detail).field("Authorization").hint(GET_A_TOKEN)
     }
 
     /// The value of the header [`holm::CALLER`], by which another node learns of the caller.
     pub fn to_header(&self) -> HeaderValue {
-        let project = self.project.as_deref().unwrap_or("*");
-        let text = format!("{} {project} {}", self.role.as_str(), self.name);
-        HeaderValue::from_str(&text).expect("names are letters, digits, `-`, `_`, `.` and `/`")
+        HeaderValue::from_str(&self.encode()).expect("names are letters, digits, `-`, `_`, `.` and `/`")
     }
 
     fn from_header(value: &HeaderValue) -> Result<Self> {
@@ -185,34 +116,6 @@ impl Caller {
         }
         Ok(Self { name: name.to_owned(), role, project })
     }
-
-    /// Checks that the caller has at least `role`; `what` is the subject of the refusal.
-    ///
-    /// # Errors
-    /// `forbidden`, with the command that creates a sufficient token.
-    pub fn require(&self, role: AccessRole, what: &str) -> Result<()> {
-        if self.role >= role {
-            return Ok(());
-        }
-        let (name, has, needs) = (&self.name, self.role.as_str(), role.as_str());
-        let detail = format!("{what} needs the role {needs}; `{name}` is {has}");
-        Err(Failure::new(Code::Forbidden, detail).hint(format!(
-            "an administrator makes another token: `holm access token create NAME --role {needs}`"
-        )))
-    }
-
-    /// Checks that the caller has access to all projects.
-    ///
-    /// # Errors
-    /// `forbidden`, when the caller has access to one project only.
-    pub fn require_all_projects(&self, what: &str) -> Result<()> {
-        let Some(project) = &self.project else { return Ok(()) };
-        let detail =
-            format!("{what} is about all projects; `{}` sees the project `{project}` only", self.name);
-        Err(Failure::new(Code::Forbidden, detail).hint(
-            "an administrator makes a token without `--project`: `holm access token create NAME --role ROLE`",
-        ))
-    }
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Caller {
@@ -222,9 +125,6 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
         Self::of(&parts.extensions)
     }
 }
-
-const GET_A_TOKEN: &str = "an administrator, or root on a node, runs `holm access token create NAME --role ROLE`; paste its \
-                           output into `holm login`";
 
 #[cfg(test)]
 mod tests {

@@ -4,9 +4,9 @@
 use axum::http::{HeaderMap, HeaderValue, header};
 use holm_api::Code;
 
-use super::problem::{Failure, Result};
 use crate::health::carriers;
 use crate::listen::Origin;
+use crate::ops::{Failure, Result};
 use crate::web_origin::OwnOrigins;
 
 /// Most characters of an `Origin` that a refusal and the audit log quote.

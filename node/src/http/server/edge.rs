@@ -12,8 +12,9 @@ use futures::FutureExt;
 use holm_api::{Code, header as holm};
 use uuid::Uuid;
 
-use super::problem::{Failure, render};
+use super::problem::render;
 use super::traffic::Traffic;
+use crate::ops::Failure;
 
 /// The id of a request, as in its answer, in the log and in the audit log.
 #[derive(Clone, Debug)]

@@ -3,6 +3,7 @@
 
 mod unique;
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
@@ -12,21 +13,16 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Uri, header};
 use futures::StreamExt;
 use holm_api::Code;
-use http_body_util::BodyExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::unique::Unique;
-use super::problem::{Failure, Result};
-use super::write::Intent;
+use crate::ops::{ByteStream, Failure, Intent, Result, discard};
 
 /// Largest JSON body.
 pub const JSON_MAX: usize = 256 * 1024;
 /// Time limit for a JSON body: a client that trickles one holds a connection that others need.
 const JSON_TIMEOUT: Duration = Duration::from_secs(30);
-/// Most bytes of a refused body that are read and dropped, so that the client reads the answer, not a reset.
-const DRAIN_MAX: usize = 16 * 1024 * 1024;
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The query, read as `T`.
 pub struct Query<T>(pub T);
@@ -99,9 +95,12 @@ fn bad_query(text: &str) -> Failure {
 /// The name or id of a record in the path.
 pub struct Named(pub String);
 
-/// Whether `name_or_id` is an id: no name looks like one, and an id can never come to mean another record.
-pub fn is_id(name_or_id: &str) -> bool {
-    uuid::Uuid::parse_str(name_or_id).is_ok() || name_or_id.parse::<u64>().is_ok()
+impl Deref for Named {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.0
+    }
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Named {
@@ -129,7 +128,7 @@ impl<T: DeserializeOwned + Serialize, S: Send + Sync> FromRequest<S> for Change<
         let body: T = json(&parts.headers, &bytes)?;
         // The canonical form of the body: the same request has the same digest, however it was spelt.
         let canonical = serde_json::to_vec(&body).expect("request types are plain data");
-        let intent = Intent::new(&parts, &canonical)?;
+        let intent = Intent::of(&parts, &canonical)?;
         Ok(Self { body, intent })
     }
 }
@@ -175,18 +174,13 @@ async fn read_whole(headers: &HeaderMap, body: Body) -> Result<Bytes> {
 }
 
 /// Reads a refused body to its end, within bounds.
-pub async fn drain(mut body: Body) {
-    let mut left = DRAIN_MAX;
-    let read = async {
-        while let Some(Ok(frame)) = body.frame().await {
-            let length = frame.data_ref().map_or(0, Bytes::len);
-            match left.checked_sub(length) {
-                Some(rest) => left = rest,
-                None => break,
-            }
-        }
-    };
-    let _ = tokio::time::timeout(DRAIN_TIMEOUT, read).await;
+pub async fn drain(body: Body) {
+    discard(byte_stream(body)).await;
+}
+
+/// A body in the form that operations take.
+pub fn byte_stream(body: Body) -> ByteStream {
+    body.into_data_stream().map(|chunk| chunk.map_err(std::io::Error::other)).boxed()
 }
 
 fn json<T: DeserializeOwned>(headers: &HeaderMap, bytes: &[u8]) -> Result<T> {

@@ -12,18 +12,18 @@ use holm_model::access::AccessRole;
 use holm_model::{State, Timestamp, limits};
 use holm_raft::Published;
 
-use super::caller::{Caller, Credential};
+use super::caller::Credential;
 use super::cross_site;
 use super::edge::RequestId;
 use super::extract::drain;
-use super::names::timestamp;
-use super::problem::{Failure, Result};
-use super::read::READ_TIMEOUT;
-use super::rights;
+use super::problem::{method_not_allowed, no_such_route};
+use super::rights::{Rights, Scope};
+use super::route::RightsTable;
 use super::session::Session;
 use crate::app::{App, REQUESTS_A_SECOND};
 use crate::audit::{Audit, Record};
 use crate::listen::Origin;
+use crate::ops::{Caller, Failure, READ_TIMEOUT, Result, timestamp};
 
 /// Time after the start of the daemon within which a leader normally sets the cluster's clock.
 const STARTING: Duration = Duration::from_secs(60);
@@ -31,31 +31,42 @@ const STARTING: Duration = Duration::from_secs(60);
 /// Wraps one request.
 pub async fn gate<F: Future<Output = Response>>(
     app: &App,
+    table: &RightsTable,
     mut request: Request,
     next: impl FnOnce(Request) -> F,
 ) -> Response {
     let Some(origin) = request.extensions().get::<Origin>().copied() else {
         return Failure::new(Code::Internal, "the request came in without its origin").into_response();
     };
-    let route = request.extensions().get::<MatchedPath>().map(|route| route.as_str().to_owned());
+    let matched = request.extensions().get::<MatchedPath>().cloned();
+    let route = matched.as_ref().map(MatchedPath::as_str);
+    let rights = route.and_then(|route| table.get(request.method(), route));
+    // A method that a public path does not have is refused without a credential too.
+    let is_public = rights
+        .or_else(|| table.get(&Method::GET, route?))
+        .is_some_and(|rights| rights.scope == Scope::Public);
     let credential = Credential::of(&origin, request.headers());
-    let is_write = route.as_deref().is_some_and(|route| changes_something(request.method(), route));
-    let caller = match route.as_deref() {
-        _ if is_too_fast(app, &origin) => {
-            let detail = format!("this node takes {REQUESTS_A_SECOND} requests a second from one address");
-            Err(Failure::new(Code::TooManyRequests, detail).hint("wait a second"))
-        }
-        _ if let Err(failure) = cross_site::check(&app.origins, &origin, request.headers(), is_write) => {
-            Err(failure)
-        }
-        Some(route) if rights::is_public(route) => Ok(Caller::anybody()),
-        _ => identify(app, credential, &origin, request.headers()).await,
+    let is_write = route.is_some() && changes_something(request.method(), rights);
+    let caller = if is_too_fast(app, &origin) {
+        let detail = format!("this node takes {REQUESTS_A_SECOND} requests a second from one address");
+        Err(Failure::new(Code::TooManyRequests, detail).hint("wait a second"))
+    } else if let Err(failure) = cross_site::check(&app.origins, &origin, request.headers(), is_write) {
+        Err(failure)
+    } else if is_public {
+        Ok(Caller::anonymous())
+    } else {
+        identify(app, credential, &origin, request.headers()).await
     };
     let (known, allowed) = match caller {
         Ok(caller) => {
-            // A path without a route gets its own refusal later, and so does a method that a public route does not have.
-            let guarded = route.as_deref().filter(|route| !rights::is_public(route));
-            let checked = guarded.map_or(Ok(()), |route| check(&caller, &request, route));
+            let checked = match rights {
+                Some(rights) => rights.check(&caller, request.method(), request.uri()),
+                // No handler runs without declared rights.
+                None if route.is_some() => {
+                    Err(method_not_allowed(request.method().as_str(), request.uri().path()))
+                }
+                None => Err(no_such_route(request.uri().path())),
+            };
             (Some(caller.clone()), checked.map(|()| caller))
         }
         Err(failure) => (None, Err(failure)),
@@ -95,9 +106,9 @@ fn is_too_fast(app: &App, origin: &Origin) -> bool {
 async fn identify(app: &App, credential: Credential, origin: &Origin, headers: &HeaderMap) -> Result<Caller> {
     // Not that of the state: a node that starts has applied nothing yet, and would let everybody in.
     let mode = app.raft.trust().mode();
-    let find = |state: &State, now| match Caller::of_cell(credential, state, now) {
-        Some(cell) => Ok(Some(cell)),
-        None => Caller::identify(credential, origin, headers, mode, &state.access, now),
+    let find = |state: &State, now| match credential {
+        Credential::Token(secret) if let Some(cell) = Caller::of_cell(secret, state, now) => Ok(Some(cell)),
+        _ => Caller::identify(credential, origin, headers, mode, &state.access, now),
     };
     let (published, now) = state_and_time(app, credential).await;
     if let Some(caller) = find(&published.state, now)? {
@@ -123,15 +134,10 @@ async fn state_and_time(app: &App, credential: Credential) -> (Arc<Published>, T
     (published, if has_expired { now.max(expiry.at) } else { now })
 }
 
-fn check(caller: &Caller, request: &Request, route: &str) -> Result<()> {
-    let uri = request.uri();
-    rights::check(caller, request.method(), route, uri.path(), uri.query().unwrap_or_default())
-}
-
 /// Whether the request can change something. Consoles and tunnels are opened by GET, and lead into a guest.
-fn changes_something(method: &Method, route: &str) -> bool {
+fn changes_something(method: &Method, rights: Option<Rights>) -> bool {
     !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS)
-        || (rights::role(method, route) == AccessRole::Operator)
+        || rights.is_some_and(|rights| rights.role == AccessRole::Operator)
 }
 
 /// A request that may have to be recorded. Its record is written when it is dropped, however the request ends.

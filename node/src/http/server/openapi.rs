@@ -3,23 +3,20 @@
 
 mod bounds;
 
-use std::sync::{Arc, LazyLock};
-
-use axum::Router;
-use axum::http::{StatusCode, header};
-use axum::response::IntoResponse;
-use axum::routing::get;
+use axum::http::StatusCode;
 use holm_api::Problem;
 use holm_api::problem::MEDIA_TYPE;
+use utoipa::openapi::path::Operation;
 use utoipa::openapi::{Content, OpenApi, Ref, RefOr, Response};
 use utoipa::{IntoParams, OpenApi as _};
 
-use crate::app::Shared;
+use super::Route;
+use super::rights::{Rights, Scope};
 
 /// Headers that every write takes.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]
-#[allow(dead_code)] // Only its description is used; `write::Intent` reads the headers.
+#[allow(dead_code)] // Only its description is used; `intent.rs` reads the headers.
 pub struct WriteHeaders {
     /// Makes the write happen once however often it is sent; 1 to 128 visible ASCII characters. It is remembered,
     /// with the answer, for the last 16,384 changes of the cluster. A client that may send it again later than that
@@ -43,7 +40,7 @@ pub struct WriteHeaders {
 /// The header of everything that belongs to projects.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]
-#[allow(dead_code)] // As above; `project::Project` reads it.
+#[allow(dead_code)] // As above; `project.rs` reads it.
 pub struct ProjectHeader {
     /// The project by name; `default` if not given. Names are looked up in this project, and lists show its records.
     #[param(rename = "Holm-Project", required = false, max_length = 63)]
@@ -67,48 +64,58 @@ pub struct MatchHeader {
 )]
 struct Base;
 
-/// The document without its operations: title, description and the schema of problems.
-pub fn base() -> OpenApi {
-    Base::openapi()
+/// The document of the routes that have a description.
+pub fn document(routes: &[Route]) -> OpenApi {
+    let (mut document, mut schemas) = (Base::openapi(), Vec::new());
+    for route in routes {
+        let Some(describe) = route.describe else { continue };
+        let (methods, mut operation) = describe(&mut schemas);
+        complete(&mut operation);
+        add_rights(&mut operation, route.rights);
+        document.paths.add_path_operation(&route.path, methods, operation);
+    }
+    document.components.get_or_insert_default().schemas.extend(schemas);
+    bounds::describe(&mut document);
+    document
 }
 
 /// Adds the parts that all operations share.
-pub fn complete(mut document: OpenApi) -> OpenApi {
-    bounds::describe(&mut document);
-    for item in document.paths.paths.values_mut() {
-        let operations = [&mut item.get, &mut item.post, &mut item.put, &mut item.patch, &mut item.delete];
-        for operation in operations.into_iter().flatten() {
-            // Handlers are named within their module; ids must be unique in the document.
-            let resource = operation.tags.iter().flatten().next().cloned().unwrap_or_default();
-            operation.operation_id = operation.operation_id.take().map(|id| format!("{resource}_{id}"));
-            for (status, response) in &mut operation.responses.responses {
-                if let RefOr::T(response) = response
-                    && response.description.is_empty()
-                {
-                    response.description = reason(status).to_owned();
-                }
-            }
-            let mut problem = Response::new("The request failed");
-            let content = Content::new(Some(Ref::from_schema_name("Problem")));
-            problem.content.insert(MEDIA_TYPE.to_owned(), RefOr::T(content));
-            operation.responses.responses.insert("default".to_owned(), RefOr::T(problem));
+fn complete(operation: &mut Operation) {
+    // Handlers are named within their module; ids must be unique in the document.
+    let resource = operation.tags.iter().flatten().next().cloned().unwrap_or_default();
+    operation.operation_id = operation.operation_id.take().map(|id| format!("{resource}_{id}"));
+    for (status, response) in &mut operation.responses.responses {
+        if let RefOr::T(response) = response
+            && response.description.is_empty()
+        {
+            response.description = reason(status).to_owned();
         }
     }
-    document
+    let mut problem = Response::new("The request failed");
+    let content = Content::new(Some(Ref::from_schema_name("Problem")));
+    problem.content.insert(MEDIA_TYPE.to_owned(), RefOr::T(content));
+    operation.responses.responses.insert("default".to_owned(), RefOr::T(problem));
+}
+
+/// States the rights in the description, and in `x-holm-role` and `x-holm-scope` for programs.
+fn add_rights(operation: &mut Operation, rights: Rights) {
+    let role = rights.role.as_str();
+    let sentence = match rights.scope {
+        Scope::Public => "Requires no credential.".to_owned(),
+        Scope::Project => format!("Requires the {role} role."),
+        Scope::NamedProject => format!("Requires the {role} role and access to the project in the path."),
+        Scope::Cluster => format!("Requires the {role} role and access to all projects."),
+    };
+    operation.description = Some(match operation.description.take() {
+        Some(description) => format!("{description}\n\n{sentence}"),
+        None => sentence,
+    });
+    let extensions = operation.extensions.get_or_insert_default();
+    extensions.insert("x-holm-role".to_owned(), role.into());
+    extensions.insert("x-holm-scope".to_owned(), rights.scope.as_str().into());
 }
 
 fn reason(status: &str) -> &'static str {
     let status = status.parse().ok().and_then(|status| StatusCode::from_u16(status).ok());
     status.and_then(|status| status.canonical_reason()).unwrap_or("The answer")
-}
-
-/// The route that serves the document. Few clients ask for it, so it is made for the first of them.
-pub fn route(document: fn() -> OpenApi) -> Router<Shared> {
-    let write = move || document().to_pretty_json().expect("the document is plain data");
-    let json = Arc::new(LazyLock::new(write));
-    let serve = move || {
-        let json = json.as_str().to_owned();
-        async move { ([(header::CONTENT_TYPE, "application/json")], json).into_response() }
-    };
-    Router::new().route("/openapi.json", get(serve))
 }

@@ -9,8 +9,8 @@ use holm_api::list::{DEFAULT_LIMIT, MAX_LIMIT};
 use holm_api::{Code, List};
 use holm_model::Revision;
 
-use super::problem::{Failure, Result};
 use super::record::Keys;
+use crate::ops::{Failure, Result};
 
 /// The part of a list that a request asks for.
 pub struct Page<K> {

@@ -16,10 +16,9 @@ use hyper::client::conn::http1;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
-use super::caller::Caller;
-use super::problem::{Failure, Result};
 use super::session::Session;
 use crate::app::App;
+use crate::ops::{Caller, Failure, Result};
 use crate::peer::connect;
 
 /// Time limit for connecting to the other node.

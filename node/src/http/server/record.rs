@@ -19,11 +19,8 @@ use serde::de::DeserializeOwned;
 use super::answer::Answer;
 use super::extract::{Change, Named, NoBody, Query};
 use super::page::Page;
-use super::problem::{Failure, Result};
-use super::project::Project;
-use super::read::Snapshot;
-use super::write::{Accepted, Basis, Intent, perform};
 use crate::app::{App, Shared};
+use crate::ops::{Accepted, Basis, Failure, Intent, Project, Result, Snapshot, perform};
 
 /// The data that answers are made from.
 pub struct View<'a> {

@@ -8,8 +8,8 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::framing::{self, GuestError};
-use super::problem::{Failure, Result};
 use super::session::Session;
+use crate::ops::{Failure, Result};
 
 /// Refuses a request that does not ask for `protocol`; `command` is the CLI's command for it, which the hint names.
 pub fn require(headers: &HeaderMap, protocol: &'static str, command: &str) -> Result<()> {

@@ -18,15 +18,15 @@ use holm_vmm::disk_snapshot::{self, Error, Progress, Snapshot};
 use holm_vmm::hypervisor;
 use holm_vmm::packed_disk::Packer;
 use tokio::sync::mpsc;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
-use super::console::{Place, place};
-use super::disk::disk_bytes;
 use super::recipe::recipe;
 use crate::app::{Shared, chain};
 use crate::http::server::proxy::forward;
-use crate::http::server::{Failure, Named, Project, ProjectHeader, Query, READ_TIMEOUT, Result};
+use crate::http::server::{Named, ProjectHeader, Query, Route, route};
+use crate::ops::vms::disk::disk_bytes;
+use crate::ops::vms::location::{Place, place};
+use crate::ops::vms::restore::check_is_finished;
+use crate::ops::{Failure, Project, READ_TIMEOUT, Result};
 
 const MAX_PAUSE_S: u32 = 60;
 const MAX_PAUSE_S_MOST: u32 = 3600;
@@ -35,8 +35,11 @@ const TELL: Duration = Duration::from_secs(1);
 /// Parts that wait for the client: a few MiB.
 const PARTS: usize = 4;
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(backup))
+pub fn routes() -> Vec<Route> {
+    vec![
+        // A backup contains the guest's data.
+        route!(backup, Operator, Project),
+    ]
 }
 
 /// The VM's record and its disk as of one moment, for `holm vm backup`: parts of one byte for the kind, four for the length, and
@@ -74,7 +77,7 @@ async fn backup(
             let detail = format!("VM `{name}` is no longer on this node");
             return Err(Failure::new(Code::WrongState, detail).hint("try again"));
         };
-        super::restore::check_is_finished(record)?;
+        check_is_finished(record)?;
         let image = state.images.get(&record.spec.image);
         if image.is_some_and(|image| image.kind == ImageKind::Qcow2Disk && image.disk.is_none()) {
             let detail = format!("the disk of VM `{name}` is a qcow2 file, as the first release made them");

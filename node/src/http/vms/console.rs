@@ -8,55 +8,27 @@ use axum::response::{IntoResponse, Response};
 use futures::{Stream, StreamExt, stream};
 use holm_api::header::CONSOLE_PROTOCOL;
 use holm_api::{Code, LogQuery};
-use holm_model::node::Node;
-use holm_model::{State as Model, VmId};
 use holm_vmm::hypervisor;
 use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
-use crate::app::{App, Shared};
+use crate::app::Shared;
 use crate::http::server::framing::{self, GuestError};
 use crate::http::server::proxy::forward;
-use crate::http::server::{Failure, Named, Project, ProjectHeader, Query, READ_TIMEOUT, Result, upgrade};
+use crate::http::server::{Named, ProjectHeader, Query, Route, route, upgrade};
+use crate::ops::vms::location::{Place, place};
+use crate::ops::{Failure, Project, Result};
 
 /// Number of bytes of a log that are shown unless the client asks for more.
 const LOG_BYTES: u64 = 64 * 1024;
 const LOG_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(log)).routes(routes!(console))
-}
-
-/// The node that holds a VM.
-pub enum Place {
-    Here(VmId),
-    There(Box<Node>),
-}
-
-/// Finds the VM's node, in this node's own state if that has it.
-pub async fn place(app: &App, project: &Project, name: &str) -> Result<Place> {
-    let local = app.raft.state();
-    if project.find_vm(&local.state, name).is_ok_and(|vm| vm.claim.is_some()) {
-        return placed(app, &local.state, project, name);
-    }
-    placed(app, &app.raft.read(READ_TIMEOUT).await?.state, project, name)
-}
-
-fn placed(app: &App, state: &Model, project: &Project, name: &str) -> Result<Place> {
-    let vm = project.find_vm(state, name)?;
-    let Some(claim) = &vm.claim else {
-        return Err(Failure::new(Code::WrongState, format!("VM `{}` is on no node", vm.name))
-            .hint(format!("`holm vm explain {}` says why", vm.name)));
-    };
-    if claim.node == app.raft.node_id() {
-        return Ok(Place::Here(vm.id));
-    }
-    match state.nodes.get(&claim.node) {
-        Some(node) => Ok(Place::There(Box::new(node.clone()))),
-        None => Err(Failure::new(Code::Internal, format!("VM `{}` is on a node that was removed", vm.name))),
-    }
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(log, Reader, Project),
+        // The console leads into the guest.
+        route!(console, Operator, Project),
+    ]
 }
 
 /// The last output of the guest, as raw bytes.

@@ -6,12 +6,13 @@ use holm_model::vm::{ObservedState, TaskState, Vm, VmPolicies, VmStatus, WantPow
 use holm_model::{self as model, State};
 use holm_sched::controllers::overdue;
 
-use super::restore::{shown_origin, shown_restore};
+use super::restore::shown_restore;
 use crate::http::networks::ports;
 use crate::http::nodes::convert::hypervisor;
 use crate::http::placement::convert::{amounts, decision, host_reason, scheduling};
-use crate::http::server::{Project, node_name, timestamp};
 use crate::http::volumes::volume_names;
+use crate::ops::vms::restore::shown_origin;
+use crate::ops::{Project, node_name, timestamp};
 
 /// Shows `vm` to a caller who asks about `project`.
 pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {

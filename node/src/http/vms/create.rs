@@ -6,10 +6,10 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use holm_api::{CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
 use holm_model::access::AccessRole;
-use holm_model::command::NewGuest;
+use holm_model::command::{self, NewGuest};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::scheduling::Scheduling;
-use holm_model::{Command, Reason, State as Model, VmId, command, limits, names};
+use holm_model::{Command, Reason, State as Model, VmId, limits, names};
 use holm_sched::ignored;
 use uuid::Uuid;
 
@@ -19,17 +19,22 @@ use crate::app::Shared;
 use crate::http::placement::convert::{to_requirement, to_toleration};
 use crate::http::placement::refusals::{none_created, refused_vm};
 use crate::http::placement::{dry_run, n_plus_one};
-use crate::http::server::{
-    Accepted, Answer, Basis, Change, Failure, Intent, Project, Query, READ_TIMEOUT, Result, Snapshot,
-    WriteHeaders, checked_name, perform, run_blocking,
+use crate::http::server::{Answer, Change, Query, Route, WriteHeaders, route};
+use crate::ops::{
+    Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, checked_name, perform,
+    run_blocking,
 };
+
+pub fn routes() -> Vec<Route> {
+    vec![route!(create, Operator, Project)]
+}
 
 /// Create a VM, or `count` of them. The answer comes once the records are durable; the VMs are then in BUILD.
 /// With `dry_run`, nothing is created and the answer explains the request on every node.
 #[utoipa::path(post, path = "/v1/vms", tag = "vms", params(CreateVmQuery, WriteHeaders),
     request_body = CreateVm,
     responses((status = 202, body = Created), (status = 200, body = Explanation)))]
-pub async fn create(
+async fn create(
     State(app): State<Shared>,
     Query(query): Query<CreateVmQuery>,
     change: Change<CreateVm>,

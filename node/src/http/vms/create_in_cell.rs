@@ -9,7 +9,7 @@ use holm_model::reply::Kind;
 use holm_model::{ClusterId, Command, State, VmId};
 
 use super::{guest, publish};
-use crate::http::server::{Failure, Project, Result};
+use crate::ops::{Failure, Project, Result};
 
 /// Where a VM is to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

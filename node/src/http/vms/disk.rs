@@ -12,21 +12,20 @@ use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
 use holm_api::{Code, header as holm};
 use holm_model::command::{CloseRestore, FinishRestore};
-use holm_model::image::Image;
-use holm_model::vm::{UNKNOWN_DIGEST, Vm, VmStatus, WantPower};
-use holm_model::{Actor, Command, Epoch, Proposal, Reply, Revision, State, VmId, secret};
+use holm_model::vm::{UNKNOWN_DIGEST, VmStatus, WantPower};
+use holm_model::{Actor, Command, Epoch, Proposal, Reply, Revision, VmId, secret};
 use holm_vmm::packed_disk::{self, Unpacked};
 use holm_vmm::{disk, hypervisor};
 use sha2::{Digest, Sha256};
 use tokio::sync::mpsc;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
-use super::console::{Place, place};
 use crate::app::{App, Shared, chain};
 use crate::http::server::extract::drain;
 use crate::http::server::proxy::forward_upload;
-use crate::http::server::{Caller, Failure, Named, Project, ProjectHeader, READ_TIMEOUT, Result};
+use crate::http::server::{Named, ProjectHeader, Route, route};
+use crate::ops::vms::disk::disk_bytes;
+use crate::ops::vms::location::{Place, place};
+use crate::ops::{Caller, Failure, Project, READ_TIMEOUT, Result};
 
 /// Chunks of the body that wait to be unpacked.
 const CHUNKS: usize = 64;
@@ -35,8 +34,8 @@ const IDLE: Duration = Duration::from_secs(60);
 /// Time limit for recording the state of a restore.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(put))
+pub fn routes() -> Vec<Route> {
+    vec![route!(put, Operator, Project)]
 }
 
 /// Replace the root disk of a VM that is off, for `holm vm restore`: the body is a raw disk, packed with zstd.
@@ -181,12 +180,6 @@ async fn target(app: &App, vm: VmId, digest: &str) -> Result<Target> {
         awaited: awaited.map(|restore| restore.began),
         has_ready_restore: awaited.is_none() && record.restore.is_some(),
     })
-}
-
-/// Size of the VM's root disk; 0 if it has none.
-pub fn disk_bytes(state: &State, vm: &Vm) -> u64 {
-    let of_image = state.images.get(&vm.spec.image).map_or(0, Image::disk_bytes);
-    (vm.spec.size.disk_gib << 30).max(of_image)
 }
 
 /// Unpacks `body` at `path`, and returns the SHA-256 of what came.

@@ -5,18 +5,22 @@ use holm_api::{CreateFlavor, Deleted, Flavor, List, ListQuery, ReadQuery};
 use holm_model::flavor::{self, Size};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, FlavorId, State as Model, command, limits};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Project, Record, Result,
-    ShowRequest, View, WriteHeaders, checked_name, created, perform, timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, ShowRequest, View,
+    WriteHeaders, created, route,
 };
+use crate::ops::{Basis, Project, Result, checked_name, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(create, Administrator, Project),
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
+        route!(delete, Administrator, Project),
+    ]
 }
 
 /// Create a flavor.

@@ -13,7 +13,8 @@ use holm_model::{State as Model, vm};
 
 use super::{publish, ssh_key};
 use crate::http::networks::read_ip;
-use crate::http::server::{Failure, Result};
+use crate::ops::vms::restore::to_request;
+use crate::ops::{Failure, Result};
 
 /// The sizes that the request gives in addition to the flavor, or without one; none if the flavor gives all.
 pub fn size(body: &CreateVm, flavor: Option<&Flavor>, image: &Image) -> Result<Option<Size>> {
@@ -70,7 +71,7 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     let user_data =
         user_data.map_err(|refusal| Failure::invalid("user_data", refusal))?.map(|read| read.text);
     let seed = GuestSeed { ssh_keys, user_data };
-    let restore = body.restore.as_ref().map(|restore| Box::new(super::restore::to_request(restore)));
+    let restore = body.restore.as_ref().map(|restore| Box::new(to_request(restore)));
     Ok(NewGuest { ports, seed: Some(seed).filter(|seed| !seed.is_empty()), off: body.off, restore })
 }
 

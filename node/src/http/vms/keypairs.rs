@@ -7,18 +7,22 @@ use axum::extract::State;
 use holm_api::{CreateKeypair, Deleted, Keypair, List, ProjectListQuery, ReadQuery};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, State as Model, command, guest};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::ssh_key;
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Project, ProjectHeader,
-    Record, Result, ShowRequest, View, WriteHeaders, checked_name, created, perform, timestamp,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, ProjectHeader, Record, Route,
+    ShowRequest, View, WriteHeaders, created, route,
 };
+use crate::ops::{Basis, Project, Result, checked_name, perform, timestamp};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(create, list)).routes(routes!(show, delete))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(create, Operator, Project),
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
+        route!(delete, Operator, Project),
+    ]
 }
 
 /// Create a key pair, of which only the public half is sent.

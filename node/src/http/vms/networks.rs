@@ -7,20 +7,17 @@ use holm_model::command::{NewPort, SetVmPorts};
 use holm_model::port::{Port, Publish};
 use holm_model::{Command, State as Model, vm};
 use parking_lot::Mutex;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::{guest, publish};
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Basis, Change, Failure, Intent, MatchHeader, Named, Result, WriteHeaders, changed, perform,
-};
+use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, changed, route};
+use crate::ops::{Basis, Failure, Intent, Result, perform};
 
 /// How often a change is computed again because another request changed the VM first.
 const TRIES: usize = 128;
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(set_networks, patch_networks))
+pub fn routes() -> Vec<Route> {
+    vec![route!(set_networks, Operator, Project), route!(patch_networks, Operator, Project)]
 }
 
 /// Connect a VM that is off to other networks, or replace the published ports of any VM. `closed_ports` in the answer

@@ -4,9 +4,9 @@ use holm_api::PatchVmNetworks;
 use holm_model::access::AccessRole;
 use holm_model::port::{Protocol, Publish};
 use holm_model::{State, limits};
-use holm_net::perform::TUNNEL_PORT;
 
-use crate::http::server::{Caller, Failure, Result};
+use crate::ops::{Caller, Failure, Result};
+use crate::reserved_ports::{parse, standard_use};
 
 /// Checks that the caller may use `allow_reserved_ports`, if the request sets it.
 pub fn check_override(caller: &Caller, allow_reserved_ports: bool) -> Result<()> {
@@ -16,18 +16,6 @@ pub fn check_override(caller: &Caller, allow_reserved_ports: bool) -> Result<()>
         }
         false => Ok(()),
     }
-}
-
-/// The purpose of a port that is reserved in every cluster.
-fn standard_use(port: &Publish) -> Option<String> {
-    let purpose = match port.key() {
-        (Protocol::Tcp, 22) => "SSH",
-        (Protocol::Tcp, 7460) => "Holm's REST API",
-        (Protocol::Tcp, 7461) => "traffic between nodes",
-        (Protocol::Udp, TUNNEL_PORT) => "the tunnels between nodes",
-        _ => return None,
-    };
-    Some(purpose.to_owned())
 }
 
 /// The purpose of a port that a node of this cluster is configured to use.
@@ -64,11 +52,6 @@ pub fn refuse_reserved<'a>(state: &State, ports: impl IntoIterator<Item = &'a Pu
 /// checks those.
 pub fn refuse_standard(ports: &[String]) -> Result<()> {
     refuse(&read_all("publish", ports)?, standard_use)
-}
-
-/// Whether a published port, such as `22:22`, uses a port of the nodes that every cluster reserves.
-pub fn is_reserved_everywhere(port: &str) -> bool {
-    refuse_standard(&[port.to_owned()]).is_err()
 }
 
 /// Refuses the ports that only this cluster reserves. A VM that moves here was already allowed to publish the others.
@@ -114,22 +97,12 @@ pub fn read_all(field: &str, texts: &[String]) -> Result<Vec<Publish>> {
     texts.iter().map(|text| read(field, text)).collect()
 }
 
-/// Reads a published port: `8080:80`, `5353:53/udp`, or `80` for the same port on both sides.
 fn read(field: &str, text: &str) -> Result<Publish> {
-    let refuse = || {
+    parse(text).ok_or_else(|| {
         let message =
             format!("{text:?} is not a pair of ports: write it as 8080:80, the node's first, or 5353:53/udp");
         Failure::invalid(field, message)
-    };
-    let (ports, protocol) = match text.trim().rsplit_once('/') {
-        None => (text.trim(), Protocol::Tcp),
-        Some((ports, protocol)) if protocol.eq_ignore_ascii_case("tcp") => (ports, Protocol::Tcp),
-        Some((ports, protocol)) if protocol.eq_ignore_ascii_case("udp") => (ports, Protocol::Udp),
-        Some(_) => return Err(refuse()),
-    };
-    let (node, guest) = ports.split_once(':').unwrap_or((ports, ports));
-    let number = |text: &str| text.trim().parse::<u16>().ok().filter(|port| *port > 0).ok_or_else(refuse);
-    Ok(Publish { protocol, node_port: number(node)?, guest_port: number(guest)? })
+    })
 }
 
 #[cfg(test)]

@@ -8,26 +8,26 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::vm::{self, DEFAULT_STOP_TIMEOUT_S, StopMode, VmStatus, WantPower};
 use holm_model::{Command, State as Model, VmId, command, limits};
 use holm_sched::{Policy, advise};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use crate::app::Shared;
-use crate::http::placement::convert::{self as placement};
+use crate::http::placement::convert as placement;
 use crate::http::placement::n_plus_one::perform_admitted;
 use crate::http::server::{
-    Answer, Basis, Change, DeleteRequest, Failure, Intent, Keys, ListRequest, Listed, MatchHeader, Named,
-    NoBody, Project, ProjectHeader, Query, Record, Result, Snapshot, View, WriteHeaders, changed, find,
-    run_blocking,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, ProjectHeader,
+    Query, Record, Route, View, WriteHeaders, changed, find, route,
 };
+use crate::ops::{Basis, Failure, Intent, Project, Result, Snapshot, run_blocking};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new()
-        .routes(routes!(super::create::create, list))
-        .routes(routes!(show, super::recovery::patch, delete))
-        .routes(routes!(start))
-        .routes(routes!(stop))
-        .routes(routes!(reboot))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
+        route!(delete, Operator, Project),
+        route!(start, Operator, Project),
+        route!(stop, Operator, Project),
+        route!(reboot, Operator, Project),
+    ]
 }
 
 /// List VMs, oldest first.

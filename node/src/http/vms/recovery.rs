@@ -6,18 +6,21 @@ use axum::http::StatusCode;
 use holm_api::{Code, EvacuateVm, PatchVm, Vm};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, State as Model, VmId, command};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::convert;
 use crate::app::Shared;
 use crate::http::placement::n_plus_one::perform_admitted;
 use crate::http::server::{
-    Answer, Basis, Change, Failure, Intent, MatchHeader, Named, NoBody, Result, WriteHeaders, changed, find,
+    Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, find, route,
 };
+use crate::ops::{Basis, Failure, Intent, Result};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(evacuate)).routes(routes!(reset_state))
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(patch, Operator, Project),
+        route!(evacuate, Operator, Project),
+        route!(reset_state, Operator, Project),
+    ]
 }
 
 /// Change how a VM is kept running. `pinned` holds at once, `failover` as soon as its node has bound the VM to its
@@ -26,7 +29,7 @@ pub fn routes() -> OpenApiRouter<Shared> {
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchVm,
     responses((status = 200, body = Vm)))]
-pub async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) -> Result<Answer<Vm>> {
+async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
     if body == PatchVm::default() {
         return Err(Failure::new(Code::MissingField, "the request names no field to change")

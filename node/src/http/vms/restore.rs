@@ -2,21 +2,20 @@
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::restore::{self as api, CloseRestoreQuery};
-use holm_api::{BeginRestore, Code, Vm};
+use holm_api::restore::CloseRestoreQuery;
+use holm_api::{BeginRestore, Vm, restore as api};
 use holm_model::reply::Kind;
-use holm_model::{Command, VmId, command, vm};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
+use holm_model::{Command, command, vm};
 
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Basis, Change, Failure, MatchHeader, Named, NoBody, Query, Result, WriteHeaders, changed, find,
-    perform,
+    Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, changed, find, route,
 };
+use crate::ops::vms::restore::to_request;
+use crate::ops::{Basis, Result, perform};
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(begin_restore, close_restore))
+pub fn routes() -> Vec<Route> {
+    vec![route!(begin_restore, Operator, Project), route!(close_restore, Operator, Project)]
 }
 
 /// Begin to restore the disk of a VM that is off. The VM cannot be started until `PUT /v1/vms/{vm}/disk` has stored that disk.
@@ -58,34 +57,6 @@ async fn close_restore(
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
-/// Refuses to copy a VM whose restore is unfinished, because the copy would lack its data.
-///
-/// # Errors
-/// `wrong_state`, with the next step.
-pub fn check_is_finished(vm: &vm::Vm) -> Result<()> {
-    let Some(advice) = vm.restore_advice() else { return Ok(()) };
-    Err(Failure::new(Code::WrongState, format!("the restore of VM `{}` is unfinished", vm.name)).hint(advice))
-}
-
-pub fn to_request(body: &BeginRestore) -> vm::RestoreRequest {
-    let predecessor = |predecessor: &api::Predecessor| vm::Predecessor {
-        vm: VmId(predecessor.vm),
-        cluster: predecessor.cluster.clone(),
-        taken_at: predecessor.taken_at.as_ref().map(ToString::to_string),
-    };
-    vm::RestoreRequest {
-        source: VmId(body.source),
-        taken_at: body.taken_at.to_string(),
-        place: body.place.clone(),
-        disk_sha256: body.disk_sha256.as_deref().map(str::to_ascii_lowercase),
-        origin: vm::Origin {
-            instance_id: body.origin.instance_id.map(VmId),
-            skips_user_data: body.origin.skips_user_data,
-            predecessors: body.origin.predecessors.iter().map(predecessor).collect(),
-        },
-    }
-}
-
 pub fn shown_restore(vm: &vm::Vm) -> Option<api::Restore> {
     let restore = vm.restore.as_deref()?;
     // The record does not contain the options of the interrupted command.
@@ -101,19 +72,5 @@ pub fn shown_restore(vm: &vm::Vm) -> Option<api::Restore> {
         created_vm: restore.created_vm,
         awaits_disk: vm.awaited_restore().is_some(),
         next_step: vm.restore_advice().map(|advice| advice + off),
-    })
-}
-
-pub fn shown_origin(vm: &vm::Vm) -> Option<api::Origin> {
-    let origin = vm.origin.as_deref()?;
-    let predecessor = |predecessor: &vm::Predecessor| api::Predecessor {
-        vm: predecessor.vm.0,
-        cluster: predecessor.cluster.clone(),
-        taken_at: predecessor.taken_at.clone().map(holm_api::Timestamp),
-    };
-    Some(api::Origin {
-        instance_id: origin.instance_id.map(|id| id.0),
-        skips_user_data: origin.skips_user_data,
-        predecessors: origin.predecessors.iter().map(predecessor).collect(),
     })
 }

@@ -1,8 +1,8 @@
 //! Reads the public SSH keys of a request.
 
-pub use holm_api::ssh_key::fingerprint;
+use crate::ops::{Failure, Result};
 
-use crate::http::server::{Failure, Result};
+pub use holm_api::ssh_key::fingerprint;
 
 /// The key on one line, as `authorized_keys` takes it.
 ///

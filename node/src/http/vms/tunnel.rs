@@ -13,20 +13,22 @@ use holm_model::network::NetworkKind;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{State as Model, VmId};
 use tokio::net::{TcpSocket, TcpStream};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
-use super::console::{Place, place};
 use crate::app::{App, Shared};
 use crate::http::server::framing::GuestError;
 use crate::http::server::proxy::forward;
-use crate::http::server::{Failure, Named, Project, ProjectHeader, Query, Result, upgrade};
+use crate::http::server::{Named, ProjectHeader, Query, Route, route, upgrade};
+use crate::ops::vms::location::{Place, place};
+use crate::ops::{Failure, Project, Result};
 
 /// A guest of this node answers within milliseconds; a guest that is silent for so long is off, or drops packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub fn routes() -> OpenApiRouter<Shared> {
-    OpenApiRouter::new().routes(routes!(tunnel))
+pub fn routes() -> Vec<Route> {
+    vec![
+        // The tunnel leads into the guest.
+        route!(tunnel, Operator, Project),
+    ]
 }
 
 /// A TCP port of the guest: upgrades the connection to `holm-tunnel`, then raw bytes both ways. `guest_unreachable`

@@ -12,7 +12,8 @@ use holm_model::reply::Kind;
 use holm_model::{Reason, ResourceClass, Resources, State as Model};
 use holm_sched::candidates::Demand;
 
-use crate::http::server::{Failure, Repeated, Result, checked_limit};
+use crate::http::server::{Repeated, checked_limit};
+use crate::ops::{Failure, Result};
 
 const REQUIRED: &str = "required";
 const MEMBER_OF: &str = "member_of";

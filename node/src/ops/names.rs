@@ -1,4 +1,4 @@
-//! Spells times, nodes and VMs as answers show them.
+//! Times, nodes and VMs in the form that users see.
 
 use std::time::{Duration, UNIX_EPOCH};
 

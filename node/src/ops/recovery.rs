@@ -6,7 +6,7 @@ use holm_api::Code;
 use holm_model::vm::{VmStatus, WantPower};
 use holm_model::{Command, State};
 
-use super::problem::{Failure, Result};
+use super::{Failure, Result};
 use crate::app::App;
 
 /// Longest wait for this node's first report. `holm` waits five seconds for an answer.

@@ -1,0 +1,5 @@
+//! Operations on VMs.
+
+pub mod disk;
+pub mod location;
+pub mod restore;
