@@ -36,7 +36,7 @@ const NAMED: usize = 10;
 /// The result of a checker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "verdict", content = "because", rename_all = "kebab-case")]
-pub enum Finding {
+pub enum CheckResult {
     Valid,
     /// The rule was broken: each violation, with the operations that show it.
     Invalid(Vec<String>),
@@ -49,7 +49,7 @@ pub enum Finding {
 pub struct Verdict {
     pub checker: &'static str,
     #[serde(flatten)]
-    pub finding: Finding,
+    pub finding: CheckResult,
     /// Number of operations, events or records that were judged.
     pub figures: String,
 }
@@ -58,13 +58,13 @@ impl Verdict {
     /// Valid when there are no violations.
     pub fn of(checker: &'static str, violations: Vec<String>, figures: String) -> Self {
         let finding = match violations.len() {
-            0 => Finding::Valid,
+            0 => CheckResult::Valid,
             count => {
                 let mut named: Vec<_> = violations.into_iter().take(NAMED).collect();
                 if count > NAMED {
                     named.push(format!("and {} more", count - NAMED));
                 }
-                Finding::Invalid(named)
+                CheckResult::Invalid(named)
             }
         };
         Self { checker, finding, figures }
@@ -72,10 +72,10 @@ impl Verdict {
 
     /// A verdict for a rule that could not be judged.
     pub fn unknown(checker: &'static str, why: impl Into<String>) -> Self {
-        Self { checker, finding: Finding::Unknown(why.into()), figures: String::new() }
+        Self { checker, finding: CheckResult::Unknown(why.into()), figures: String::new() }
     }
 
     pub fn is_valid(&self) -> bool {
-        self.finding == Finding::Valid
+        self.finding == CheckResult::Valid
     }
 }

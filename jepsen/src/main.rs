@@ -10,7 +10,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 use holm_jepsen::harness::Hypervisor;
 use holm_jepsen::harness::cluster::isolation_missing;
 use holm_jepsen::matrix::{self, Profile};
-use holm_jepsen::nemesis::{Extent, Nemesis};
+use holm_jepsen::nemesis::{Nemesis, RunLength};
 use holm_jepsen::report::{Report, serve};
 use holm_jepsen::run::{self, FaultPlan, Options, Test};
 
@@ -169,7 +169,7 @@ async fn one(args: Run) -> ExitCode {
     };
     let plan = args.nemesis.map(|nemesis| FaultPlan {
         nemesis,
-        extent: args.seconds.map_or(Extent::Rounds(options.rounds), Extent::Seconds),
+        extent: args.seconds.map_or(RunLength::Rounds(options.rounds), RunLength::Seconds),
     });
     if (plan.is_some() || args.test.is_isolated())
         && let Some(why) = isolation_missing()

@@ -10,7 +10,7 @@ use clap::ValueEnum;
 use crate::harness::Hypervisor;
 use crate::harness::cluster::isolation_missing;
 use crate::harness::real;
-use crate::nemesis::{Extent, Nemesis};
+use crate::nemesis::{Nemesis, RunLength};
 use crate::report::Report;
 use crate::run::{self, FaultPlan, Options, Test};
 
@@ -31,13 +31,13 @@ struct Entry {
     test: Test,
     /// None if the test brings its own faults.
     nemesis: Option<Nemesis>,
-    extent: Extent,
+    extent: RunLength,
     nodes: usize,
     hypervisor: Hypervisor,
 }
 
 const fn entry(test: Test, nemesis: Nemesis, rounds: u64) -> Entry {
-    let extent = Extent::Rounds(rounds);
+    let extent = RunLength::Rounds(rounds);
     Entry { test, nemesis: Some(nemesis), extent, nodes: 3, hypervisor: Hypervisor::Simulated }
 }
 
@@ -60,7 +60,7 @@ const fn five(of: Entry) -> Entry {
 }
 
 const fn long(test: Test, nemesis: Nemesis, seconds: u64) -> Entry {
-    Entry { extent: Extent::Seconds(seconds), ..entry(test, nemesis, 1) }
+    Entry { extent: RunLength::Seconds(seconds), ..entry(test, nemesis, 1) }
 }
 
 impl Entry {
@@ -277,8 +277,8 @@ async fn one(entry: Entry, seed: u64, store: &Path) -> Outcome {
         return Outcome::Skipped(why);
     }
     let rounds = match entry.extent {
-        Extent::Rounds(rounds) => rounds,
-        Extent::Seconds(_) => 1,
+        RunLength::Rounds(rounds) => rounds,
+        RunLength::Seconds(_) => 1,
     };
     let options =
         Options { rounds, seed, nodes: entry.nodes, hypervisor: entry.hypervisor, store: store.to_owned() };

@@ -10,11 +10,11 @@ mod link_faults;
 mod observed;
 mod progress;
 
-pub use choice::{Extent, Nemesis};
-pub use observed::Observed;
+pub use choice::{Nemesis, RunLength};
+pub use observed::WorstMeasurements;
 pub use progress::Progress;
 
 /// A fault that did not verifiably take hold. This is a failure of the harness, and says nothing about the product.
 #[derive(Debug, thiserror::Error)]
 #[error("the fault is not as wanted: {0}")]
-pub struct Unverified(pub String);
+pub struct UnverifiedFault(pub String);

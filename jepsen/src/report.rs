@@ -16,7 +16,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use crate::checker::{Finding, Verdict};
+use crate::checker::{CheckResult, Verdict};
 
 /// A run in numbers.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
@@ -64,7 +64,7 @@ impl Report {
 
     /// Checkers that found a rule broken.
     pub fn broken(&self) -> impl Iterator<Item = &Verdict> {
-        self.verdicts.iter().filter(|verdict| matches!(verdict.finding, Finding::Invalid(_)))
+        self.verdicts.iter().filter(|verdict| matches!(verdict.finding, CheckResult::Invalid(_)))
     }
 
     /// Whether a rule was broken, as opposed to not proved.
@@ -78,9 +78,9 @@ impl fmt::Display for Report {
         writeln!(f, "{} with seed {}, {:.1} s", self.test, self.seed, self.took_s)?;
         for verdict in &self.verdicts {
             let (word, because) = match &verdict.finding {
-                Finding::Valid => ("valid", &[][..]),
-                Finding::Invalid(because) => ("INVALID", because.as_slice()),
-                Finding::Unknown(because) => ("UNKNOWN", std::slice::from_ref(because)),
+                CheckResult::Valid => ("valid", &[][..]),
+                CheckResult::Invalid(because) => ("INVALID", because.as_slice()),
+                CheckResult::Unknown(because) => ("UNKNOWN", std::slice::from_ref(because)),
             };
             writeln!(f, "  {:<13} {word:<8} {}", verdict.checker, verdict.figures)?;
             for line in because {

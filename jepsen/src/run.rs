@@ -32,12 +32,12 @@ pub use self::again::{replay, shrink};
 pub use self::parameters::Parameters;
 pub use self::stored::check;
 pub use self::test::Test;
-use crate::checker::{Finding, Verdict};
+use crate::checker::{CheckResult, Verdict};
 use crate::harness::client::Endpoint;
 use crate::harness::{Cluster, Hypervisor, Setup};
 use crate::history::Journal;
-use crate::nemesis::faults::{self, Injected, Injector};
-use crate::nemesis::{Extent, Nemesis, Progress, Unverified, kill, leader_restart};
+use crate::nemesis::faults::{self, InjectedFaults, Injector};
+use crate::nemesis::{Nemesis, Progress, RunLength, UnverifiedFault, kill, leader_restart};
 use crate::report::{Counts, Report};
 use crate::seed;
 use crate::workload::Target;
@@ -58,11 +58,11 @@ pub struct Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultPlan {
     pub nemesis: Nemesis,
-    pub extent: Extent,
+    pub extent: RunLength,
 }
 
 /// The cluster and tools that a test's own part works with.
-struct Running {
+struct TestContext {
     options: Options,
     plan: Option<FaultPlan>,
     cluster: Cluster,
@@ -71,7 +71,7 @@ struct Running {
 
 /// The result of a test's own part.
 #[derive(Default)]
-struct Judged {
+struct TestResult {
     verdicts: Vec<Verdict>,
     figures: Vec<String>,
     counts: Counts,
@@ -79,7 +79,7 @@ struct Judged {
 
 /// Data that every test needs after the faults.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Aftermath {
+struct FinalState {
     /// Names of the nodes.
     nodes: Vec<String>,
     /// Daemons that ended by themselves.
@@ -118,7 +118,7 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
         if parameters.isolated { Cluster::start_isolated(&setup).await } else { Cluster::start(&setup).await }
     };
     let cluster = start.await.context("the cluster did not start")?;
-    let mut context = Running { options: options.clone(), plan, cluster, journal };
+    let mut context = TestContext { options: options.clone(), plan, cluster, journal };
     let gathered = Box::pin(gather(test, &mut context)).await;
     context.cluster.save_logs(&store)?;
     let judged = match gathered {
@@ -126,7 +126,7 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
             std::fs::write(store.join(stored::EVIDENCE), serde_json::to_vec(&evidence)?)?;
             stored::judge(&store)?.1
         }
-        Err(error) => Judged { counts: stored::tally(&store)?, ..did_not_heal(&error) },
+        Err(error) => TestResult { counts: stored::tally(&store)?, ..did_not_heal(&error) },
     };
     let mut report = Report {
         test: parameters.test,
@@ -154,18 +154,18 @@ fn clock_rates(nemesis: Nemesis, nodes: usize) -> Vec<i64> {
 }
 
 /// The result for a cluster that did not recover from a fault, or did not answer afterwards.
-fn did_not_heal(error: &anyhow::Error) -> Judged {
+fn did_not_heal(error: &anyhow::Error) -> TestResult {
     let why = format!("{error:#}");
-    let finding = match error.chain().any(|cause| cause.is::<Unverified>()) {
-        true => Finding::Unknown(why),
-        false => Finding::Invalid(vec![why]),
+    let finding = match error.chain().any(|cause| cause.is::<UnverifiedFault>()) {
+        true => CheckResult::Unknown(why),
+        false => CheckResult::Invalid(vec![why]),
     };
     let verdicts = vec![Verdict { checker: "heals", finding, figures: String::new() }];
-    Judged { verdicts, ..Judged::default() }
+    TestResult { verdicts, ..TestResult::default() }
 }
 
 /// Collects the evidence to judge, besides the history.
-async fn gather(test: Test, context: &mut Running) -> Result<serde_json::Value> {
+async fn gather(test: Test, context: &mut TestContext) -> Result<serde_json::Value> {
     let evidence = match test {
         Test::VmLifecycle => serde_json::to_value(vm_lifecycle::run(context).await?),
         Test::StaleRead => serde_json::to_value(stale_read::run(context).await?),
@@ -203,7 +203,7 @@ enum OwnFaults {
     LeaderRestarts,
 }
 
-impl Running {
+impl TestContext {
     fn targets(&self) -> Vec<Target> {
         let over_the_network = self.plan.is_some_and(|plan| plan.nemesis.moves_clients());
         let clients = self.cluster.network.as_ref().filter(|_| over_the_network);
@@ -238,8 +238,8 @@ impl Running {
         own: OwnFaults,
         mut clients: JoinSet<()>,
         stop: CancellationToken,
-    ) -> Result<Injected> {
-        let mut injected = Injected::default();
+    ) -> Result<InjectedFaults> {
+        let mut injected = InjectedFaults::default();
         let done = match self.plan {
             Some(plan) => self.inject(plan, &mut injected).await,
             None => self.inject_own(own, &mut injected).await,
@@ -250,7 +250,7 @@ impl Running {
         done.map(|()| injected)
     }
 
-    async fn inject_own(&mut self, own: OwnFaults, injected: &mut Injected) -> Result<()> {
+    async fn inject_own(&mut self, own: OwnFaults, injected: &mut InjectedFaults) -> Result<()> {
         let (rounds, progress) = (self.options.rounds, self.progress());
         let mut rng = seed::stream(self.options.seed, "nemesis", 0);
         let (cluster, journal, faults) = (&mut self.cluster, &self.journal, &mut injected.faults);
@@ -264,7 +264,7 @@ impl Running {
     }
 
     /// Makes the faults of `plan`.
-    async fn inject(&mut self, plan: FaultPlan, injected: &mut Injected) -> Result<()> {
+    async fn inject(&mut self, plan: FaultPlan, injected: &mut InjectedFaults) -> Result<()> {
         let (progress, targets) = (self.progress(), self.targets());
         let mut rng = seed::stream(self.options.seed, "nemesis", 0);
         let injector = Injector {
@@ -281,8 +281,8 @@ impl Running {
     }
 
     /// Stops the daemons and lists what is left.
-    fn aftermath(&mut self, injected: Injected) -> Aftermath {
-        Aftermath {
+    fn aftermath(&mut self, injected: InjectedFaults) -> FinalState {
+        FinalState {
             nodes: self.nodes(),
             left: self.cluster.shut_down(),
             figures: injected.observed.figures(),

@@ -48,7 +48,7 @@ pub struct App {
     /// Held by a creation that must be judged for N+1 again, so that such creations of this node take turns.
     pub admission: tokio::sync::Mutex<()>,
     /// Judges N+1, and keeps its counts from one judgement to the next.
-    judge: std::sync::Mutex<holm_sched::Judge>,
+    judge: std::sync::Mutex<holm_sched::NPlusOneChecker>,
     /// Held while a past state is rebuilt: each is as large as the cluster's.
     pub replaying: tokio::sync::Mutex<()>,
     /// The latest checkpoint that a client asked for.
@@ -105,11 +105,11 @@ impl App {
     }
 
     /// Locks the judge of N+1, which the handlers of this node share.
-    pub fn judge(&self) -> std::sync::MutexGuard<'_, holm_sched::Judge> {
+    pub fn judge(&self) -> std::sync::MutexGuard<'_, holm_sched::NPlusOneChecker> {
         // A judgement that panicked may have left wrong counts.
         self.judge.lock().unwrap_or_else(|poisoned| {
             let mut judge = poisoned.into_inner();
-            *judge = holm_sched::Judge::default();
+            *judge = holm_sched::NPlusOneChecker::default();
             judge
         })
     }

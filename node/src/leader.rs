@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use holm_model::node::Node;
 use holm_model::{Command, NodeId, State};
 use holm_raft::Handle;
-use holm_sched::{Controller, Facts, Rest};
+use holm_sched::{Controller, Facts, IdleDecision};
 use tokio_util::sync::CancellationToken;
 
 /// Decisions that depend on time are made at least this often.
@@ -40,7 +40,7 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
     let mut began = Instant::now();
     let mut ticked = Instant::now();
     let mut due = Instant::now();
-    let mut rests: Vec<Option<Rest>> = controllers.iter().map(|_| None).collect();
+    let mut rests: Vec<Option<IdleDecision>> = controllers.iter().map(|_| None).collect();
     loop {
         let (leading, term) = {
             let status = status.borrow();

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 use holm_backup::{Backup, passphrase};
 use holm_model::access::AccessMode;
 use holm_raft::join::Members;
-use holm_raft::{Identity, NewNode, Wishes};
+use holm_raft::{Identity, JoinOptions, NewNode};
 use holm_trust::token::Invitation;
 
 use crate::cli::{Init, Join, Node};
@@ -110,7 +110,7 @@ pub fn join(mut args: Join) -> Result<()> {
     let own = carriers().context("cannot list the addresses of this host")?;
     let own = own.iter().map(|carrier| carrier.address).collect();
     let invitation = args.token.take().map(read_token).transpose()?;
-    let wishes = Wishes {
+    let wishes = JoinOptions {
         witness: args.witness,
         replaces: args.replace.is_some(),
         confirm_node_off: args.confirm_node_off,

@@ -14,7 +14,7 @@ use axum::Router;
 use futures::future::{BoxFuture, ready};
 use holm_model::NodeId;
 use holm_model::secret::Digest;
-use holm_trust::{Peer, Places, Standing, Trust};
+use holm_trust::{ConnectionSlots, Peer, PeerRelation, Trust};
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioTimer;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -95,8 +95,8 @@ impl Client {
         let encrypted = *peer != Peer::Plain;
         let node = match trust.standing(peer) {
             // Not a node that this one has yet to hear of: REST believes what a node says of its callers.
-            Standing::Member(node) if trust.members().keys.contains_key(&node) => Some(node),
-            Standing::Stranger if !encrypted => return None,
+            PeerRelation::Member(node) if trust.members().keys.contains_key(&node) => Some(node),
+            PeerRelation::NonMember if !encrypted => return None,
             _ => None,
         };
         let holder = peer.holder().filter(|_| node.is_none());
@@ -207,7 +207,7 @@ pub async fn serve(
     stop: CancellationToken,
 ) {
     let open = TaskTracker::new();
-    let places = Places::new(limits.connections);
+    let places = ConnectionSlots::new(limits.connections);
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(limits.head).max_buf_size(HEAD_BYTES);
     loop {

@@ -10,7 +10,7 @@ use futures::{StreamExt, TryStreamExt};
 use holm_api::header::DATA_BYTES;
 use holm_model::NodeId;
 use holm_trust::{Stream, Trust};
-use holm_vmm::image_store::{Incoming, Piece, SPARSE, receive};
+use holm_vmm::image_store::{IncomingImage, Piece, SPARSE, receive};
 use http_body_util::{BodyDataStream, BodyExt, Empty, Limited};
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue, RANGE};
 use hyper::{Request, StatusCode};
@@ -71,7 +71,7 @@ pub async fn get_from(
     address: &str,
     path: &str,
     offset: u64,
-) -> io::Result<Incoming<BoxStream<'static, io::Result<Piece>>>> {
+) -> io::Result<IncomingImage<BoxStream<'static, io::Result<Piece>>>> {
     let stream = within(connect(trust, node, address)).await??;
     get_over(stream, address, path, offset, None).await
 }
@@ -86,7 +86,7 @@ pub async fn get_over(
     path: &str,
     offset: u64,
     credential: Option<HeaderValue>,
-) -> io::Result<Incoming<BoxStream<'static, io::Result<Piece>>>> {
+) -> io::Result<IncomingImage<BoxStream<'static, io::Result<Piece>>>> {
     let (mut sender, connection) = within(hyper::client::conn::http1::handshake(TokioIo::new(stream)))
         .await?
         .map_err(io::Error::other)?;
@@ -130,7 +130,7 @@ pub async fn get_over(
     });
     let stream = stream.boxed();
     let pieces = if is_sparse { receive(stream).boxed() } else { stream.map_ok(Piece::Data).boxed() };
-    Ok(Incoming { data_bytes, pieces })
+    Ok(IncomingImage { data_bytes, pieces })
 }
 
 struct AbortOnDrop<T>(tokio::task::JoinHandle<T>);

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, bail};
 use holm_raft::generation::plan::Plan;
-use holm_raft::generation::survey::{Findings, Member, Survey, generation_at, survey};
+use holm_raft::generation::survey::{Member, Survey, SurveyResults, generation_at, survey};
 use holm_raft::generation::verdict::Verdict;
 use holm_raft::generation::{Superseded, plan};
 use holm_raft::identity::{Generation, Identity};
@@ -163,7 +163,7 @@ impl Command<'_> {
 }
 
 /// What each node has, as a table.
-fn picture(found: &Findings, now: SystemTime) -> String {
+fn picture(found: &SurveyResults, now: SystemTime) -> String {
     let own = &found.own;
     let mut lines = vec![["NODE", "VOTES", "LAST ENTRY", "REVISION", "HEARD A LEADER"].map(str::to_owned)];
     let here = own.members.iter().find(|member| member.node == own.node);
@@ -214,7 +214,7 @@ fn words(ago: Duration) -> String {
 }
 
 /// What to do, and what it costs.
-fn advice(found: &Findings, verdict: &Verdict, command: Command<'_>) -> String {
+fn advice(found: &SurveyResults, verdict: &Verdict, command: Command<'_>) -> String {
     let own = &found.own;
     match verdict {
         Verdict::Whole => "A majority of the voters answers, so there is nothing to recover. If the cluster accepts no change all \
@@ -276,7 +276,7 @@ fn names(nodes: &[Member]) -> String {
 
 /// Each missing voter must be stated off, and nothing that answers can be.
 fn check_statements(
-    found: &Findings,
+    found: &SurveyResults,
     missing: &[Member],
     stated: &[String],
     command: Command<'_>,
@@ -307,7 +307,7 @@ fn is_stated(node: &Member, stated: &[String]) -> bool {
 }
 
 /// Names the commands that follow after a new generation was opened.
-fn after(found: &Findings, missing: &[Member]) -> String {
+fn after(found: &SurveyResults, missing: &[Member]) -> String {
     let mut text = String::new();
     for (member, _) in found.others.iter().filter(|(_, survey)| survey.is_some()) {
         let _ = writeln!(text, "Next, on `{}`: `holmd recover --follow`", member.name);

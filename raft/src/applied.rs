@@ -11,26 +11,26 @@ type Ticket = (u64, u64);
 
 /// All waiting tasks.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting(Mutex<Tickets>);
+pub(crate) struct Waiters(Mutex<WaiterTable>);
 
 #[derive(Debug, Default)]
-struct Tickets {
+struct WaiterTable {
     given: u64,
     waiting: BTreeMap<Ticket, oneshot::Sender<()>>,
     closed: bool,
 }
 
 /// The registration of one waiting task; removed when dropped.
-pub(crate) struct Place<'a> {
-    all: &'a Waiting,
+pub(crate) struct WaitGuard<'a> {
+    all: &'a Waiters,
     ticket: Ticket,
     woken: oneshot::Receiver<()>,
 }
 
-impl Waiting {
+impl Waiters {
     /// Registers a task that waits for the entry at `index`. Later publications wake it; the caller must check earlier
     /// ones.
-    pub(crate) fn enter(&self, index: u64) -> Place<'_> {
+    pub(crate) fn enter(&self, index: u64) -> WaitGuard<'_> {
         let (wake, woken) = oneshot::channel();
         let mut tickets = self.0.lock();
         tickets.given += 1;
@@ -38,7 +38,7 @@ impl Waiting {
         if !tickets.closed {
             tickets.waiting.insert(ticket, wake);
         }
-        Place { all: self, ticket, woken }
+        WaitGuard { all: self, ticket, woken }
     }
 
     /// Wakes the tasks that wait for entries up to `index`, which are applied and published.
@@ -61,14 +61,14 @@ impl Waiting {
     }
 }
 
-impl Place<'_> {
+impl WaitGuard<'_> {
     /// Waits; true once the entry is applied, false when it never will be.
     pub(crate) async fn called(&mut self) -> bool {
         (&mut self.woken).await.is_ok()
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for WaitGuard<'_> {
     fn drop(&mut self) {
         self.all.0.lock().waiting.remove(&self.ticket);
     }
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_publication_wakes_only_waiters_up_to_its_index() {
-        let waiting = Waiting::default();
+        let waiting = Waiters::default();
         let mut places = [5, 7, 7, 8].map(|index| waiting.enter(index));
         waiting.wake(7);
         let called = places.each_mut().map(|place| place.called().now_or_never());
@@ -91,14 +91,14 @@ mod tests {
 
     #[test]
     fn a_dropped_waiter_leaves_nothing_behind() {
-        let waiting = Waiting::default();
+        let waiting = Waiters::default();
         drop(waiting.enter(5));
         assert!(waiting.0.lock().waiting.is_empty());
     }
 
     #[test]
     fn waiters_end_when_apply_ends() {
-        let waiting = Waiting::default();
+        let waiting = Waiters::default();
         let mut before = waiting.enter(5);
         waiting.close();
         assert_eq!(before.called().now_or_never(), Some(false));

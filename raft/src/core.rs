@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::{RwLock, watch};
 use tokio::time::Instant;
 
-use crate::applied::Waiting;
+use crate::applied::Waiters;
 use crate::identity::Identity;
 use crate::leadership::leases::shared::Leases;
 use crate::leadership::loads::Loads;
@@ -21,8 +21,8 @@ use crate::leadership::read_barrier::ReadBarrier;
 use crate::log_clock::LogClock;
 use crate::membership::credentials::Credentials;
 use crate::peers::Peers;
-use crate::peers::audited::Audited;
-use crate::peers::incoming::Incoming;
+use crate::peers::audited::AuditSender;
+use crate::peers::incoming::IncomingSnapshot;
 use crate::peers::outbox::Outbox;
 use crate::published::{Published, RaftStatus, Removed};
 use crate::snapshot;
@@ -46,7 +46,7 @@ pub(crate) struct Core {
     pub(crate) trust: Arc<Trust>,
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) published: watch::Receiver<Arc<Published>>,
-    pub(crate) waiting: Arc<Waiting>,
+    pub(crate) waiting: Arc<Waiters>,
     pub(crate) status: watch::Sender<RaftStatus>,
     pub(crate) log_clock: Arc<LogClock>,
     /// The leadership under which this process last compared the members' wall clocks, and when.
@@ -61,8 +61,8 @@ pub(crate) struct Core {
     pub(crate) loads: Loads,
     /// When a leader was last heard, in milliseconds since this host's boot; 0 before that.
     pub(crate) leader_heard_ms: AtomicU64,
-    pub(crate) incoming: Mutex<Option<Incoming>>,
-    pub(crate) audited: Audited,
+    pub(crate) incoming: Mutex<Option<IncomingSnapshot>>,
+    pub(crate) audited: AuditSender,
     pub(crate) stopping: Arc<AtomicBool>,
     /// Set while the disk hangs: Raft still takes this process for the leader, but it acts as none
     /// ([`crate::leadership::stall`]).

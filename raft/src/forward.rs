@@ -13,8 +13,8 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::core::Core;
 use crate::peers::calls::UNKNOWN_CALL;
-use crate::peers::outbox::{Outgoing, Queue};
-use crate::peers::rpc::{Commit, Proposed, ProposedMany, Refused};
+use crate::peers::outbox::{OutgoingProposal, Queue};
+use crate::peers::rpc::{CallRefusal, Commit, ProposalResult, ProposalResults};
 use crate::peers::{CallError, Lane};
 
 /// The leader gives up this much before the node that forwarded the proposal, so that its reply still arrives.
@@ -37,15 +37,15 @@ impl Core {
         needs: u32,
         proposal: Bytes,
         deadline: Instant,
-    ) -> Proposed {
+    ) -> ProposalResult {
         if self.may_share_call(needs, &proposal, deadline) {
             let (outcome, answered) = oneshot::channel();
             if self
                 .outbox
-                .send(Outgoing { leader, needs, proposal: proposal.clone(), deadline, outcome })
+                .send(OutgoingProposal { leader, needs, proposal: proposal.clone(), deadline, outcome })
                 .is_err()
             {
-                return Proposed::Unavailable("the node is stopping".to_owned());
+                return ProposalResult::Unavailable("the node is stopping".to_owned());
             }
             match timeout_at(deadline, answered).await {
                 Ok(Ok(Some(outcome))) => return outcome,
@@ -70,18 +70,18 @@ impl Core {
         needs: u32,
         proposal: Bytes,
         deadline: Instant,
-    ) -> Proposed {
+    ) -> ProposalResult {
         let answer =
             self.peers.call(leader, Lane::Calls, left(deadline), |client, context, caller| async move {
                 client.propose(context, caller.needing(needs), proposal, leader_timeout_ms(deadline)).await
             });
         match self.while_leader(leader, answer).await {
             Some(Ok(proposed)) => proposed,
-            Some(Err(CallError::Refused(_, Refused::Protocol(_)))) => {
+            Some(Err(CallError::Refused(_, CallRefusal::Protocol(_)))) => {
                 let published = self.state();
                 let name = published.state.nodes.get(&leader).map_or("the leader", |node| &node.name);
                 let message = format!("{name} runs an older release: upgrade it, then try again");
-                Proposed::Refused(Reason::WrongState { message })
+                ProposalResult::Refused(Reason::WrongState { message })
             }
             Some(Err(error)) => failed(&error),
             None => replaced(leader),
@@ -94,7 +94,7 @@ pub(crate) async fn run(core: Arc<Core>, mut queue: Queue) {
     let mut waiting = Vec::new();
     while queue.recv_many(&mut waiting, SHARING).await > 0 {
         let now = Instant::now();
-        let mut calls = BTreeMap::<_, Vec<Outgoing>>::new();
+        let mut calls = BTreeMap::<_, Vec<OutgoingProposal>>::new();
         for outgoing in waiting.drain(..).filter(|outgoing| !outgoing.outcome.is_closed()) {
             // A call is answered as a whole, so its proposals have about the same time left.
             let left_s = outgoing.deadline.saturating_duration_since(now).as_secs();
@@ -107,7 +107,7 @@ pub(crate) async fn run(core: Arc<Core>, mut queue: Queue) {
 }
 
 /// Makes one call, which ends before the first deadline: each proposer then still learns whether its attempt certainly failed.
-async fn forward_together(core: Arc<Core>, leader: NodeId, all: Vec<Outgoing>) {
+async fn forward_together(core: Arc<Core>, leader: NodeId, all: Vec<OutgoingProposal>) {
     let Some(deadline) = all.iter().map(|outgoing| outgoing.deadline).min() else { return };
     let needs = all.iter().map(|outgoing| outgoing.needs).max().unwrap_or_default();
     let (proposals, proposers): (Vec<_>, Vec<_>) =
@@ -118,9 +118,9 @@ async fn forward_together(core: Arc<Core>, leader: NodeId, all: Vec<Outgoing>) {
         client.propose_many(context, caller.needing(needs), proposals, leader_timeout_ms(deadline)).await
     });
     let (outcomes, commit) = match core.while_leader(leader, answer).await {
-        Some(Ok(ProposedMany { outcomes, commit })) => (outcomes.into_iter().map(Some).collect(), commit),
+        Some(Ok(ProposalResults { outcomes, commit })) => (outcomes.into_iter().map(Some).collect(), commit),
         Some(Err(CallError::Refused(_, refused))) => {
-            if matches!(refused, Refused::Failed(why) if why == UNKNOWN_CALL) {
+            if matches!(refused, CallRefusal::Failed(why) if why == UNKNOWN_CALL) {
                 *core.older_leader.lock() = vote;
             }
             (vec![None; proposers.len()], None)
@@ -162,14 +162,14 @@ fn leader_timeout_ms(deadline: Instant) -> u64 {
     u64::try_from(left(deadline).saturating_sub(HEAD_START).as_millis()).unwrap_or(u64::MAX)
 }
 
-fn failed(error: &CallError) -> Proposed {
+fn failed(error: &CallError) -> ProposalResult {
     if error.is_certain() {
-        Proposed::Unavailable(error.to_string())
+        ProposalResult::Unavailable(error.to_string())
     } else {
-        Proposed::Unknown(error.to_string())
+        ProposalResult::Unknown(error.to_string())
     }
 }
 
-fn replaced(leader: NodeId) -> Proposed {
-    Proposed::Unknown(format!("node {leader} was replaced as leader before it answered"))
+fn replaced(leader: NodeId) -> ProposalResult {
+    ProposalResult::Unknown(format!("node {leader} was replaced as leader before it answered"))
 }

@@ -25,9 +25,9 @@ use crate::identity::Identity;
 use crate::leader_write::LeaderRead;
 use crate::leadership::transfer::TransferError;
 use crate::peers::audited::AuditedCall;
-use crate::peers::rpc::Proposed;
+use crate::peers::rpc::ProposalResult;
 use crate::published::{Committed, ProposeError, Published, RaftStatus, ReadError};
-use crate::upgrade::Laggard;
+use crate::upgrade::UpgradeBlocker;
 
 /// Longest time that a controller waits for its proposal.
 const PROPOSE_HERE: Duration = Duration::from_secs(5);
@@ -110,11 +110,11 @@ impl Handle {
             let actor = Actor { name: actor.to_owned(), project: String::new() };
             let proposal = Proposal { key: None, seen, actor, command };
             match self.core.propose_as_leader(&proposal, Instant::now() + PROPOSE_HERE).await {
-                Proposed::Committed { log_index, reply } => Ok(Committed { log_index, reply }),
-                Proposed::NotLeader(_) => Err(ProposeError::NotLeader),
-                Proposed::Unavailable(why) => Err(ProposeError::Unavailable(why)),
-                Proposed::Unknown(why) => Err(ProposeError::Unknown(why)),
-                Proposed::Refused(reason) => Ok(self.core.refused(reason)),
+                ProposalResult::Committed { log_index, reply } => Ok(Committed { log_index, reply }),
+                ProposalResult::NotLeader(_) => Err(ProposeError::NotLeader),
+                ProposalResult::Unavailable(why) => Err(ProposeError::Unavailable(why)),
+                ProposalResult::Unknown(why) => Err(ProposeError::Unknown(why)),
+                ProposalResult::Refused(reason) => Ok(self.core.refused(reason)),
             }
         })
     }
@@ -147,15 +147,17 @@ impl Handle {
     ) -> BoxFuture<'a, Result<Option<Committed>, ProposeError>> {
         Box::pin(async move {
             match self.core.propose_under(read, proposal, deadline_after(timeout)).await {
-                Proposed::Committed { log_index, reply } => Ok(Some(Committed { log_index, reply })),
-                Proposed::NotLeader(_) | Proposed::Unavailable(_) | Proposed::Refused(_) => Ok(None),
-                Proposed::Unknown(why) => Err(ProposeError::Unknown(why)),
+                ProposalResult::Committed { log_index, reply } => Ok(Some(Committed { log_index, reply })),
+                ProposalResult::NotLeader(_)
+                | ProposalResult::Unavailable(_)
+                | ProposalResult::Refused(_) => Ok(None),
+                ProposalResult::Unknown(why) => Err(ProposeError::Unknown(why)),
             }
         })
     }
 
     /// The members that prevent a raise of the cluster to `version`, and why; empty if it may be raised.
-    pub fn laggards(&self, version: u32) -> BoxFuture<'_, Vec<Laggard>> {
+    pub fn laggards(&self, version: u32) -> BoxFuture<'_, Vec<UpgradeBlocker>> {
         self.core.laggards(version).boxed()
     }
 

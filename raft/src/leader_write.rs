@@ -15,7 +15,7 @@ use openraft::raft::linearizable_read::LinearizerOption;
 use tokio::time::{Instant, timeout_at};
 
 use crate::core::Core;
-use crate::peers::rpc::Proposed;
+use crate::peers::rpc::ProposalResult;
 use crate::published::Published;
 use crate::types::{Data, TypeConfig};
 
@@ -49,7 +49,7 @@ impl Core {
         read: &LeaderRead,
         proposal: Proposal,
         deadline: Instant,
-    ) -> Proposed {
+    ) -> ProposalResult {
         let needs = proposal.command.needs_version();
         if let Err(outcome) = self.make_ready(needs, &proposal.actor, deadline).await {
             return outcome;
@@ -57,7 +57,9 @@ impl Core {
         self.set_clock_for(&proposal.command).await;
         match timeout_at(deadline, self.stamping.read()).await {
             Ok(_stamping) => self.stamp_and_write(proposal, Some(read.leadership), deadline).await,
-            Err(_) => Proposed::Unavailable("the clock or the cluster's version is being set".to_owned()),
+            Err(_) => {
+                ProposalResult::Unavailable("the clock or the cluster's version is being set".to_owned())
+            }
         }
     }
 

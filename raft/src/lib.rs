@@ -46,15 +46,15 @@ pub use leader_write::LeaderRead;
 pub use leadership::leases;
 pub use leadership::loads::Load;
 pub use leadership::transfer::TransferError;
+pub use membership::address_overrides::tell_addresses;
 pub use membership::credentials::encrypts;
 pub use membership::erase::erase_node;
 pub use membership::join::{
     self, NewNode, init_closed_cluster, init_cluster, join_by_token, join_cluster, join_wishing,
 };
-pub use membership::other_host::Copy;
-pub use membership::told_addresses::tell_addresses;
+pub use membership::other_host::DuplicateDataDir;
 pub use peers::audited::AuditedCall;
-pub use peers::rpc::Wishes;
+pub use peers::rpc::JoinOptions;
 pub use published::{Committed, ProposeError, Published, RaftStatus, ReadError, Removed};
 pub use start::{Config, StartError, Timing, start};
-pub use upgrade::{Laggard, Lags};
+pub use upgrade::{BlockReason, UpgradeBlocker};

@@ -12,7 +12,7 @@ use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
 use tokio::time::{Instant, timeout_at};
 
 use crate::core::{Core, deadline_after};
-use crate::peers::rpc::{PROPOSAL_BYTES, Proposed};
+use crate::peers::rpc::{PROPOSAL_BYTES, ProposalResult};
 use crate::peers::{CallError, Lane};
 use crate::published::{Committed, ProposeError};
 use crate::types::{Data, TypeConfig};
@@ -40,19 +40,19 @@ impl Core {
         let mut unknown = None;
         loop {
             let (certain, why) = match self.try_once(&proposal, &bytes, deadline).await {
-                Proposed::Committed { log_index, reply } => {
+                ProposalResult::Committed { log_index, reply } => {
                     // The reply is valid even if this replica lags.
                     self.wait_applied(log_index, deadline).await;
                     return Ok(Committed { log_index, reply });
                 }
-                Proposed::NotLeader(_) => (true, "the leader is changing".to_owned()),
-                Proposed::Unavailable(why) => (true, why),
-                Proposed::Unknown(why) => (false, why),
+                ProposalResult::NotLeader(_) => (true, "the leader is changing".to_owned()),
+                ProposalResult::Unavailable(why) => (true, why),
+                ProposalResult::Unknown(why) => (false, why),
                 // The node that refuses this attempt does not know the outcome of an earlier one.
-                Proposed::Refused(_) if unknown.is_some() => {
+                ProposalResult::Refused(_) if unknown.is_some() => {
                     (true, "the cluster refuses it by now".to_owned())
                 }
-                Proposed::Refused(reason) => return Ok(self.refused(reason)),
+                ProposalResult::Refused(reason) => return Ok(self.refused(reason)),
             };
             if !certain {
                 if proposal.key.is_none() {
@@ -70,17 +70,22 @@ impl Core {
         }
     }
 
-    async fn try_once(self: &Arc<Self>, proposal: &Proposal, bytes: &Bytes, deadline: Instant) -> Proposed {
+    async fn try_once(
+        self: &Arc<Self>,
+        proposal: &Proposal,
+        bytes: &Bytes,
+        deadline: Instant,
+    ) -> ProposalResult {
         if self.is_leader() {
             return self.propose_as_leader(proposal, deadline).await;
         }
         match self.find_leader(deadline).await {
-            Ok(leader) if leader == self.node() => Proposed::NotLeader(None),
+            Ok(leader) if leader == self.node() => ProposalResult::NotLeader(None),
             Ok(leader) => {
                 let needs = proposal.command.needs_version();
                 self.forward(leader, needs, bytes.clone(), deadline).await
             }
-            Err(why) => Proposed::Unavailable(why),
+            Err(why) => ProposalResult::Unavailable(why),
         }
     }
 
@@ -89,10 +94,10 @@ impl Core {
         self: &Arc<Self>,
         proposal: &Proposal,
         deadline: Instant,
-    ) -> Proposed {
+    ) -> ProposalResult {
         loop {
             if !self.wait_leading(deadline).await {
-                return Proposed::NotLeader(self.leader().filter(|leader| *leader != self.node()));
+                return ProposalResult::NotLeader(self.leader().filter(|leader| *leader != self.node()));
             }
             if let Err(outcome) =
                 self.make_ready(proposal.command.needs_version(), &proposal.actor, deadline).await
@@ -101,7 +106,7 @@ impl Core {
             }
             match self.commit(proposal.clone(), deadline).await {
                 // The leader's lease is renewed by the next heartbeat.
-                Proposed::Unavailable(_) if Instant::now() + PAUSE + LAST_TRY < deadline => {
+                ProposalResult::Unavailable(_) if Instant::now() + PAUSE + LAST_TRY < deadline => {
                     tokio::time::sleep(PAUSE).await;
                 }
                 outcome => return outcome,
@@ -110,16 +115,18 @@ impl Core {
     }
 
     /// Makes one attempt, whether `BeginLeadership` is applied or not.
-    pub(crate) async fn commit(&self, proposal: Proposal, deadline: Instant) -> Proposed {
+    pub(crate) async fn commit(&self, proposal: Proposal, deadline: Instant) -> ProposalResult {
         self.set_clock_for(&proposal.command).await;
         match timeout_at(deadline, self.stamping.read()).await {
             Ok(_stamping) => self.stamp_and_commit(proposal, deadline).await,
-            Err(_) => Proposed::Unavailable("the clock or the cluster's version is being set".to_owned()),
+            Err(_) => {
+                ProposalResult::Unavailable("the clock or the cluster's version is being set".to_owned())
+            }
         }
     }
 
     /// Makes one attempt for a caller that already holds [`Core::stamping`].
-    pub(crate) async fn stamp_and_commit(&self, proposal: Proposal, deadline: Instant) -> Proposed {
+    pub(crate) async fn stamp_and_commit(&self, proposal: Proposal, deadline: Instant) -> ProposalResult {
         self.stamp_and_write(proposal, None, deadline).await
     }
 
@@ -129,7 +136,7 @@ impl Core {
         proposal: Proposal,
         leadership: Option<CommittedLeaderIdOf<TypeConfig>>,
         deadline: Instant,
-    ) -> Proposed {
+    ) -> ProposalResult {
         let name = proposal.command.name();
         self.peers.urgency.note(&proposal.command, deadline);
         let mut entry = Entry::accepted(&self.state().state, self.log_clock.now(), proposal);
@@ -137,24 +144,24 @@ impl Core {
         let data = Data::encode(&entry);
         // `propose` has checked the size of proposals without a leadership, and says how large they are.
         if leadership.is_some() && data.len() > PROPOSAL_BYTES {
-            return Proposed::Unavailable(format!("{name} is too large"));
+            return ProposalResult::Unavailable(format!("{name} is too large"));
         }
         let written = match timeout_at(deadline, self.write(data, leadership)).await {
             Ok(written) => written,
-            Err(_) => return Proposed::Unknown(format!("{name} was not committed in time")),
+            Err(_) => return ProposalResult::Unknown(format!("{name} was not committed in time")),
         };
         match written {
             Ok(response) => match response.data {
-                Some(reply) => Proposed::Committed { log_index: response.log_id.index, reply },
-                None => Proposed::Unknown(format!("{name} was applied without an answer")),
+                Some(reply) => ProposalResult::Committed { log_index: response.log_id.index, reply },
+                None => ProposalResult::Unknown(format!("{name} was applied without an answer")),
             },
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => match forward.reason {
-                ForwardReason::LeaseExpired => Proposed::Unavailable(
+                ForwardReason::LeaseExpired => ProposalResult::Unavailable(
                     "the last leader has lost contact with a majority of the nodes".to_owned(),
                 ),
-                _ => Proposed::NotLeader(forward.leader_id.map(NodeId)),
+                _ => ProposalResult::NotLeader(forward.leader_id.map(NodeId)),
             },
-            Err(error) => Proposed::Unknown(error.to_string()),
+            Err(error) => ProposalResult::Unknown(error.to_string()),
         }
     }
 

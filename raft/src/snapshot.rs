@@ -51,7 +51,7 @@ pub enum Error {
     #[error("the snapshot {} is damaged ({source}); {REJOIN}", path.display())]
     Damaged { path: PathBuf, source: Box<Error> },
     #[error("the snapshot {} belongs to cluster {cluster}, not to that of node.json; {REJOIN}", path.display())]
-    Stranger { path: PathBuf, cluster: ClusterId },
+    WrongOwner { path: PathBuf, cluster: ClusterId },
     #[error("{} has a snapshot but no node.json: {HELD_A_NODE}", .0.display())]
     Orphan(PathBuf),
     #[error("the log was purged up to {purged}, but the snapshot reaches {found} only; {REJOIN}")]
@@ -120,13 +120,13 @@ pub(crate) fn refuse_leftover(data_dir: &Path) -> Result<(), Error> {
 #[derive(Clone, Debug)]
 pub struct File {
     path: PathBuf,
-    in_force: Arc<Mutex<InForce>>,
+    in_force: Arc<Mutex<CurrentSnapshot>>,
 }
 
 /// Locked while a snapshot is written: one that this node writes, and one that it receives meanwhile, may end in any
 /// order.
 #[derive(Debug, Default)]
-struct InForce {
+struct CurrentSnapshot {
     last_log_id: Option<LogId>,
     closed: bool,
 }
@@ -160,7 +160,7 @@ impl File {
         let Some(bytes) = self.read()? else { return Ok(None) };
         let (header, state) = decode(&bytes).map_err(|error| self.damaged(error))?;
         if let Some(cluster) = stranger(&state, cluster) {
-            return Err(Error::Stranger { path: self.path.clone(), cluster });
+            return Err(Error::WrongOwner { path: self.path.clone(), cluster });
         }
         self.in_force.lock().last_log_id = header.last_log_id;
         Ok(Some((header, state)))

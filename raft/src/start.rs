@@ -28,10 +28,10 @@ use crate::leadership::leases::shared::Leases;
 use crate::leadership::loads::Loads;
 use crate::leadership::{self, read_barrier, stall};
 use crate::membership::credentials::{self, Credentials};
-use crate::membership::other_host::{Copy, Finding, Search, addresses, search_before_start};
+use crate::membership::other_host::{DuplicateDataDir, Search, SearchResult, addresses, search_before_start};
 use crate::membership::{keys, members};
 use crate::peers::Peers;
-use crate::peers::audited::Audited;
+use crate::peers::audited::AuditSender;
 use crate::peers::network::{Factory, SNAPSHOT_TIMEOUT};
 use crate::peers::{outbox, server};
 use crate::published::RaftStatus;
@@ -100,7 +100,7 @@ pub enum StartError {
     #[error("Raft did not start: {0}")]
     Raft(String),
     #[error(transparent)]
-    Copy(#[from] Copy),
+    Copy(#[from] DuplicateDataDir),
     #[error("cannot tell whether this data directory is a copy")]
     CopyFile(#[from] std::io::Error),
     #[error(transparent)]
@@ -188,7 +188,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         loads: Loads::default(),
         leader_heard_ms: AtomicU64::new(0),
         incoming: Mutex::default(),
-        audited: Audited::default(),
+        audited: AuditSender::default(),
         stopping,
         yielding: AtomicBool::new(false),
     });
@@ -205,9 +205,9 @@ async fn begin(
     name: &str,
 ) -> Result<Listener, StartError> {
     if let Some(search) = search
-        && let Finding::Another(addr) = search_before_start(search, raft, state, &config.advertise).await
+        && let SearchResult::Another(addr) = search_before_start(search, raft, state, &config.advertise).await
     {
-        let copy = Copy::new(&config.data_dir, name, addr);
+        let copy = DuplicateDataDir::new(&config.data_dir, name, addr);
         copy.remember()?;
         return Err(copy.into());
     }
@@ -257,7 +257,7 @@ async fn open(
     let opened = blocking::run(move || -> Result<_, StartError> {
         let mut identity = Identity::load(&data_dir)?;
         let settled = identity.settle(&data_dir, identity::machine_id(), moved)?;
-        if let Some(copy) = Copy::remembered(&data_dir, &identity.name)?.filter(|_| !moved) {
+        if let Some(copy) = DuplicateDataDir::remembered(&data_dir, &identity.name)?.filter(|_| !moved) {
             return Err(copy.into());
         }
         if let Some(superseded) = Superseded::remembered(&data_dir).map_err(StartError::Marks)? {
@@ -270,7 +270,7 @@ async fn open(
             identity.save(&data_dir)?;
         }
         if moved {
-            Copy::forget(&data_dir)?;
+            DuplicateDataDir::forget(&data_dir)?;
         }
         let file = snapshot::File::open(&data_dir)?;
         let state_machine = StateMachine::open(file.clone(), identity.cluster, store.purged(), stopping)?;

@@ -21,7 +21,7 @@ use openraft::{EntryPayload, OptionalSend, StoredMembership};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::applied::Waiting;
+use crate::applied::Waiters;
 use crate::host::blocking;
 use crate::host::fatal::{panic_message, stop_process};
 use crate::log_clock::LogClock;
@@ -48,7 +48,7 @@ pub struct StateMachine {
     last: Option<LogId>,
     membership: Membership,
     published: watch::Sender<Arc<Published>>,
-    waiting: Arc<Waiting>,
+    waiting: Arc<Waiters>,
     builder: Builder,
     /// Time spent on entries since other tasks last got their turn.
     busy: Duration,
@@ -97,7 +97,7 @@ impl StateMachine {
     }
 
     /// The tasks that wait until an entry is applied.
-    pub(crate) fn waiting(&self) -> Arc<Waiting> {
+    pub(crate) fn waiting(&self) -> Arc<Waiters> {
         Arc::clone(&self.waiting)
     }
 

@@ -17,7 +17,7 @@ use holm_model::{Actor, Command, NodeId, Proposal, Reason, Reply};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::core::Core;
-use crate::peers::rpc::{Proposed, Refused};
+use crate::peers::rpc::{CallRefusal, ProposalResult};
 use crate::peers::{CallError, Lane};
 use crate::published::Committed;
 
@@ -29,26 +29,26 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// A member that prevents a raise of the cluster's version.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Laggard {
+pub struct UpgradeBlocker {
     pub node: NodeId,
     pub name: String,
-    pub lags: Lags,
+    pub lags: BlockReason,
 }
 
-/// Why a member is a [`Laggard`].
+/// Why a member is a [`UpgradeBlocker`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lags {
+pub enum BlockReason {
     OlderRelease,
     /// The member does not answer, and may run any release.
     Silent,
 }
 
-impl fmt::Display for Laggard {
+impl fmt::Display for UpgradeBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = &self.name;
         match self.lags {
-            Lags::OlderRelease => write!(f, "{name} runs an older release: upgrade it"),
-            Lags::Silent => {
+            BlockReason::OlderRelease => write!(f, "{name} runs an older release: upgrade it"),
+            BlockReason::Silent => {
                 write!(f, "{name} does not answer: start it, or remove it with `holm node remove {name}`")
             }
         }
@@ -56,25 +56,25 @@ impl fmt::Display for Laggard {
 }
 
 /// Result of an attempt to raise the version.
-enum Raised {
+enum RaiseResult {
     Done,
     /// The cluster has other nodes than those that were asked.
     OtherNodes,
     /// The raise was certainly not begun.
-    No(Proposed),
+    No(ProposalResult),
 }
 
 impl Core {
-    pub(crate) async fn laggards(&self, version: u32) -> Vec<Laggard> {
+    pub(crate) async fn laggards(&self, version: u32) -> Vec<UpgradeBlocker> {
         let published = self.state();
         let others = published.state.nodes.values().filter(|node| node.id != self.node());
         let asked = others.map(|node| async {
             let lags = match self.version_known_by(node.id).await {
                 Some(known) if known >= version => return None,
-                Some(_) => Lags::OlderRelease,
-                None => Lags::Silent,
+                Some(_) => BlockReason::OlderRelease,
+                None => BlockReason::Silent,
             };
-            Some(Laggard { node: node.id, name: node.name.clone(), lags })
+            Some(UpgradeBlocker { node: node.id, name: node.name.clone(), lags })
         });
         join_all(asked).await.into_iter().flatten().collect()
     }
@@ -88,7 +88,7 @@ impl Core {
                 client.standing(context, caller.asking_for_version()).await
             });
             match asked.await {
-                Err(CallError::Refused(_, Refused::Protocol(known))) => return Some(known),
+                Err(CallError::Refused(_, CallRefusal::Protocol(known))) => return Some(known),
                 // The member may have been started a moment ago.
                 _ if Instant::now() + PAUSE < deadline => sleep(PAUSE).await,
                 _ => return None,
@@ -103,8 +103,8 @@ impl Core {
         to: u32,
         actor: &Actor,
         deadline: Instant,
-    ) -> Result<(), Proposed> {
-        let refuse = |message: String| Err(Proposed::Refused(Reason::WrongState { message }));
+    ) -> Result<(), ProposalResult> {
+        let refuse = |message: String| Err(ProposalResult::Refused(Reason::WrongState { message }));
         loop {
             let published = self.state();
             if published.state.version() >= to {
@@ -126,11 +126,13 @@ impl Core {
             // end.
             let raise = tokio::spawn(raise(Arc::clone(self), to, actor.clone(), nodes));
             match timeout_at(deadline, raise).await {
-                Ok(Ok(Raised::Done)) => return Ok(()),
-                Ok(Ok(Raised::OtherNodes)) => {}
-                Ok(Ok(Raised::No(outcome))) => return Err(outcome),
+                Ok(Ok(RaiseResult::Done)) => return Ok(()),
+                Ok(Ok(RaiseResult::OtherNodes)) => {}
+                Ok(Ok(RaiseResult::No(outcome))) => return Err(outcome),
                 Ok(Err(_)) | Err(_) => {
-                    return Err(Proposed::Unavailable("the cluster's version is being raised".to_owned()));
+                    return Err(ProposalResult::Unavailable(
+                        "the cluster's version is being raised".to_owned(),
+                    ));
                 }
             }
         }
@@ -143,7 +145,7 @@ impl Core {
 }
 
 /// Raises the version while no other proposal is under way, and ends only when the outcome is known.
-async fn raise(core: Arc<Core>, to: u32, actor: Actor, asked: BTreeSet<NodeId>) -> Raised {
+async fn raise(core: Arc<Core>, to: u32, actor: Actor, asked: BTreeSet<NodeId>) -> RaiseResult {
     let _alone = core.stamping.write().await;
     let mut proposed = false;
     loop {
@@ -151,10 +153,10 @@ async fn raise(core: Arc<Core>, to: u32, actor: Actor, asked: BTreeSet<NodeId>) 
         // up.
         let caught_up = matches!(timeout(TRY, core.raft.write_blank()).await, Ok(Ok(_)));
         if !core.is_leader() || core.is_leaving() {
-            return Raised::No(Proposed::NotLeader(None));
+            return RaiseResult::No(ProposalResult::NotLeader(None));
         }
         if !caught_up && !proposed {
-            return Raised::No(Proposed::Unavailable(
+            return RaiseResult::No(ProposalResult::Unavailable(
                 "the last leader has lost contact with a majority of the nodes".to_owned(),
             ));
         }
@@ -163,20 +165,20 @@ async fn raise(core: Arc<Core>, to: u32, actor: Actor, asked: BTreeSet<NodeId>) 
             let state = &published.state;
             if state.version() >= to {
                 tracing::info!(version = to, "the cluster's version is raised");
-                return Raised::Done;
+                return RaiseResult::Done;
             }
             if !state.nodes.keys().copied().eq(asked.iter().copied()) {
-                return Raised::OtherNodes;
+                return RaiseResult::OtherNodes;
             }
             if !core.is_leading() {
-                return Raised::No(Proposed::NotLeader(None));
+                return RaiseResult::No(ProposalResult::NotLeader(None));
             }
             let command = Command::RaiseVersion(RaiseVersion { to });
             let proposal = Proposal { key: None, seen: state.revision, actor: actor.clone(), command };
             proposed = true;
             let outcome = core.stamp_and_commit(proposal, Instant::now() + TRY).await;
-            if let Proposed::Committed { reply: Reply::Rejected(reason), .. } = outcome {
-                return Raised::No(Proposed::Refused(reason));
+            if let ProposalResult::Committed { reply: Reply::Rejected(reason), .. } = outcome {
+                return RaiseResult::No(ProposalResult::Refused(reason));
             }
             continue;
         }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::core::Core;
 use crate::log_clock::{agree_on, right_time, wall};
 use crate::peers::Lane;
-use crate::peers::rpc::Proposed;
+use crate::peers::rpc::ProposalResult;
 
 /// Longest wait for a member's clock, and for proposals that are under way.
 const ASK: Duration = Duration::from_secs(1);
@@ -106,7 +106,7 @@ impl Core {
             let actor = Actor { name: format!("node/{}", self.node()), project: String::new() };
             let proposal = Proposal { key: None, seen: self.state().state.revision, actor, command };
             let outcome = self.stamp_and_commit(proposal, Instant::now() + COMMIT).await;
-            if !matches!(outcome, Proposed::Committed { .. }) {
+            if !matches!(outcome, ProposalResult::Committed { .. }) {
                 return tracing::debug!(?outcome, "the clock is not set yet");
             }
         }

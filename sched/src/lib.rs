@@ -9,11 +9,13 @@ pub mod decide;
 pub mod questions;
 pub mod rules;
 
-pub use controllers::controller::{self, Controller, Facts, Rest};
-pub use decide::n_plus_one::{After, Judge, NPlusOne, n_plus_one, n_plus_one_after, n_plus_one_by_placing};
+pub use controllers::controller::{self, Controller, Facts, IdleDecision};
+pub use decide::n_plus_one::{
+    CheckedState, NPlusOne, NPlusOneChecker, n_plus_one, n_plus_one_after, n_plus_one_by_placing,
+};
 pub use decide::replay::{decide_again, replay};
 pub use decide::select::Batch;
-pub use decide::shape::Chosen;
+pub use decide::shape::ChosenHost;
 pub use decide::{admissible_prefix, admission, cells, drain_outlook, n_plus_one, preempt, queue, reasons};
 pub use questions::advice::{Advice, advise};
 pub use questions::explain::{Explanation, at_its_turn, explain, explain_request};

@@ -37,7 +37,7 @@ mod vmdk;
 mod zeros;
 
 pub use guest_os::{GuestOs, guest_os};
-pub use make::{Disk, Made, make, make_checked};
+pub use make::{Disk, PreparedDisk, make, make_checked};
 pub use recognise::{Format, Packing};
 pub use refusal::Refusal;
 pub(crate) use sparse::{next_data, write_sparse};

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::{Epoch, VmId};
 
-use self::copy::Copy;
+use self::copy::DiskCopy;
 pub use self::copy::Progress;
 use self::estimate::{Decision, Pass};
 use crate::disk_floor::Shortage;
@@ -126,7 +126,7 @@ async fn copy_live(
 ) -> Result<Snapshot, Error> {
     let copied = blocking(move || {
         let dir = path.parent().unwrap_or(&path);
-        let mut copy = Copy::new(source, nameless(dir)?, dir, progress)?;
+        let mut copy = DiskCopy::new(source, nameless(dir)?, dir, progress)?;
         prepare(&mut copy, pause_limit)?;
         Ok(copy)
     });
@@ -152,7 +152,7 @@ async fn copy_live(
 }
 
 /// Copies and syncs the disk while the guest runs, until the remaining work is expected to fit into a pause of `limit`.
-fn prepare(copy: &mut Copy, limit: Duration) -> Result<(), Error> {
+fn prepare(copy: &mut DiskCopy, limit: Duration) -> Result<(), Error> {
     let refuse = |estimate| Err(Error::WouldTakeTooLong { estimate, limit });
     let check = |pass: &Pass, total_bytes| {
         estimate::already_too_long(pass, total_bytes, limit).map_or(Ok(()), refuse)

@@ -17,9 +17,9 @@ mod pull;
 mod upload;
 
 pub use disk::DiskError;
-pub use interrupted::Turn;
-pub use pieces::{Incoming, MEDIA_TYPE as SPARSE, Piece, receive, send};
-pub use upload::{Upload, Verified};
+pub use interrupted::UploadLock;
+pub use pieces::{IncomingImage, MEDIA_TYPE as SPARSE, Piece, receive, send};
+pub use upload::{Upload, VerifiedUpload};
 
 use std::fs::File;
 use std::io;
@@ -47,7 +47,7 @@ pub struct ImageStore {
 
 /// An image in the store, whole and verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stored {
+pub struct StoredImage {
     /// Lower-case hex.
     pub sha256: String,
     pub size_bytes: u64,
@@ -55,7 +55,7 @@ pub struct Stored {
 
 /// An image in the list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Held {
+pub struct ListedImage {
     pub sha256: String,
     pub size_bytes: u64,
     /// Time since the image's last byte came.
@@ -127,14 +127,14 @@ impl ImageStore {
     }
 
     /// Every image that is whole, by name. A directory that cannot be read holds none.
-    pub fn list(&self) -> Vec<Held> {
-        let mut held: Vec<Held> = self
+    pub fn list(&self) -> Vec<ListedImage> {
+        let mut held: Vec<ListedImage> = self
             .entries()
             .filter_map(|entry| {
                 let sha256 = entry.file_name().into_string().ok().filter(|name| is_sha256(name))?;
                 let meta = entry.metadata().ok()?;
                 let age = meta.modified().ok().and_then(|at| SystemTime::now().duration_since(at).ok());
-                Some(Held { sha256, size_bytes: meta.len(), age: age.unwrap_or_default() })
+                Some(ListedImage { sha256, size_bytes: meta.len(), age: age.unwrap_or_default() })
             })
             .collect();
         held.sort_by(|a, b| a.sha256.cmp(&b.sha256));

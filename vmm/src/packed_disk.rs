@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-pub use self::unpack::{Error, Unpacked, unpack};
+pub use self::unpack::{Error, UnpackedDisk, unpack};
 use crate::disk_image::{is_zero, next_data};
 
 /// Bytes of the disk in one frame.

@@ -91,7 +91,7 @@ impl Refusal {
 }
 
 /// Everything a shim holds before it forks.
-struct Prepared {
+struct ShimResources {
     dir: VmDir,
     spec: RunSpec,
     lock: SharedLock,
@@ -119,7 +119,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ! {
 }
 
 /// Takes the VM's lock, checks that this run may begin, and binds the sockets.
-fn prepare(args: Args) -> Result<Prepared, Refusal> {
+fn prepare(args: Args) -> Result<ShimResources, Refusal> {
     let dir = VmDir::at(args.dir);
     let unreadable = |e: std::io::Error| format!("{} cannot be used: {e}", dir.path().display());
     let lock = dir
@@ -153,7 +153,7 @@ fn prepare(args: Args) -> Result<Prepared, Refusal> {
         .create(&run_dir)
         .map_err(|e| format!("{} cannot be made: {e}", run_dir.display()))?;
     let bind = |name: &str| bind(&run_dir.join(name));
-    Ok(Prepared {
+    Ok(ShimResources {
         spec,
         lock,
         api: bind(API_SOCKET)?,
@@ -171,7 +171,7 @@ fn bind(path: &Path) -> Result<UnixListener, Refusal> {
 }
 
 /// Forks the shim and waits for its message that the run has begun.
-fn fork(prepared: Prepared) -> Result<(), Refusal> {
+fn fork(prepared: ShimResources) -> Result<(), Refusal> {
     let (reader, writer) = std::io::pipe().map_err(|e| format!("no pipe: {e}"))?;
     let group = Group::make(&prepared.spec.start.vm.to_string());
     match cgroup::fork_into(group) {

@@ -99,7 +99,7 @@ impl Error {
 
 /// The refusal of a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refused {
+pub struct VolumeRefusal {
     pub why: String,
     /// Whether to try again on this node for a while; if not, this node cannot run the VM.
     pub passing: bool,
@@ -110,11 +110,11 @@ pub struct Refused {
 ///
 /// # Errors
 /// The first volume that cannot be used; locks that were taken on earlier volumes stay: the epoch owns them.
-pub fn prepare(volumes: &[SharedVolume], epoch: Epoch, user: Option<VmmUser>) -> Result<(), Refused> {
+pub fn prepare(volumes: &[SharedVolume], epoch: Epoch, user: Option<VmmUser>) -> Result<(), VolumeRefusal> {
     let until = Instant::now() + PATIENCE;
     volumes.iter().try_for_each(|volume| {
         prepare_one(volume, epoch, user, until)
-            .map_err(|error| Refused { why: told(&volume.name, &error), passing: error.is_passing() })
+            .map_err(|error| VolumeRefusal { why: told(&volume.name, &error), passing: error.is_passing() })
     })
 }
 

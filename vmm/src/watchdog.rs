@@ -6,8 +6,8 @@
 //! kernel says which of them live, the lease file says which lease does. Everything it reads lies in memory.
 
 mod device;
-mod look;
 mod record;
+mod scan;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,8 +17,8 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 
 pub use self::device::{Device, Error};
-pub use self::look::{Sight, look};
 pub use self::record::Record;
+pub use self::scan::{ScanResult, look};
 use crate::shim::setup;
 
 /// Settings of the watchdog process.
@@ -54,7 +54,7 @@ pub fn run(settings: &Settings, mut tell: impl FnMut(&str)) -> Result<(), Error>
     tell(&format!("{} is fed: {}", settings.device.display(), device.describe()));
     let resets_after_s = device.resets_after_s().unwrap_or(settings.timeout_s);
     let own = Record::own(&settings.device, resets_after_s, device.resets()).map_err(Error::Process)?;
-    let mut before = Sight::default();
+    let mut before = ScanResult::default();
     loop {
         let sight = look(&settings.run_dir);
         if sight.is_safe() {

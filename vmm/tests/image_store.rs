@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use holm_vmm::image_store::{Error, ImageStore, Incoming, Piece, Stored, receive, send};
+use holm_vmm::image_store::{Error, ImageStore, IncomingImage, Piece, StoredImage, receive, send};
 
 /// SHA-256 of `hello world`.
 const HELLO: &str = "b94d27b9934d3e08a52e52d7da7dabfac484efe37a5380ee9088f7ace2efcde9";
@@ -21,9 +21,11 @@ fn data(bytes: &'static [u8]) -> Part {
 }
 
 /// The pieces that a peer sends, with the disk space that they need.
-fn incoming(parts: impl IntoIterator<Item = Part>) -> Incoming<impl futures::Stream<Item = Part> + Unpin> {
+fn incoming(
+    parts: impl IntoIterator<Item = Part>,
+) -> IncomingImage<impl futures::Stream<Item = Part> + Unpin> {
     let parts: Vec<_> = parts.into_iter().collect();
-    Incoming { data_bytes: 11, pieces: stream::iter(parts) }
+    IncomingImage { data_bytes: 11, pieces: stream::iter(parts) }
 }
 
 fn files(dir: &Path) -> Vec<String> {
@@ -45,7 +47,11 @@ async fn until_empty(dir: &Path) {
     tokio::time::timeout(Duration::from_secs(30), removed).await.expect("nothing is left");
 }
 
-async fn upload(store: &ImageStore, parts: &[&'static str], sha256: Option<&str>) -> Result<Stored, Error> {
+async fn upload(
+    store: &ImageStore,
+    parts: &[&'static str],
+    sha256: Option<&str>,
+) -> Result<StoredImage, Error> {
     let mut upload = store.begin().await?;
     for part in parts {
         upload.write(Bytes::from_static(part.as_bytes())).await?;
@@ -59,7 +65,7 @@ async fn an_upload_is_named_by_its_digest_and_cannot_be_written_to() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let store = ImageStore::open(dir.path().to_owned()).expect("store");
     let stored = upload(&store, &["hello", " world"], Some(HELLO)).await.expect("stored");
-    assert_eq!(stored, Stored { sha256: HELLO.to_owned(), size_bytes: 11 });
+    assert_eq!(stored, StoredImage { sha256: HELLO.to_owned(), size_bytes: 11 });
     let path = store.path(HELLO).expect("there");
     assert_eq!(std::fs::read(&path).expect("bytes"), b"hello world");
     assert_eq!(std::fs::metadata(&path).expect("metadata").permissions().mode() & 0o777, 0o444);
@@ -214,7 +220,7 @@ async fn holes_do_not_cross_the_link_and_are_there_on_the_other_side() {
                 let counted = parts.inspect(move |part: &std::io::Result<Bytes>| {
                     sent.fetch_add(part.as_ref().expect("part").len() as u64, Ordering::Relaxed);
                 });
-                Ok::<_, std::io::Error>(Incoming { data_bytes, pieces: receive(Box::pin(counted)) })
+                Ok::<_, std::io::Error>(IncomingImage { data_bytes, pieces: receive(Box::pin(counted)) })
             }
         };
         let pulled = there.pull(&stored.sha256, stored.size_bytes, fetch, |_| {}).await.expect("pulled");
@@ -249,7 +255,7 @@ async fn a_pull_of_less_than_announced_keeps_what_came() {
     let unreachable = store.pull(
         HELLO,
         11,
-        |_| async { Err::<Incoming<stream::Empty<Part>>, _>("no route".to_owned()) },
+        |_| async { Err::<IncomingImage<stream::Empty<Part>>, _>("no route".to_owned()) },
         |_| {},
     );
     let error = unreachable.await.expect_err("unreachable");
@@ -311,8 +317,9 @@ async fn a_full_disk_is_a_clear_error_and_leaves_nothing() {
 
     // A pull that cannot end does not begin, and gives back what an earlier one brought.
     std::fs::write(dir.path().join(format!("images/{HELLO}.partial")), b"hello").expect("partial");
-    let fetch =
-        |_| async { Ok::<_, String>(Incoming { data_bytes: 950 << 10, pieces: stream::empty::<Part>() }) };
+    let fetch = |_| async {
+        Ok::<_, String>(IncomingImage { data_bytes: 950 << 10, pieces: stream::empty::<Part>() })
+    };
     let large = store.pull(HELLO, 950 << 10, fetch, |_| {}).await;
     assert!(matches!(large, Err(Error::NoSpace(_))), "{large:?}");
     assert_eq!(store.used_bytes(), 0);

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::Command;
 
-use holm_vmm::disk_image::{Made, make, make_checked};
+use holm_vmm::disk_image::{PreparedDisk, make, make_checked};
 use tempfile::TempDir;
 
 /// `disk` has a GPT with an EFI system partition, and more ranges of data than one GNU tar header can list.
@@ -32,7 +32,7 @@ impl Folder {
         assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
     }
 
-    fn import(&self, file: &str) -> Result<Made, String> {
+    fn import(&self, file: &str) -> Result<PreparedDisk, String> {
         let path = |name| self.0.path().join(name);
         make_checked(&path(file), &path("made"), Some(file)).map_err(|refusal| refusal.to_string())
     }

@@ -95,7 +95,7 @@ pub enum TaintChange {
 
 fn taint_change(text: &str) -> Result<TaintChange, String> {
     let Some(removed) = text.strip_suffix('-') else {
-        return text.parse().map(TaintChange::Set).map_err(|error: holm_api::scheduling::Unreadable| {
+        return text.parse().map(TaintChange::Set).map_err(|error: holm_api::scheduling::ShortFormError| {
             format!("{error}; KEY- or KEY:EFFECT- removes one")
         });
     };

@@ -3,9 +3,9 @@
 use holm_api::{
     Aggregate, AllocationCandidates, AvailabilityZone, Candidate, ClassSummary, Cluster, Decision, Deleted,
     Event, EventKind, Eviction, Explanation, Flavor, Freeze, GroupMember, GroupPolicy, HostVerdict, Image,
-    ImageDisk, ImageKind, Member, Move, NPlusOneVerdict, Node, NodeLoss, Planned, PlannedMove, Project,
-    ProviderSummary, Quota, QuotaClass, Rebalance, Refusal, RefusedVm, Replay, Role, ServerGroup, Stay,
-    Staying, Upgrade, Verdict, VmStatus, Volume, VolumeLock, Weight, WhatIf,
+    ImageDisk, ImageKind, Member, Move, NPlusOneVerdict, Node, NodeLoss, PlannedMove, PlannedPlacement,
+    Project, ProviderSummary, Quota, QuotaClass, Rebalance, Refusal, RefusedVm, Replay, Role, ServerGroup,
+    StayReason, UnmovableVms, Upgrade, Verdict, VmStatus, Volume, VolumeLock, Weight, WhatIf,
 };
 
 use super::fixtures::*;
@@ -240,7 +240,7 @@ fn explanations_are_printed_in_all_formats() {
         host("n2", 2, Verdict::Refuses, Some("ComputeStatus"), Some("the node is down"), None),
     ];
     let explanation = Explanation { hosts, ..waiting() };
-    let planned = |vm: &str, node: Option<&str>| Planned {
+    let planned = |vm: &str, node: Option<&str>| PlannedPlacement {
         vm: vm.into(),
         node: node.map(Into::into),
         why: node.is_none().then(|| "no node fits it (1 × Capacity, 1 × ComputeStatus)".into()),
@@ -391,15 +391,19 @@ fn answers_to_what_if_questions_are_printed_in_all_formats() {
         refusals: if to.is_some() { vec![] } else { building().refusals },
         refused: if to.is_some() { [].into() } else { [("Capacity".to_owned(), 2)].into() },
     };
-    let pinned =
-        Move { stays: Some(Stay::StopsOrKept), refusals: vec![], refused: [].into(), ..moved("old", None) };
+    let pinned = Move {
+        stays: Some(StayReason::StopsOrKept),
+        refusals: vec![],
+        refused: [].into(),
+        ..moved("old", None)
+    };
     let what_if = WhatIf {
         lose: vec![],
         drain: vec!["n1".into()],
         summary: "1 of 2 VMs would fit nowhere; 1 stay with their node".into(),
         hindrances: vec![],
         vms: vec![moved("web", Some("n2")), moved("db", None), pinned],
-        waiting: vec![Planned { vm: "late".into(), node: None, why: None }],
+        waiting: vec![PlannedPlacement { vm: "late".into(), node: None, why: None }],
         advice: advice(),
         fits: 1,
         stranded: 1,
@@ -484,7 +488,7 @@ fn rebalances_are_printed_in_all_formats() {
         moves: vec![moved],
         planned: 1,
         under_way: 0,
-        staying: vec![Staying { why: why.into(), count: 2, vms: vec!["a".into(), "b".into()] }],
+        staying: vec![UnmovableVms { why: why.into(), count: 2, vms: vec!["a".into(), "b".into()] }],
         applied: false,
         refused: vec![],
         revision: 40,

@@ -13,9 +13,9 @@ use crate::binary;
 use crate::client::Call;
 use crate::daemon::{Daemon, Hypervisor};
 use crate::disk::Disk;
+use crate::environment::NodeEnvironment;
 use crate::leftovers;
 use crate::netns::Network;
-use crate::place::Place;
 use crate::scratch::Scratch;
 use crate::wait::wait_for;
 
@@ -113,7 +113,7 @@ impl Cluster {
                 daemon.own_clocks()?.run_at(*ppm)?;
             }
             scratch.disks.push(Disk::new(dir.join("disk.img"), daemon.data_dir())?);
-            let place = Place::new(network.namespace(at), daemon.data_dir(), &dir)?;
+            let place = NodeEnvironment::new(network.namespace(at), daemon.data_dir(), &dir)?;
             daemons.push(daemon.at(place));
         }
         Ok(Self { daemons, scratch, network: Some(network) })

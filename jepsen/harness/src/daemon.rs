@@ -16,7 +16,7 @@ use crate::address::Addresses;
 use crate::client::{Client, Endpoint};
 use crate::clocks::Clocks;
 use crate::cluster::Setup;
-use crate::place::Place;
+use crate::environment::NodeEnvironment;
 use crate::steps::Steps;
 
 /// Time limit for a daemon to stop.
@@ -48,7 +48,7 @@ pub struct Daemon {
     program: PathBuf,
     setup: Setup,
     /// Network namespace and disk of its processes; without it, they use this host's own.
-    place: Option<Place>,
+    place: Option<NodeEnvironment>,
     endpoint: Endpoint,
     /// The clocks of the host, if they differ from the machine's.
     clocks: Option<Clocks>,
@@ -80,7 +80,7 @@ impl Daemon {
 
     /// The same node, with its processes at `place`.
     #[must_use]
-    pub fn at(mut self, place: Place) -> Self {
+    pub fn at(mut self, place: NodeEnvironment) -> Self {
         self.place = Some(place);
         self.endpoint = Endpoint::Unix(Box::leak(self.run_dir().join("api.sock").into_boxed_path()));
         self
@@ -113,7 +113,7 @@ impl Daemon {
         }
     }
 
-    pub fn place(&self) -> Option<&Place> {
+    pub fn place(&self) -> Option<&NodeEnvironment> {
         self.place.as_ref()
     }
 

@@ -28,12 +28,12 @@ nix::ioctl_write_ptr_bad!(fithaw, 0xc004_5878, i32);
 
 /// A frozen file system, on which writes wait.
 #[derive(Debug)]
-pub struct Frozen {
+pub struct FrozenDisk {
     root: File,
     probe: PathBuf,
 }
 
-impl Frozen {
+impl FrozenDisk {
     /// Checks that a write waits.
     ///
     /// # Errors
@@ -68,7 +68,7 @@ impl Frozen {
     }
 }
 
-impl Drop for Frozen {
+impl Drop for FrozenDisk {
     fn drop(&mut self) {
         // After an orderly thaw, the second one is refused and does no harm.
         let _ = self.release();
@@ -177,11 +177,11 @@ impl Disk {
     ///
     /// # Errors
     /// When the file system does not freeze.
-    pub fn freeze(&self) -> Result<Frozen> {
+    pub fn freeze(&self) -> Result<FrozenDisk> {
         let root = File::open(&self.mount_point)?;
         // SAFETY: the descriptor is open, and the call reads one int behind a valid pointer, which it ignores.
         unsafe { fifreeze(root.as_raw_fd(), &0) }.context("cannot freeze the file system")?;
-        Ok(Frozen { root, probe: self.mount_point.join("probe") })
+        Ok(FrozenDisk { root, probe: self.mount_point.join("probe") })
     }
 
     /// Unmounts the disk, and removes the file system from memory.

@@ -105,7 +105,7 @@ pub async fn speak(
 
 /// A complete answer.
 #[derive(Debug)]
-pub struct Answer {
+pub struct HttpResponse {
     pub status: StatusCode,
     pub headers: HeaderMap,
     pub bytes: Bytes,
@@ -113,7 +113,7 @@ pub struct Answer {
     pub json: Value,
 }
 
-impl Answer {
+impl HttpResponse {
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
@@ -139,11 +139,11 @@ pub async fn send(
     path: &str,
     headers: &[(&str, &str)],
     body: Bytes,
-) -> Result<Answer> {
+) -> Result<HttpResponse> {
     let (parts, body) = open(to, method, path, headers, body).await?.into_parts();
     let bytes = body.collect().await?.to_bytes();
     let json = serde_json::from_slice(&bytes).unwrap_or(Value::Null);
-    Ok(Answer { status: parts.status, headers: parts.headers, bytes, json })
+    Ok(HttpResponse { status: parts.status, headers: parts.headers, bytes, json })
 }
 
 /// Returns the head of an answer, whose body may never end or whose connection may be upgraded.

@@ -8,19 +8,19 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::cluster::Cluster;
-use crate::process::{self, Process, SIGNAL_LIMIT, Stopped};
+use crate::process::{self, Process, SIGNAL_LIMIT, StoppedProcess};
 
 /// Stopped processes of one host; they continue when this is dropped.
 #[derive(Debug)]
-pub struct Frozen(Vec<Stopped>);
+pub struct FrozenHost(Vec<StoppedProcess>);
 
-impl Frozen {
+impl FrozenHost {
     /// Lets the host continue.
     ///
     /// # Errors
     /// When a process has ended meanwhile.
     pub fn go_on(self) -> Result<()> {
-        self.0.into_iter().rev().try_for_each(Stopped::go_on)
+        self.0.into_iter().rev().try_for_each(StoppedProcess::go_on)
     }
 }
 
@@ -29,14 +29,14 @@ impl Cluster {
     ///
     /// # Errors
     /// When a process keeps running.
-    pub fn freeze_host(&self, at: usize) -> Result<Frozen> {
+    pub fn freeze_host(&self, at: usize) -> Result<FrozenHost> {
         let began = Instant::now();
         let mut frozen = Vec::new();
         loop {
             let mut found = process::of_folder(self.daemons[at].dir());
             found.retain(|process| process.is_alive() && !stands_still(process.pid));
             if found.is_empty() {
-                return Ok(Frozen(frozen));
+                return Ok(FrozenHost(frozen));
             }
             if began.elapsed() > SIGNAL_LIMIT {
                 bail!("processes do not stop: {found:?}");

@@ -58,19 +58,19 @@ impl Process {
 
 /// A process under SIGSTOP, which continues when this is dropped.
 #[derive(Debug)]
-pub struct Stopped(Process);
+pub struct StoppedProcess(Process);
 
 impl Process {
     /// Sends SIGSTOP. Verified.
     ///
     /// # Errors
     /// When the process has ended, or keeps running.
-    pub fn stop(&self) -> Result<Stopped> {
+    pub fn stop(&self) -> Result<StoppedProcess> {
         if !self.is_alive() {
             bail!("process {} has ended", self.pid);
         }
         kill(Pid::from_raw(self.pid), Signal::SIGSTOP)?;
-        let stopped = Stopped(self.clone());
+        let stopped = StoppedProcess(self.clone());
         let start = Instant::now();
         while !is_stopped(self.pid) {
             if start.elapsed() > SIGNAL_LIMIT {
@@ -82,7 +82,7 @@ impl Process {
     }
 }
 
-impl Stopped {
+impl StoppedProcess {
     /// Sends SIGCONT.
     ///
     /// # Errors
@@ -95,7 +95,7 @@ impl Stopped {
     }
 }
 
-impl Drop for Stopped {
+impl Drop for StoppedProcess {
     fn drop(&mut self) {
         if self.0.is_alive() {
             let _ = kill(Pid::from_raw(self.0.pid), Signal::SIGCONT);

@@ -11,14 +11,14 @@ const NAME: &str = "acknowledged";
 
 /// The VMs that one node shows, by name and id.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct View {
+pub struct NodeView {
     pub node: String,
     pub vms: Vec<(String, String)>,
 }
 
 /// The common outcome of all attempts at one request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Known {
+pub enum RequestOutcome {
     /// No client sent the request.
     #[default]
     Never,
@@ -28,7 +28,7 @@ pub enum Known {
     Acknowledged,
 }
 
-impl Known {
+impl RequestOutcome {
     /// Adds the outcome of one more attempt.
     fn and(self, operation: &Operation) -> Self {
         self.max(match &operation.outcome {
@@ -40,8 +40,8 @@ impl Known {
 }
 
 /// The outcomes of the create and of the delete of each VM, by name.
-pub fn known(operations: &[Operation]) -> BTreeMap<&str, (Known, Known)> {
-    let mut known = BTreeMap::<&str, (Known, Known)>::new();
+pub fn known(operations: &[Operation]) -> BTreeMap<&str, (RequestOutcome, RequestOutcome)> {
+    let mut known = BTreeMap::<&str, (RequestOutcome, RequestOutcome)>::new();
     for operation in operations {
         let (create, delete) = known.entry(operation.call.name()).or_default();
         match operation.call {
@@ -54,7 +54,7 @@ pub fn known(operations: &[Operation]) -> BTreeMap<&str, (Known, Known)> {
 }
 
 /// Judges the final views.
-pub fn check(operations: &[Operation], views: &[View]) -> Verdict {
+pub fn check(operations: &[Operation], views: &[NodeView]) -> Verdict {
     if views.is_empty() {
         return Verdict::unknown(NAME, "no node was looked at");
     }
@@ -73,27 +73,33 @@ pub fn check(operations: &[Operation], views: &[View]) -> Verdict {
         }
         violations.extend(there.keys().map(|name| format!("{name} at {}: nobody asked for it", view.node)));
     }
-    let count = |wanted: &dyn Fn(&(Known, Known)) -> bool| known.values().filter(|of| wanted(of)).count();
+    let count = |wanted: &dyn Fn(&(RequestOutcome, RequestOutcome)) -> bool| {
+        known.values().filter(|of| wanted(of)).count()
+    };
     let figures = format!(
         "{} creates acknowledged, {} unknown, {} refused; {} deletes acknowledged, {} unknown; {} VMs left",
-        count(&|of| of.0 == Known::Acknowledged),
-        count(&|of| of.0 == Known::Unknown),
-        count(&|of| of.0 == Known::Refused),
-        count(&|of| of.1 == Known::Acknowledged),
-        count(&|of| of.1 == Known::Unknown),
+        count(&|of| of.0 == RequestOutcome::Acknowledged),
+        count(&|of| of.0 == RequestOutcome::Unknown),
+        count(&|of| of.0 == RequestOutcome::Refused),
+        count(&|of| of.1 == RequestOutcome::Acknowledged),
+        count(&|of| of.1 == RequestOutcome::Unknown),
         views[0].vms.len(),
     );
     Verdict::of(NAME, violations, figures)
 }
 
-fn broken(create: Known, delete: Known, count: usize) -> Option<String> {
+fn broken(create: RequestOutcome, delete: RequestOutcome, count: usize) -> Option<String> {
     match (create, delete, count) {
         (_, _, 2..) => Some(format!("exists {count} times")),
-        (_, Known::Acknowledged, 1) => Some("its delete was acknowledged, and it is there".to_owned()),
-        (Known::Acknowledged, Known::Never | Known::Refused, 0) => {
+        (_, RequestOutcome::Acknowledged, 1) => {
+            Some("its delete was acknowledged, and it is there".to_owned())
+        }
+        (RequestOutcome::Acknowledged, RequestOutcome::Never | RequestOutcome::Refused, 0) => {
             Some("its create was acknowledged, and it is not there".to_owned())
         }
-        (Known::Refused | Known::Never, _, 1) => Some("every create was refused, and it is there".to_owned()),
+        (RequestOutcome::Refused | RequestOutcome::Never, _, 1) => {
+            Some("every create was refused, and it is there".to_owned())
+        }
         _ => None,
     }
 }
@@ -103,9 +109,9 @@ mod tests {
     use super::super::testing::*;
     use super::*;
 
-    fn view(names: &[&str]) -> Vec<View> {
+    fn view(names: &[&str]) -> Vec<NodeView> {
         let vms = names.iter().enumerate().map(|(id, name)| ((*name).to_owned(), id.to_string())).collect();
-        vec![View { node: "n1".into(), vms }]
+        vec![NodeView { node: "n1".into(), vms }]
     }
 
     #[test]

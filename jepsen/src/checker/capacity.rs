@@ -52,7 +52,7 @@ pub fn check(vcpus: u64, capacity: &BTreeMap<String, u64>, events: &[Event]) -> 
 
 #[cfg(test)]
 mod tests {
-    use super::super::Finding;
+    use super::super::CheckResult;
     use super::super::testing::event;
     use super::*;
 
@@ -80,14 +80,14 @@ mod tests {
             .zip(1..)
             .map(|(name, at)| event(at, name, "placed", "on n1 at epoch 1"))
             .collect();
-        assert!(matches!(judged(&events).finding, Finding::Invalid(_)));
+        assert!(matches!(judged(&events).finding, CheckResult::Invalid(_)));
     }
 
     #[test]
     fn a_run_with_room_for_all_vms_has_the_verdict_unknown() {
         assert!(matches!(
             judged(&[event(1, "a", "placed", "on n1 at epoch 1")]).finding,
-            Finding::Unknown(_)
+            CheckResult::Unknown(_)
         ));
     }
 }

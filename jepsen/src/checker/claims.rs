@@ -11,7 +11,7 @@ const NAME: &str = "claims";
 
 /// A node's usage of one resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Count {
+struct ResourceUsage {
     node: String,
     used: u64,
     capacity: u64,
@@ -30,7 +30,7 @@ pub fn check(nodes: &[Node], vms: &[Vm]) -> Verdict {
     let counts = nodes.iter().filter_map(|node| {
         let vcpu = node.inventory.get("VCPU")?;
         let held = held.get(node.name.as_str()).copied().unwrap_or(0);
-        Some(Count { node: node.name.clone(), used: vcpu.used, capacity: vcpu.capacity, held })
+        Some(ResourceUsage { node: node.name.clone(), used: vcpu.used, capacity: vcpu.capacity, held })
     });
     let counts: Vec<_> = counts.collect();
     if counts.len() != nodes.len() || counts.is_empty() {
@@ -39,9 +39,9 @@ pub fn check(nodes: &[Node], vms: &[Vm]) -> Verdict {
     judge(&counts)
 }
 
-fn judge(counts: &[Count]) -> Verdict {
+fn judge(counts: &[ResourceUsage]) -> Verdict {
     let mut violations = Vec::new();
-    for Count { node, used, capacity, held } in counts {
+    for ResourceUsage { node, used, capacity, held } in counts {
         if used != held {
             violations.push(format!("{node} counts {used} vCPUs as used, its VMs have {held}"));
         }
@@ -57,8 +57,8 @@ fn judge(counts: &[Count]) -> Verdict {
 mod tests {
     use super::*;
 
-    fn count(used: u64, held: u64) -> Count {
-        Count { node: "n1".into(), used, capacity: 8, held }
+    fn count(used: u64, held: u64) -> ResourceUsage {
+        ResourceUsage { node: "n1".into(), used, capacity: 8, held }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use holm_api::{Event, EventKind};
 
 use super::Verdict;
-use crate::harness::witness::Lifetime;
+use crate::harness::process_monitor::Lifetime;
 
 const NAME: &str = "epochs";
 
@@ -56,7 +56,7 @@ fn placements(events: &[Event]) -> Result<BTreeMap<(String, u64), &str>, &Event>
 mod tests {
     use uuid::Uuid;
 
-    use super::super::Finding;
+    use super::super::CheckResult;
     use super::super::testing::{self, event};
     use super::*;
 
@@ -87,7 +87,7 @@ mod tests {
             check(&[life("n1", None)], &[placed("on n1 at epoch 5")]),
             check(&[life("n1", Some(5))], &[placed("somewhere")]),
         ] {
-            assert!(matches!(judged.finding, Finding::Unknown(_)), "{judged:?}");
+            assert!(matches!(judged.finding, CheckResult::Unknown(_)), "{judged:?}");
         }
     }
 }

@@ -65,7 +65,7 @@ fn difference(left: (&str, &[Event]), right: (&str, &[Event])) -> Option<String>
 mod tests {
     use holm_api::{EventKind, Timestamp};
 
-    use super::super::Finding;
+    use super::super::CheckResult;
     use super::*;
 
     fn stream(node: &str, events: &[(u64, u32, &str)]) -> Stream {
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn a_stream_that_broke_off_or_is_missing_proves_nothing() {
         let broken = Stream { broken: Some("compacted".into()), ..stream("n2", GOOD) };
-        assert!(matches!(check(2, 5, &[stream("n1", GOOD), broken]).finding, Finding::Unknown(_)));
-        assert!(matches!(check(2, 5, &[stream("n1", GOOD)]).finding, Finding::Unknown(_)));
+        assert!(matches!(check(2, 5, &[stream("n1", GOOD), broken]).finding, CheckResult::Unknown(_)));
+        assert!(matches!(check(2, 5, &[stream("n1", GOOD)]).finding, CheckResult::Unknown(_)));
     }
 }

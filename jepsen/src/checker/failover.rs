@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Verdict;
-use crate::harness::witness::Lifetime;
+use crate::harness::process_monitor::Lifetime;
 use crate::history::{Fault, FaultKind};
 
 const NAME: &str = "failover";
 
 /// A VM as it is recorded at the end of the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept {
+pub struct FinalVm {
     pub name: String,
     pub id: Uuid,
     /// Whether the VM may fail over.
@@ -28,7 +28,7 @@ pub struct Kept {
 
 /// Duration of leases, and the margin before a node is fenced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Terms {
+pub struct LeaseTiming {
     pub ttl_ms: u64,
     pub margin_ms: u64,
 }
@@ -37,8 +37,8 @@ pub struct Terms {
 pub fn check(
     lifetimes: &[Lifetime],
     faults: &[Fault],
-    vms: &[Kept],
-    terms: Terms,
+    vms: &[FinalVm],
+    terms: LeaseTiming,
     must_move: bool,
 ) -> Verdict {
     let end = lifetimes.iter().map(|life| life.until_ns).max().unwrap_or(0);
@@ -92,7 +92,7 @@ pub fn check(
 }
 
 /// Whether a fault explains that the process `one` ended and the next began at `next_ns`.
-fn is_excused(vm: &Kept, one: &Lifetime, next_ns: u64, faults: &[Fault], terms: Terms) -> bool {
+fn is_excused(vm: &FinalVm, one: &Lifetime, next_ns: u64, faults: &[Fault], terms: LeaseTiming) -> bool {
     let lease_ns = (terms.ttl_ms + terms.margin_ms) * 1_000_000;
     faults.iter().any(|fault| {
         let meanwhile = |before_ns: u64| {
@@ -133,18 +133,18 @@ fn shown(one: &Lifetime, next: &Lifetime) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Finding, testing};
+    use super::super::{CheckResult, testing};
     use super::*;
 
     const S: u64 = 1_000_000_000;
-    const TERMS: Terms = Terms { ttl_ms: 8_000, margin_ms: 2_000 };
+    const TERMS: LeaseTiming = LeaseTiming { ttl_ms: 8_000, margin_ms: 2_000 };
 
     fn life(node: &str, pid: i32, from_s: u64, until_s: u64) -> Lifetime {
         testing::life(1, node, pid, (from_s * S, until_s * S))
     }
 
-    fn vm(failover: bool, node: &str) -> [Kept; 1] {
-        [Kept { name: "a".into(), id: Uuid::from_u128(1), failover, node: Some(node.into()) }]
+    fn vm(failover: bool, node: &str) -> [FinalVm; 1] {
+        [FinalVm { name: "a".into(), id: Uuid::from_u128(1), failover, node: Some(node.into()) }]
     }
 
     fn fault(kind: FaultKind, node: &str, from_s: u64, until_s: u64) -> [Fault; 1] {
@@ -157,7 +157,7 @@ mod tests {
         vec![life("n1", 7, 0, 30), life("n2", 8, 30 + gap, 90)]
     }
 
-    fn valid(lives: &[Lifetime], faults: &[Fault], vms: &[Kept]) -> bool {
+    fn valid(lives: &[Lifetime], faults: &[Fault], vms: &[FinalVm]) -> bool {
         check(lives, faults, vms, TERMS, false).is_valid()
     }
 
@@ -198,7 +198,7 @@ mod tests {
     fn a_vm_must_end_on_the_node_of_its_record() {
         let faults = fault(FaultKind::Pause, "n1", 21, 40);
         assert!(!valid(&moved(3), &faults, &vm(true, "n1")));
-        let gone = [Kept { node: None, ..vm(true, "n2")[0].clone() }];
+        let gone = [FinalVm { node: None, ..vm(true, "n2")[0].clone() }];
         assert!(!valid(&moved(3), &faults, &gone));
     }
 
@@ -206,7 +206,7 @@ mod tests {
     fn a_run_in_which_no_vm_moved_proves_nothing() {
         let still = [life("n1", 7, 0, 90)];
         let judged = check(&still, &[], &vm(true, "n1"), TERMS, true);
-        assert!(matches!(judged.finding, Finding::Unknown(_)));
+        assert!(matches!(judged.finding, CheckResult::Unknown(_)));
         assert!(check(&still, &[], &vm(true, "n1"), TERMS, false).is_valid());
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::Verdict;
 use crate::history::Outcome;
-use crate::workload::flavor_set::{Answer, Call, Operation};
+use crate::workload::flavor_set::{Call, Operation, Response};
 
 const NAME: &str = "fresh";
 
@@ -38,7 +38,7 @@ pub fn check(operations: &[Operation]) -> Verdict {
         };
         let early = |number: &u64| asked.get(number).is_none_or(|asked| *asked > read.completed_ns);
         match (&read.call, &read.outcome) {
-            (Call::Get(number), Outcome::Ok(Answer::Present(present))) => {
+            (Call::Get(number), Outcome::Ok(Response::Present(present))) => {
                 gets += 1;
                 match acknowledged.get(number) {
                     Some(at) if *at < read.invoked_ns && !present => violations.push(stale(*number, *at)),
@@ -48,7 +48,7 @@ pub fn check(operations: &[Operation]) -> Verdict {
                     _ => {}
                 }
             }
-            (Call::List, Outcome::Ok(Answer::All(all))) => {
+            (Call::List, Outcome::Ok(Response::All(all))) => {
                 lists += 1;
                 let seen: std::collections::BTreeSet<_> = all.iter().collect();
                 if seen.len() != all.len() {
@@ -78,15 +78,15 @@ mod tests {
     use super::super::testing::{in_turn, operation, refused, unknown};
     use super::*;
 
-    fn present(is: bool) -> Outcome<Answer> {
-        Outcome::Ok(Answer::Present(is))
+    fn present(is: bool) -> Outcome<Response> {
+        Outcome::Ok(Response::Present(is))
     }
 
-    fn all(numbers: &[u64]) -> Outcome<Answer> {
-        Outcome::Ok(Answer::All(numbers.to_vec()))
+    fn all(numbers: &[u64]) -> Outcome<Response> {
+        Outcome::Ok(Response::All(numbers.to_vec()))
     }
 
-    const ADDED: Outcome<Answer> = Outcome::Ok(Answer::Added);
+    const ADDED: Outcome<Response> = Outcome::Ok(Response::Added);
 
     #[test]
     fn reads_that_see_all_that_was_acknowledged_are_valid() {
@@ -117,7 +117,7 @@ mod tests {
             (Call::Get(0), present(false)),
         ]);
         let verdict = check(&operations);
-        assert!(matches!(verdict.finding, super::super::Finding::Invalid(found) if found.len() == 1));
+        assert!(matches!(verdict.finding, super::super::CheckResult::Invalid(found) if found.len() == 1));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use holm_api::{Vm, VmStatus};
 use uuid::Uuid;
 
 use super::Verdict;
-use crate::harness::witness::Lifetime;
+use crate::harness::process_monitor::Lifetime;
 use crate::history::{Fault, FaultKind};
 use crate::workload::power;
 

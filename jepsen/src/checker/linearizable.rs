@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::linearization::{self, Entry, Step};
-use super::{Finding, Verdict};
+use super::{CheckResult, Verdict};
 use crate::history::Outcome;
-use crate::workload::registers::{Answer, Call, Operation};
+use crate::workload::registers::{Call, Operation, Response};
 
 const NAME: &str = "linearizable";
 /// Time limit for one key. Histories are kept short so that it is never reached.
@@ -23,16 +23,16 @@ pub fn check(operations: &[Operation]) -> Verdict {
     let mut undecided = Vec::new();
     for (key, operations) in &by_key {
         match search(operations, u64::MAX) {
-            linearization::Answer::Exists => {}
-            linearization::Answer::Unknown => undecided.push(key.to_string()),
-            linearization::Answer::Impossible => violations.push(shown(*key, operations)),
+            linearization::SearchResult::Exists => {}
+            linearization::SearchResult::Unknown => undecided.push(key.to_string()),
+            linearization::SearchResult::Impossible => violations.push(shown(*key, operations)),
         }
     }
     let longest = by_key.values().map(Vec::len).max().unwrap_or(0);
     let figures = format!("{} registers, at most {longest} operations on one", by_key.len());
     if violations.is_empty() && !undecided.is_empty() {
         let why = format!("no decision within {} s for register {}", LIMIT.as_secs(), undecided.join(", "));
-        return Verdict { checker: NAME, finding: Finding::Unknown(why), figures };
+        return Verdict { checker: NAME, finding: CheckResult::Unknown(why), figures };
     }
     if by_key.is_empty() {
         return Verdict::unknown(NAME, "there were no operations");
@@ -42,7 +42,7 @@ pub fn check(operations: &[Operation]) -> Verdict {
 
 /// Searches with the knowledge of the time `now`: later operations have not begun, and outcomes of those under way are
 /// unknown.
-fn search(operations: &[&Operation], now: u64) -> linearization::Answer {
+fn search(operations: &[&Operation], now: u64) -> linearization::SearchResult {
     linearization::search(operations.iter().filter_map(|operation| entry(operation, now)).collect(), LIMIT)
 }
 
@@ -53,7 +53,7 @@ fn entry(operation: &Operation, now: u64) -> Option<Entry> {
     let outcome = if operation.completed_ns > now { None } else { Some(&operation.outcome) };
     let (step, known) = match (operation.call, outcome) {
         (_, Some(Outcome::Fail(_))) => return None,
-        (Call::Read { .. }, Some(Outcome::Ok(Answer::Value(value)))) => (Step::Read(*value), true),
+        (Call::Read { .. }, Some(Outcome::Ok(Response::Value(value)))) => (Step::Read(*value), true),
         (Call::Read { .. }, _) => return None,
         (Call::Write { to, .. }, Some(Outcome::Ok(_))) => (Step::Write(to), true),
         (Call::Write { to, .. }, _) => (Step::Write(to), false),
@@ -69,7 +69,8 @@ fn shown(key: u64, operations: &[&Operation]) -> String {
     ends.sort_unstable();
     // Operations that are not linearizable stay so when more of them are added: a binary search finds the first such
     // time.
-    let first = ends.partition_point(|now| search(operations, *now) != linearization::Answer::Impossible);
+    let first =
+        ends.partition_point(|now| search(operations, *now) != linearization::SearchResult::Impossible);
     let Some(now) = ends.get(first) else { return format!("register {key} is not linearizable") };
     let culprit = operations.iter().find(|operation| operation.completed_ns == *now);
     let Some(culprit) = culprit else { return format!("register {key} is not linearizable") };
@@ -109,17 +110,17 @@ mod tests {
     use super::*;
 
     const KEY: u64 = 0;
-    const WRITTEN: Outcome<Answer> = Outcome::Ok(Answer::Written);
+    const WRITTEN: Outcome<Response> = Outcome::Ok(Response::Written);
 
-    fn read(value: u64) -> (Call, Outcome<Answer>) {
-        (Call::Read { key: KEY }, Outcome::Ok(Answer::Value(value)))
+    fn read(value: u64) -> (Call, Outcome<Response>) {
+        (Call::Read { key: KEY }, Outcome::Ok(Response::Value(value)))
     }
 
-    fn write(to: u64) -> (Call, Outcome<Answer>) {
+    fn write(to: u64) -> (Call, Outcome<Response>) {
         (Call::Write { key: KEY, to }, WRITTEN)
     }
 
-    fn cas(from: u64, to: u64) -> (Call, Outcome<Answer>) {
+    fn cas(from: u64, to: u64) -> (Call, Outcome<Response>) {
         (Call::Cas { key: KEY, from, to }, WRITTEN)
     }
 
@@ -141,14 +142,14 @@ mod tests {
             vec![write(1), cas(1, 2), cas(1, 3)],
             vec![(Call::Write { key: KEY, to: 1 }, refused("unavailable")), read(1)],
         ] {
-            assert!(matches!(check(&in_turn(bad.clone())).finding, Finding::Invalid(_)), "{bad:?}");
+            assert!(matches!(check(&in_turn(bad.clone())).finding, CheckResult::Invalid(_)), "{bad:?}");
         }
     }
 
     #[test]
     fn an_unknown_compare_and_set_may_have_happened_or_not_but_not_both() {
         let perhaps = (Call::Cas { key: KEY, from: 1, to: 2 }, unknown());
-        let after = |reads: Vec<(Call, Outcome<Answer>)>| [vec![write(1), perhaps.clone()], reads].concat();
+        let after = |reads: Vec<(Call, Outcome<Response>)>| [vec![write(1), perhaps.clone()], reads].concat();
         assert!(check(&in_turn(after(vec![read(1), read(2)]))).is_valid());
         assert!(check(&in_turn(after(vec![read(1), read(1)]))).is_valid());
         assert!(!check(&in_turn(after(vec![read(2), read(1)]))).is_valid());
@@ -157,14 +158,14 @@ mod tests {
     #[test]
     fn the_verdict_names_the_operation_that_cannot_be_explained() {
         let mut operations = in_turn(vec![write(1), read(1), write(2), read(1), read(2)]);
-        operations.push(operation(5, (100, 110), Call::Read { key: 1 }, Outcome::Ok(Answer::Value(0))));
-        let Finding::Invalid(why) = check(&operations).finding else { panic!("it is invalid") };
+        operations.push(operation(5, (100, 110), Call::Read { key: 1 }, Outcome::Ok(Response::Value(0))));
+        let CheckResult::Invalid(why) = check(&operations).finding else { panic!("it is invalid") };
         assert_eq!(why.len(), 1, "the other register is fine");
         assert!(why[0].starts_with("register 0: no order explains op 3"), "{}", why[0]);
     }
 
     #[test]
     fn no_operations_prove_nothing() {
-        assert!(matches!(check(&[]).finding, Finding::Unknown(_)));
+        assert!(matches!(check(&[]).finding, CheckResult::Unknown(_)));
     }
 }

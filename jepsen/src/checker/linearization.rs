@@ -39,7 +39,7 @@ pub struct Entry {
 
 /// Whether there is a linearization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum SearchResult {
     Exists,
     Impossible,
     /// The search ran out of time.
@@ -47,26 +47,26 @@ pub enum Answer {
 }
 
 /// The operations that have taken effect, one bit each.
-type Done = Box<[u64]>;
+type OperationSet = Box<[u64]>;
 
-fn has(done: &Done, at: usize) -> bool {
+fn has(done: &OperationSet, at: usize) -> bool {
     done[at / 64] >> (at % 64) & 1 == 1
 }
 
 /// Searches for at most `limit`; the register begins at 0.
-pub fn search(mut entries: Vec<Entry>, limit: Duration) -> Answer {
+pub fn search(mut entries: Vec<Entry>, limit: Duration) -> SearchResult {
     let began = Instant::now();
     entries.sort_by_key(|entry| entry.from_ns);
     let nothing_done = vec![0; entries.len().div_ceil(64)].into_boxed_slice();
     let mut to_try = vec![(nothing_done, 0)];
-    let mut tried: HashSet<(Done, u64)> = to_try.iter().cloned().collect();
+    let mut tried: HashSet<(OperationSet, u64)> = to_try.iter().cloned().collect();
     while let Some((done, value)) = to_try.pop() {
         if began.elapsed() > limit {
-            return Answer::Unknown;
+            return SearchResult::Unknown;
         }
         let open = || (0..entries.len()).filter(|at| !has(&done, *at));
         if open().all(|at| entries[at].until_ns.is_none()) {
-            return Answer::Exists;
+            return SearchResult::Exists;
         }
         // The next operation began before any that is still open had ended.
         let first_end = open().filter_map(|at| entries[at].until_ns).min().unwrap_or(u64::MAX);
@@ -79,7 +79,7 @@ pub fn search(mut entries: Vec<Entry>, limit: Duration) -> Answer {
             }
         }
     }
-    Answer::Impossible
+    SearchResult::Impossible
 }
 
 #[cfg(test)]
@@ -97,7 +97,7 @@ mod tests {
         let writes = [entry(Step::Write(1), 0, 10), entry(Step::Write(2), 5, 15)];
         for last in [1, 2] {
             let read = entry(Step::Read(last), 20, 30);
-            assert_eq!(search([&writes[..], &[read]].concat(), LIMIT), Answer::Exists, "{last}");
+            assert_eq!(search([&writes[..], &[read]].concat(), LIMIT), SearchResult::Exists, "{last}");
         }
     }
 
@@ -105,20 +105,20 @@ mod tests {
     fn an_operation_that_ended_before_another_began_takes_effect_first() {
         let entries =
             vec![entry(Step::Write(1), 0, 10), entry(Step::Write(2), 11, 20), entry(Step::Read(1), 21, 30)];
-        assert_eq!(search(entries, LIMIT), Answer::Impossible);
+        assert_eq!(search(entries, LIMIT), SearchResult::Impossible);
     }
 
     #[test]
     fn a_lost_write_may_take_effect_long_after_or_never_but_not_before_it_began() {
         let lost = entry(Step::Write(9), 10, None);
         let read = |value, at| entry(Step::Read(value), at, at + 1);
-        assert_eq!(search(vec![lost, read(0, 20), read(9, 1_000)], LIMIT), Answer::Exists);
-        assert_eq!(search(vec![lost, read(0, 20)], LIMIT), Answer::Exists);
-        assert_eq!(search(vec![lost, read(9, 5)], LIMIT), Answer::Impossible);
+        assert_eq!(search(vec![lost, read(0, 20), read(9, 1_000)], LIMIT), SearchResult::Exists);
+        assert_eq!(search(vec![lost, read(0, 20)], LIMIT), SearchResult::Exists);
+        assert_eq!(search(vec![lost, read(9, 5)], LIMIT), SearchResult::Impossible);
     }
 
     #[test]
     fn a_search_without_time_decides_nothing() {
-        assert_eq!(search(vec![entry(Step::Read(1), 0, 1)], Duration::ZERO), Answer::Unknown);
+        assert_eq!(search(vec![entry(Step::Read(1), 0, 1)], Duration::ZERO), SearchResult::Unknown);
     }
 }

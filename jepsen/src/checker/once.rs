@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_api::{Event, EventKind};
 
 use super::Verdict;
-use super::acknowledged::{Known, known};
+use super::acknowledged::{RequestOutcome, known};
 use crate::history::Outcome;
-use crate::workload::vm_lifecycle::{Answer, Call, Operation};
+use crate::workload::vm_lifecycle::{Call, Operation, Response};
 
 const NAME: &str = "once";
 
@@ -25,10 +25,10 @@ pub fn check(operations: &[Operation], events: &[Event]) -> Verdict {
         let count = created.get(name).copied().unwrap_or(0);
         match (create, count) {
             (_, 2..) => violations.push(format!("{name} was created {count} times")),
-            (Known::Acknowledged, 0) => {
+            (RequestOutcome::Acknowledged, 0) => {
                 violations.push(format!("{name}: its create was acknowledged, and no event tells of it"));
             }
-            (Known::Never | Known::Refused, 1) => {
+            (RequestOutcome::Never | RequestOutcome::Refused, 1) => {
                 violations.push(format!("{name}: every create was refused, and an event tells of one"));
             }
             _ => {}
@@ -56,13 +56,13 @@ fn repeated_answers(operations: &[Operation]) -> (usize, Vec<String>) {
         let mut first = Vec::new();
         for attempt in &attempts {
             match &attempt.outcome {
-                Outcome::Ok(Answer::Created { id, duplicate }) => {
+                Outcome::Ok(Response::Created { id, duplicate }) => {
                     ids.insert(id);
                     if !duplicate {
                         first.push(attempt.id);
                     }
                 }
-                Outcome::Ok(Answer::Deleted { duplicate: false }) => first.push(attempt.id),
+                Outcome::Ok(Response::Deleted { duplicate: false }) => first.push(attempt.id),
                 // Only this key uses the name: its own earlier effect must have taken it.
                 Outcome::Fail(refusal) if refusal.code == "name_taken" => {
                     violations.push(format!("{name}: op {} found its own name taken", attempt.id));

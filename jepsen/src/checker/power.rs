@@ -4,12 +4,12 @@
 use holm_api::Vm;
 
 use super::Verdict;
-use crate::workload::power::{Asked, is_on};
+use crate::workload::power::{PowerRequests, is_on};
 
 const NAME: &str = "power";
 
 /// Judges the records at the end of the run.
-pub fn check(asked: &[Asked], vms: &[Vm]) -> Verdict {
+pub fn check(asked: &[PowerRequests], vms: &[Vm]) -> Verdict {
     let shown = asked.iter().map(|of| {
         let vm = vms.iter().find(|vm| vm.name == of.name);
         let shown = vm.map(|vm| {
@@ -22,10 +22,10 @@ pub fn check(asked: &[Asked], vms: &[Vm]) -> Verdict {
 }
 
 /// Whether the VM is in the requested state, and its status as shown.
-type Shown = Option<(bool, String)>;
+type PowerStatus = Option<(bool, String)>;
 
-fn judge(vms: &[(Asked, Shown)]) -> Verdict {
-    let sum = |of: fn(&Asked) -> u64| vms.iter().map(|(asked, _)| of(asked)).sum::<u64>();
+fn judge(vms: &[(PowerRequests, PowerStatus)]) -> Verdict {
+    let sum = |of: fn(&PowerRequests) -> u64| vms.iter().map(|(asked, _)| of(asked)).sum::<u64>();
     let (stops, starts, reboots) =
         (sum(|asked| asked.stops), sum(|asked| asked.starts), sum(|asked| asked.reboots));
     let figures = format!("{stops} stops, {starts} starts, {reboots} reboots of {} VMs", vms.len());
@@ -48,14 +48,14 @@ fn judge(vms: &[(Asked, Shown)]) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Finding;
+    use super::super::CheckResult;
     use super::*;
 
-    fn asked(on: bool) -> Asked {
-        Asked { name: "power-0".into(), stops: 2, starts: 1, reboots: 0, on }
+    fn asked(on: bool) -> PowerRequests {
+        PowerRequests { name: "power-0".into(), stops: 2, starts: 1, reboots: 0, on }
     }
 
-    fn shown(on: bool) -> Shown {
+    fn shown(on: bool) -> PowerStatus {
         Some((on, "status".to_owned()))
     }
 
@@ -67,7 +67,7 @@ mod tests {
     #[test]
     fn a_vm_that_is_stuck_off_or_gone_is_invalid() {
         for bad in [shown(false), None] {
-            assert!(matches!(judge(&[(asked(true), bad)]).finding, Finding::Invalid(_)));
+            assert!(matches!(judge(&[(asked(true), bad)]).finding, CheckResult::Invalid(_)));
         }
     }
 
@@ -75,7 +75,7 @@ mod tests {
     fn without_requests_nothing_is_known() {
         assert!(!judge(&[]).is_valid());
         assert!(!judge(&[(asked(false), shown(true))]).is_valid());
-        let idle = Asked { stops: 0, ..asked(true) };
+        let idle = PowerRequests { stops: 0, ..asked(true) };
         assert!(!judge(&[(idle, shown(true))]).is_valid());
     }
 }

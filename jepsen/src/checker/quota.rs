@@ -34,7 +34,7 @@ pub fn check(limit: u64, refused: u64, events: &[Event]) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Finding;
+    use super::super::CheckResult;
     use super::super::testing::event;
     use super::*;
 
@@ -50,13 +50,13 @@ mod tests {
     fn a_vm_beyond_the_quota_is_invalid_even_for_a_moment() {
         let events =
             [event(1, "a", "created", ""), event(2, "b", "created", ""), event(3, "a", "deleted", "")];
-        assert!(matches!(check(1, 1, &events).finding, Finding::Invalid(_)));
+        assert!(matches!(check(1, 1, &events).finding, CheckResult::Invalid(_)));
     }
 
     #[test]
     fn a_limit_that_was_never_met_proves_nothing() {
         let events = [event(1, "a", "created", "")];
-        assert!(matches!(check(2, 1, &events).finding, Finding::Unknown(_)));
-        assert!(matches!(check(1, 0, &events).finding, Finding::Unknown(_)));
+        assert!(matches!(check(2, 1, &events).finding, CheckResult::Unknown(_)));
+        assert!(matches!(check(1, 0, &events).finding, CheckResult::Unknown(_)));
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use super::Verdict;
 use crate::history::Outcome;
-use crate::workload::vm_lifecycle::{Answer, Call, Operation};
+use crate::workload::vm_lifecycle::{Call, Operation, Response};
 
 const NAME: &str = "reads";
 
 /// Times in the life of one VM, in nanoseconds.
 #[derive(Clone, Copy)]
-struct Life {
+struct VmTimeline {
     created: u64,
     /// Time at which the first delete was sent.
     delete_asked: u64,
@@ -29,7 +29,7 @@ pub fn check(operations: &[Operation]) -> Verdict {
         let Call::Read { name } = &operation.call else { continue };
         let Some(life) = lives.get(name.as_str()) else { continue };
         match &operation.outcome {
-            Outcome::Ok(Answer::Absent) => {
+            Outcome::Ok(Response::Absent) => {
                 looked_at += 1;
                 if operation.invoked_ns > life.created && operation.completed_ns < life.delete_asked {
                     violations.push(format!(
@@ -40,7 +40,7 @@ pub fn check(operations: &[Operation]) -> Verdict {
                     ));
                 }
             }
-            Outcome::Ok(Answer::Found { .. }) => {
+            Outcome::Ok(Response::Found { .. }) => {
                 looked_at += 1;
                 if operation.invoked_ns > life.seen_gone {
                     violations.push(format!(
@@ -55,14 +55,14 @@ pub fn check(operations: &[Operation]) -> Verdict {
     Verdict::of(NAME, violations, format!("{looked_at} reads"))
 }
 
-fn lives(operations: &[Operation]) -> BTreeMap<&str, Life> {
-    let never = Life {
+fn lives(operations: &[Operation]) -> BTreeMap<&str, VmTimeline> {
+    let never = VmTimeline {
         created: u64::MAX,
         delete_asked: u64::MAX,
         delete_acknowledged: u64::MAX,
         seen_gone: u64::MAX,
     };
-    let mut lives = BTreeMap::<&str, Life>::new();
+    let mut lives = BTreeMap::<&str, VmTimeline>::new();
     for operation in operations {
         let life = lives.entry(operation.call.name()).or_insert(never);
         match (&operation.call, &operation.outcome) {
@@ -77,7 +77,7 @@ fn lives(operations: &[Operation]) -> BTreeMap<&str, Life> {
         }
     }
     for operation in operations {
-        if let (Call::Read { name }, Outcome::Ok(Answer::Absent)) = (&operation.call, &operation.outcome)
+        if let (Call::Read { name }, Outcome::Ok(Response::Absent)) = (&operation.call, &operation.outcome)
             && let Some(life) = lives.get_mut(name.as_str())
             && operation.invoked_ns > life.delete_acknowledged
         {

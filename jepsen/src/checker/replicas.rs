@@ -32,7 +32,7 @@ pub fn check(nodes: usize, checkpoints: &[Checkpoint]) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Finding;
+    use super::super::CheckResult;
     use super::*;
 
     fn at(node: &str, log_index: u64, hash: &str) -> Checkpoint {
@@ -48,13 +48,13 @@ mod tests {
     #[test]
     fn another_hash_at_the_same_index_is_invalid() {
         let verdict = check(2, &[at("n1", 9, "ab"), at("n2", 9, "cd")]);
-        assert!(matches!(verdict.finding, Finding::Invalid(_)));
+        assert!(matches!(verdict.finding, CheckResult::Invalid(_)));
     }
 
     #[test]
     fn different_indexes_or_a_missing_node_prove_nothing() {
         for checkpoints in [vec![], vec![at("n1", 9, "ab")], vec![at("n1", 9, "ab"), at("n2", 8, "ab")]] {
-            assert!(matches!(check(2, &checkpoints).finding, Finding::Unknown(_)));
+            assert!(matches!(check(2, &checkpoints).finding, CheckResult::Unknown(_)));
         }
     }
 }

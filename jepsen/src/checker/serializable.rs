@@ -5,7 +5,7 @@
 use adya::{History, Opts, Valid, Workload};
 use serde_json::{Value, json};
 
-use super::{Finding, Verdict};
+use super::{CheckResult, Verdict};
 use crate::history::Outcome;
 use crate::workload::lists::{Call, Operation};
 
@@ -27,7 +27,7 @@ pub fn check(operations: &[Operation]) -> Verdict {
         Valid::True => Verdict::of(NAME, Vec::new(), figures),
         Valid::Unknown => {
             let why = format!("it could not be told: {}", report.anomaly_types.join(", "));
-            Verdict { checker: NAME, finding: Finding::Unknown(why), figures }
+            Verdict { checker: NAME, finding: CheckResult::Unknown(why), figures }
         }
         Valid::False => {
             let anomalies = report.anomalies.values().flatten();
@@ -69,17 +69,17 @@ fn as_jepsen(operations: &[Operation]) -> String {
 mod tests {
     use super::super::testing::{in_turn, operation, refused, unknown};
     use super::*;
-    use crate::workload::lists::{AppendWord, Micro, ReadWord};
+    use crate::workload::lists::{AppendWord, MicroOp, ReadWord};
 
-    fn append(key: u64, number: u64) -> Micro {
-        Micro::Append(AppendWord::Append, key, number)
+    fn append(key: u64, number: u64) -> MicroOp {
+        MicroOp::Append(AppendWord::Append, key, number)
     }
 
-    fn read(key: u64, list: &[u64]) -> Micro {
-        Micro::Read(ReadWord::Read, key, Some(list.to_vec()))
+    fn read(key: u64, list: &[u64]) -> MicroOp {
+        MicroOp::Read(ReadWord::Read, key, Some(list.to_vec()))
     }
 
-    fn done(steps: &[Micro]) -> (Call, Outcome<Vec<Micro>>) {
+    fn done(steps: &[MicroOp]) -> (Call, Outcome<Vec<MicroOp>>) {
         (Call::Txn(steps.to_vec()), Outcome::Ok(steps.to_vec()))
     }
 
@@ -108,7 +108,7 @@ mod tests {
             ],
             vec![(Call::Txn(vec![append(1, 1)]), refused("unavailable")), done(&[read(1, &[1])])],
         ] {
-            assert!(matches!(check(&in_turn(bad.clone())).finding, Finding::Invalid(_)), "{bad:?}");
+            assert!(matches!(check(&in_turn(bad.clone())).finding, CheckResult::Invalid(_)), "{bad:?}");
         }
     }
 
@@ -121,11 +121,11 @@ mod tests {
         let after = operation(2, (60, 70), Call::Txn(after.clone()), Outcome::Ok(after));
         let mut operations = vec![one, two, after];
         operations[1].process = 1;
-        assert!(matches!(check(&operations).finding, Finding::Invalid(_)));
+        assert!(matches!(check(&operations).finding, CheckResult::Invalid(_)));
     }
 
     #[test]
     fn an_empty_history_has_the_verdict_unknown() {
-        assert!(matches!(check(&[]).finding, Finding::Unknown(_)));
+        assert!(matches!(check(&[]).finding, CheckResult::Unknown(_)));
     }
 }

@@ -9,19 +9,19 @@ const NAME: &str = "settled";
 
 /// Judges the remaining VMs, as one node shows them after the time they had to settle.
 pub fn check(vms: &[Vm]) -> Verdict {
-    let judged = vms.iter().map(|vm| (vm.name.as_str(), Standing::of(vm))).collect::<Vec<_>>();
+    let judged = vms.iter().map(|vm| (vm.name.as_str(), VmProgress::of(vm))).collect::<Vec<_>>();
     judge(&judged)
 }
 
 /// Status, step and reason of one VM.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Standing {
+struct VmProgress {
     status: VmStatus,
     busy: bool,
     reason: Option<String>,
 }
 
-impl Standing {
+impl VmProgress {
     fn of(vm: &Vm) -> Self {
         let reason = vm.fault.as_ref().map(|fault| fault.message.clone());
         Self { status: vm.status, busy: vm.task_state.is_some(), reason }
@@ -33,7 +33,7 @@ pub fn is_settled(vms: &[Vm]) -> bool {
     vms.iter().all(|vm| vm.task_state.is_none() && !matches!(vm.status, VmStatus::Build | VmStatus::Deleting))
 }
 
-fn judge(vms: &[(&str, Standing)]) -> Verdict {
+fn judge(vms: &[(&str, VmProgress)]) -> Verdict {
     let mut violations = Vec::new();
     let mut errors = 0;
     for (name, vm) in vms {
@@ -53,8 +53,8 @@ fn judge(vms: &[(&str, Standing)]) -> Verdict {
 mod tests {
     use super::*;
 
-    fn vm(status: VmStatus, busy: bool, reason: Option<&str>) -> Standing {
-        Standing { status, busy, reason: reason.map(str::to_owned) }
+    fn vm(status: VmStatus, busy: bool, reason: Option<&str>) -> VmProgress {
+        VmProgress { status, busy, reason: reason.map(str::to_owned) }
     }
 
     #[test]

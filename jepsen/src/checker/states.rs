@@ -10,7 +10,7 @@ use holm_api::VmStatus;
 
 use super::Verdict;
 use crate::history::Outcome;
-use crate::workload::vm_lifecycle::{Answer, Call, Operation};
+use crate::workload::vm_lifecycle::{Call, Operation, Response};
 
 const NAME: &str = "states";
 
@@ -81,7 +81,7 @@ impl Effect {
 }
 
 /// A state, and the attempts under way that have taken effect in it.
-type Possible = (State, BTreeSet<usize>);
+type PossibleState = (State, BTreeSet<usize>);
 
 /// Judges each VM by itself: no other VM uses its name.
 pub fn check(operations: &[Operation]) -> Verdict {
@@ -95,13 +95,13 @@ pub fn check(operations: &[Operation]) -> Verdict {
 }
 
 /// An answer that fits no possible state.
-struct Impossible<'a> {
+struct ImpossibleResponse<'a> {
     operation: &'a Operation,
     /// States in which the VM might have been before the answer.
     before: BTreeSet<State>,
 }
 
-impl Impossible<'_> {
+impl ImpossibleResponse<'_> {
     fn told(&self, name: &str) -> String {
         let Operation { id, node, call, outcome, .. } = self.operation;
         format!(
@@ -111,7 +111,7 @@ impl Impossible<'_> {
     }
 }
 
-fn follow<'a>(operations: &[&'a Operation]) -> Option<Impossible<'a>> {
+fn follow<'a>(operations: &[&'a Operation]) -> Option<ImpossibleResponse<'a>> {
     // At one time, ends come before beginnings: an attempt that begins as another ends is later.
     let mut moments = Vec::new();
     for (at, operation) in operations.iter().enumerate() {
@@ -140,15 +140,15 @@ fn follow<'a>(operations: &[&'a Operation]) -> Option<Impossible<'a>> {
         possible.retain(|(_, done)| done.contains(&at));
         possible = possible.into_iter().map(|(state, done)| (state, without(done, at))).collect();
         if possible.is_empty() {
-            return Some(Impossible { operation, before });
+            return Some(ImpossibleResponse { operation, before });
         }
     }
     None
 }
 
 /// Adds every state that may have been reached by now.
-fn grow(possible: &mut BTreeSet<Possible>, under_way: &BTreeMap<usize, Effect>, open: &[Effect]) {
-    let mut new: Vec<Possible> = possible.iter().cloned().collect();
+fn grow(possible: &mut BTreeSet<PossibleState>, under_way: &BTreeMap<usize, Effect>, open: &[Effect]) {
+    let mut new: Vec<PossibleState> = possible.iter().cloned().collect();
     while let Some((state, done)) = new.pop() {
         let by_itself = state.by_itself().iter().map(|next| (*next, done.clone()));
         let late = open.iter().filter_map(|effect| Some((effect.on(state)?, done.clone())));
@@ -174,19 +174,19 @@ fn effect(operation: &Operation) -> Option<Effect> {
     let was_created = |state, _| state != Never;
     let shows = |state: State, status: Option<VmStatus>| status.is_some_and(|status| state.shows(status));
     match (&operation.call, &operation.outcome) {
-        (Call::Create { .. }, Outcome::Ok(Answer::Created { duplicate: true, .. })) => {
+        (Call::Create { .. }, Outcome::Ok(Response::Created { duplicate: true, .. })) => {
             Some(Effect::HasCreated)
         }
         (Call::Create { .. }, Outcome::Ok(_) | Outcome::Info(_)) => Some(Effect::Creates),
         // The first answer to a create that was acknowledged: the repeated request must not act.
         (Call::Replay { .. }, Outcome::Ok(_)) => Some(Effect::Finds(was_created, None)),
-        (Call::Delete { .. }, Outcome::Ok(Answer::Deleted { duplicate: true })) => Some(Effect::HasDeleted),
+        (Call::Delete { .. }, Outcome::Ok(Response::Deleted { duplicate: true })) => Some(Effect::HasDeleted),
         (Call::Delete { .. }, Outcome::Ok(_) | Outcome::Info(_)) => Some(Effect::Deletes),
         (Call::Delete { .. }, Outcome::Fail(refusal)) if refusal.code == "not_found" => {
             Some(Effect::Finds(absent, None))
         }
-        (Call::Read { .. }, Outcome::Ok(Answer::Absent)) => Some(Effect::Finds(absent, None)),
-        (Call::Read { .. }, Outcome::Ok(Answer::Found { status, .. })) => {
+        (Call::Read { .. }, Outcome::Ok(Response::Absent)) => Some(Effect::Finds(absent, None)),
+        (Call::Read { .. }, Outcome::Ok(Response::Found { status, .. })) => {
             Some(Effect::Finds(shows, Some(*status)))
         }
         (Call::Read { .. }, Outcome::Ok(_)) => Some(Effect::Finds(there, None)),
@@ -201,11 +201,11 @@ mod tests {
     use super::super::testing::*;
     use super::*;
 
-    fn is(status: VmStatus) -> Outcome<Answer> {
-        Outcome::Ok(Answer::Found { id: Uuid::from_u128(1), status })
+    fn is(status: VmStatus) -> Outcome<Response> {
+        Outcome::Ok(Response::Found { id: Uuid::from_u128(1), status })
     }
 
-    fn valid(calls: Vec<(Call, Outcome<Answer>)>) -> bool {
+    fn valid(calls: Vec<(Call, Outcome<Response>)>) -> bool {
         check(&history(calls)).is_valid()
     }
 
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn an_answer_that_was_given_before_may_be_this_attempts_own() {
-        let again = || Outcome::Ok(Answer::Deleted { duplicate: true });
+        let again = || Outcome::Ok(Response::Deleted { duplicate: true });
         assert!(valid(vec![(create("a"), created_before(1)), (delete("a"), again()), (read("a"), absent())]));
         assert!(!valid(vec![
             (create("a"), created(1)),
@@ -251,7 +251,7 @@ mod tests {
     #[test]
     fn a_deleted_vm_does_not_come_back_and_a_built_one_is_not_built_again() {
         let life = || vec![(create("a"), created(1)), (read("a"), is(VmStatus::Active))];
-        let with = |more: Vec<(Call, Outcome<Answer>)>| [life(), more].concat();
+        let with = |more: Vec<(Call, Outcome<Response>)>| [life(), more].concat();
         assert!(!valid(with(vec![(delete("a"), deleted()), (read("a"), is(VmStatus::Active))])));
         assert!(!valid(with(vec![(read("a"), is(VmStatus::Build))])));
         assert!(!valid(with(vec![(read("a"), absent())])));
@@ -267,7 +267,7 @@ mod tests {
     #[test]
     fn reads_that_overlap_a_delete_may_see_either_but_not_both_ways() {
         let at = |id, times, call, outcome| operation(id, times, call, outcome);
-        let overlapping = |first: Outcome<Answer>, then: Outcome<Answer>| {
+        let overlapping = |first: Outcome<Response>, then: Outcome<Response>| {
             check(&[
                 at(0, (0, 5), create("a"), created(1)),
                 at(1, (10, 50), delete("a"), deleted()),

@@ -3,10 +3,10 @@
 use holm_api::{Event, EventKind, Timestamp, VmStatus};
 use uuid::Uuid;
 
-use crate::harness::witness::Lifetime;
+use crate::harness::process_monitor::Lifetime;
 use crate::history::operation::Refusal;
 use crate::history::{self, Outcome};
-use crate::workload::vm_lifecycle::{Answer, Call, Operation};
+use crate::workload::vm_lifecycle::{Call, Operation, Response};
 
 /// An operation from `times.0` to `times.1`.
 pub fn operation<C, A>(
@@ -25,7 +25,7 @@ pub fn in_turn<C, A>(calls: Vec<(C, Outcome<A>)>) -> Vec<history::Operation<C, A
     calls.into_iter().enumerate().map(|(n, (call, outcome))| operation(n, at(n), call, outcome)).collect()
 }
 
-pub fn history(calls: Vec<(Call, Outcome<Answer>)>) -> Vec<Operation> {
+pub fn history(calls: Vec<(Call, Outcome<Response>)>) -> Vec<Operation> {
     in_turn(calls)
 }
 
@@ -45,24 +45,24 @@ pub fn read(name: &str) -> Call {
     Call::Read { name: name.to_owned() }
 }
 
-pub fn created(id: u128) -> Outcome<Answer> {
-    Outcome::Ok(Answer::Created { id: Uuid::from_u128(id), duplicate: false })
+pub fn created(id: u128) -> Outcome<Response> {
+    Outcome::Ok(Response::Created { id: Uuid::from_u128(id), duplicate: false })
 }
 
-pub fn created_before(id: u128) -> Outcome<Answer> {
-    Outcome::Ok(Answer::Created { id: Uuid::from_u128(id), duplicate: true })
+pub fn created_before(id: u128) -> Outcome<Response> {
+    Outcome::Ok(Response::Created { id: Uuid::from_u128(id), duplicate: true })
 }
 
-pub fn deleted() -> Outcome<Answer> {
-    Outcome::Ok(Answer::Deleted { duplicate: false })
+pub fn deleted() -> Outcome<Response> {
+    Outcome::Ok(Response::Deleted { duplicate: false })
 }
 
-pub fn found(id: u128) -> Outcome<Answer> {
-    Outcome::Ok(Answer::Found { id: Uuid::from_u128(id), status: VmStatus::Active })
+pub fn found(id: u128) -> Outcome<Response> {
+    Outcome::Ok(Response::Found { id: Uuid::from_u128(id), status: VmStatus::Active })
 }
 
-pub fn absent() -> Outcome<Answer> {
-    Outcome::Ok(Answer::Absent)
+pub fn absent() -> Outcome<Response> {
+    Outcome::Ok(Response::Absent)
 }
 
 pub fn unknown<A>() -> Outcome<A> {

@@ -107,14 +107,14 @@ mod tests {
     use super::*;
     use crate::history::operation::Refusal;
     use crate::history::{FaultKind, Journal, Recorder};
-    use crate::workload::flavor_set::{Answer, Call};
+    use crate::workload::flavor_set::{Call, Response};
 
     #[test]
     fn a_recorded_history_is_read_back_without_a_torn_last_line() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("history.jsonl");
         let journal = Arc::new(Journal::create(&path, &json!({"seed": 7})).unwrap());
-        let recorder = Recorder::<Call, Answer>::new(journal.clone());
+        let recorder = Recorder::<Call, Response>::new(journal.clone());
         let first = recorder.invoke(1, "n1", Call::Add(5));
         recorder.invoke(2, "n2", Call::List);
         let refusal = Refusal { code: "unavailable".to_owned(), detail: "no leader".to_owned() };
@@ -129,7 +129,7 @@ mod tests {
 
         let lines = lines(&path).unwrap();
         assert_eq!(lines[0].number("seed"), Some(7));
-        assert_eq!(operations::<Call, Answer>(&lines).unwrap(), recorder.operations());
+        assert_eq!(operations::<Call, Response>(&lines).unwrap(), recorder.operations());
         assert_eq!(faults(&lines).unwrap(), [fault]);
     }
 }

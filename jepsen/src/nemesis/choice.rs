@@ -94,7 +94,7 @@ pub enum Nemesis {
 
 /// Length of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extent {
+pub enum RunLength {
     /// Until this many faults were healed.
     Rounds(u64),
     /// Until the fault that is under way after this many seconds was healed.

@@ -8,11 +8,11 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 
-use super::choice::{Extent, Nemesis};
+use super::choice::{Nemesis, RunLength};
 use super::kill::UNAVAILABLE_LIMIT;
 use super::link_faults::{self, Links};
-use super::observed::{Footprint, Observed};
-use super::{Progress, Unverified};
+use super::observed::{ResourceSample, WorstMeasurements};
+use super::{Progress, UnverifiedFault};
 use crate::harness::Cluster;
 use crate::history::{Fault, FaultKind, Journal};
 
@@ -38,11 +38,11 @@ pub struct Injector<'a> {
 
 /// Faults and their observed effects.
 #[derive(Debug, Default)]
-pub struct Injected {
+pub struct InjectedFaults {
     pub faults: Vec<Fault>,
     /// Daemons that ended by themselves.
     pub ended: Vec<String>,
-    pub observed: Observed,
+    pub observed: WorstMeasurements,
 }
 
 /// Makes faults of `nemesis` until `extent`. `injected` is complete even if the cluster does not recover.
@@ -52,16 +52,16 @@ pub struct Injected {
 pub async fn run(
     mut injector: Injector<'_>,
     nemesis: Nemesis,
-    extent: Extent,
-    injected: &mut Injected,
+    extent: RunLength,
+    injected: &mut InjectedFaults,
 ) -> Result<()> {
     let began = Instant::now();
     let offset = injector.rng.random_range(0..3);
     injector.hold = nemesis.hold();
     for round in 0.. {
         let over = match extent {
-            Extent::Rounds(rounds) => round == rounds,
-            Extent::Seconds(seconds) => round > 0 && began.elapsed().as_secs() >= seconds,
+            RunLength::Rounds(rounds) => round == rounds,
+            RunLength::Seconds(seconds) => round > 0 && began.elapsed().as_secs() >= seconds,
         };
         if over {
             break;
@@ -71,7 +71,7 @@ pub async fn run(
         injected.ended.extend(injector.cluster.revive()?);
         // One round in three surely hits the leader, including the first of a short run.
         let on_leader =
-            (round + offset) % 3 == 0 || extent == Extent::Rounds(1) || extent == Extent::Rounds(2);
+            (round + offset) % 3 == 0 || extent == RunLength::Rounds(1) || extent == RunLength::Rounds(2);
         let kind = nemesis.draw(injector.rng);
         let done = injector.one(kind, on_leader, injected).await;
         done.with_context(|| format!("round {round}, {}", injected.last()))?;
@@ -81,7 +81,7 @@ pub async fn run(
     Ok(())
 }
 
-impl Injected {
+impl InjectedFaults {
     fn last(&self) -> String {
         self.faults.last().map(|fault| format!("{:?} on {}", fault.kind, fault.node)).unwrap_or_default()
     }
@@ -120,7 +120,7 @@ fn most(nodes: usize, victim: usize, rng: &mut StdRng) -> Vec<usize> {
 }
 
 impl Injector<'_> {
-    async fn one(&mut self, kind: FaultKind, on_leader: bool, injected: &mut Injected) -> Result<()> {
+    async fn one(&mut self, kind: FaultKind, on_leader: bool, injected: &mut InjectedFaults) -> Result<()> {
         let nodes = self.cluster.daemons.len();
         let leader = self.cluster.leader().await?;
         let always = matches!(kind, FaultKind::Restart | FaultKind::PartitionLeader | FaultKind::ClockJump);
@@ -164,7 +164,7 @@ impl Injector<'_> {
         Ok(())
     }
 
-    pub(super) fn took_hold(&self, at: usize, injected: &mut Injected) {
+    pub(super) fn took_hold(&self, at: usize, injected: &mut InjectedFaults) {
         injected.faults[at].took_hold = true;
         self.journal.write(&serde_json::json!({"type": "fault", "fault": injected.faults[at]}));
     }
@@ -175,7 +175,7 @@ impl Injector<'_> {
         links: &Links,
         cut_off: &[usize],
         at: usize,
-        injected: &mut Injected,
+        injected: &mut InjectedFaults,
     ) -> Result<()> {
         let nodes = self.cluster.daemons.len();
         let network = self.cluster.network.as_ref().context("the nodes have no network of their own")?;
@@ -200,14 +200,15 @@ impl Injector<'_> {
                 // A slow link may have no room left for any datagram.
                 let least = usize::from(kind == FaultKind::Loss);
                 if !(least..SAMPLE).contains(&arrived) {
-                    return Err(Unverified(format!("{arrived} of {SAMPLE} datagrams arrived")).into());
+                    return Err(UnverifiedFault(format!("{arrived} of {SAMPLE} datagrams arrived")).into());
                 }
             }
         } else if !network.is_as(|from, to| links.contains(&(from, to)))? {
-            return Err(Unverified(format!("the network, of which is to be cut {links:?}")).into());
+            return Err(UnverifiedFault(format!("the network, of which is to be cut {links:?}")).into());
         }
         self.took_hold(at, injected);
-        let before: Vec<_> = cut_off.iter().map(|node| Footprint::of(&self.cluster.daemons[*node])).collect();
+        let before: Vec<_> =
+            cut_off.iter().map(|node| ResourceSample::of(&self.cluster.daemons[*node])).collect();
         if kind == FaultKind::PartitionKill {
             let victim = cut_off[0];
             self.pause_for(500..3_000).await;
@@ -231,13 +232,13 @@ impl Injector<'_> {
             self.others_go_on().await?;
         }
         for (node, before) in cut_off.iter().zip(before) {
-            injected.observed.cut_off(&before, &Footprint::of(&self.cluster.daemons[*node]));
+            injected.observed.cut_off(&before, &ResourceSample::of(&self.cluster.daemons[*node]));
         }
         self.cluster.heal_network()
     }
 
     /// Drops requests to these nodes, or their answers, or both.
-    async fn clients(&mut self, hit: &[usize], at: usize, injected: &mut Injected) -> Result<()> {
+    async fn clients(&mut self, hit: &[usize], at: usize, injected: &mut InjectedFaults) -> Result<()> {
         let nodes = self.cluster.daemons.len();
         let (requests, answers) = [(true, false), (false, true), (true, true)][self.rng.random_range(0..3)];
         let network = self.cluster.network.as_ref().context("the nodes have no network of their own")?;
@@ -253,7 +254,7 @@ impl Injector<'_> {
                 || answers && to == clients && hit.contains(&from)
         };
         if !network.is_as(is_cut)? {
-            return Err(Unverified(format!("the network, of which clients are to lose {hit:?}")).into());
+            return Err(UnverifiedFault(format!("the network, of which clients are to lose {hit:?}")).into());
         }
         self.took_hold(at, injected);
         self.hold(3_000..9_000).await;
@@ -268,7 +269,7 @@ impl Injector<'_> {
         kind: FaultKind,
         hit: &[usize],
         at: usize,
-        injected: &mut Injected,
+        injected: &mut InjectedFaults,
     ) -> Result<()> {
         let victim = hit[0];
         match kind {

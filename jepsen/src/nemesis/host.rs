@@ -7,7 +7,7 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use uuid::Uuid;
 
-use super::faults::{Injected, Injector};
+use super::faults::{InjectedFaults, Injector};
 use crate::harness::process::{self, Process};
 use crate::harness::wait_for;
 use crate::history::FaultKind;
@@ -25,7 +25,7 @@ impl Injector<'_> {
         kind: FaultKind,
         victim: usize,
         at: usize,
-        injected: &mut Injected,
+        injected: &mut InjectedFaults,
     ) -> Result<()> {
         match kind {
             FaultKind::KillHost => {
@@ -80,7 +80,7 @@ impl Injector<'_> {
         kind: FaultKind,
         victim: usize,
         at: usize,
-        injected: &mut Injected,
+        injected: &mut InjectedFaults,
     ) -> Result<()> {
         let (vm, vmm) = self.some_vmm(victim)?;
         let target = if kind == FaultKind::KillVmm {
@@ -105,7 +105,7 @@ impl Injector<'_> {
     }
 
     /// Sets the leader's wall clock wrong, and right again.
-    async fn set_clock(&mut self, victim: usize, at: usize, injected: &mut Injected) -> Result<()> {
+    async fn set_clock(&mut self, victim: usize, at: usize, injected: &mut InjectedFaults) -> Result<()> {
         let minutes = [-120, -10, 11, 60, 600];
         let by_ms = minutes.choose(self.rng).copied().unwrap_or(60) * 60_000;
         self.set_wall_clock(victim, by_ms).await?;
@@ -125,7 +125,7 @@ impl Injector<'_> {
         .await
     }
 
-    async fn fill(&mut self, victim: usize, at: usize, injected: &mut Injected) -> Result<()> {
+    async fn fill(&mut self, victim: usize, at: usize, injected: &mut InjectedFaults) -> Result<()> {
         let disk = self.cluster.scratch.disks.get(victim).context("the node has no disk of its own")?;
         disk.fill()?;
         self.took_hold(at, injected);
@@ -151,7 +151,7 @@ impl Injector<'_> {
         kind: FaultKind,
         victim: usize,
         at: usize,
-        injected: &mut Injected,
+        injected: &mut InjectedFaults,
     ) -> Result<()> {
         let disk = self.cluster.scratch.disks.get(victim).context("the node has no disk of its own")?;
         let frozen = disk.freeze()?;
@@ -179,7 +179,7 @@ impl Injector<'_> {
         kind: FaultKind,
         victim: usize,
         at: usize,
-        injected: &mut Injected,
+        injected: &mut InjectedFaults,
     ) -> Result<()> {
         self.cluster.daemons[victim].kill()?;
         let share = self.rng.random_range(0.3..0.95);

@@ -9,14 +9,14 @@ use crate::history::FaultKind;
 
 /// Log size and CPU time of a daemon at some time.
 #[derive(Clone, Copy, Debug)]
-pub struct Footprint {
+pub struct ResourceSample {
     pid: Option<i32>,
     at: Instant,
     log_bytes: u64,
     cpu_ticks: u64,
 }
 
-impl Footprint {
+impl ResourceSample {
     pub fn of(daemon: &Daemon) -> Self {
         let log_bytes = daemon.log_file().metadata().map_or(0, |meta| meta.len());
         let pid = daemon.pid();
@@ -32,7 +32,7 @@ fn ticks(pid: i32) -> Option<u64> {
 
 /// The worst measurement of each kind.
 #[derive(Clone, Debug, Default)]
-pub struct Observed {
+pub struct WorstMeasurements {
     recovered: BTreeMap<String, Vec<Duration>>,
     /// Growth of the log in bytes a minute.
     log_bytes: Option<u64>,
@@ -42,14 +42,14 @@ pub struct Observed {
     pub unavailable: Duration,
 }
 
-impl Observed {
+impl WorstMeasurements {
     /// Records the time from the end of a fault until every node served again.
     pub fn recovered(&mut self, kind: FaultKind, took: Duration) {
         self.recovered.entry(format!("{kind:?}")).or_default().push(took);
     }
 
     /// Records a daemon's costs while it was cut off, between these two measurements.
-    pub fn cut_off(&mut self, before: &Footprint, after: &Footprint) {
+    pub fn cut_off(&mut self, before: &ResourceSample, after: &ResourceSample) {
         let ms = u64::try_from((after.at - before.at).as_millis()).unwrap_or(u64::MAX).max(1);
         let bytes = after.log_bytes.saturating_sub(before.log_bytes) * 60_000 / ms;
         self.log_bytes = self.log_bytes.max(Some(bytes));

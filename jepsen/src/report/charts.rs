@@ -1,6 +1,6 @@
 //! Latency of every operation, and rates, over time; faults are shaded.
 
-use super::series::{End, Point};
+use super::series::{OperationEnd, Point};
 use super::svg::{Chart, seconds};
 use crate::history::Fault;
 
@@ -29,7 +29,7 @@ pub fn latency(points: &[Point], faults: &[Fault], end_ns: u64) -> String {
             &format!("op {} {} at {}: {ms:.1} ms", point.op, point.f, point.node),
         );
     }
-    chart.legend(&End::ALL.map(|end| (end.name(), end.colour())));
+    chart.legend(&OperationEnd::ALL.map(|end| (end.name(), end.colour())));
     chart.finish()
 }
 
@@ -39,7 +39,7 @@ pub fn rate(points: &[Point], faults: &[Fault], end_ns: u64) -> String {
     chart.faults(faults);
     chart.time_axis();
     let bins = usize::try_from(end_ns / 1_000_000_000).unwrap_or(0) + 1;
-    let of = |end: End| {
+    let of = |end: OperationEnd| {
         let mut counts = vec![0_u64; bins];
         for point in points.iter().filter(|point| point.end == end) {
             let at = point.completed_ns.unwrap_or(end_ns) / 1_000_000_000;
@@ -49,7 +49,7 @@ pub fn rate(points: &[Point], faults: &[Fault], end_ns: u64) -> String {
         }
         counts
     };
-    let series = End::ALL.map(|end| (end, of(end)));
+    let series = OperationEnd::ALL.map(|end| (end, of(end)));
     let most = series.iter().flat_map(|(_, counts)| counts).max().copied().unwrap_or(0).max(1);
     for quarter in 0..=4 {
         let share = f64::from(quarter) / 4.0;
@@ -63,6 +63,6 @@ pub fn rate(points: &[Point], faults: &[Fault], end_ns: u64) -> String {
         let line: Vec<_> = line.collect();
         chart.path(&line, end.colour());
     }
-    chart.legend(&End::ALL.map(|end| (end.name(), end.colour())));
+    chart.legend(&OperationEnd::ALL.map(|end| (end.name(), end.colour())));
     chart.finish()
 }

@@ -157,7 +157,7 @@ mod tests {
             let log = Recorder::new(journal.clone());
             let read = log.invoke(0, "n1", registers::Call::Read { key: 2 });
             let cas = log.invoke(1, "n2", registers::Call::Cas { key: 2, from: 4, to: 5 });
-            log.complete(read, Outcome::Ok(registers::Answer::Value(4)));
+            log.complete(read, Outcome::Ok(registers::Response::Value(4)));
             let detail = "it \"has\" changed".to_owned();
             log.complete(cas, Outcome::Fail(Refusal { code: "revision_mismatch".to_owned(), detail }));
             let fault =
@@ -180,8 +180,8 @@ mod tests {
 
     #[test]
     fn an_append_history_is_read_and_judged_by_a_reader_of_jepsens_format() {
-        let append = |number| lists::Micro::Append(lists::AppendWord::Append, 7, number);
-        let read = |list: &[u64]| lists::Micro::Read(lists::ReadWord::Read, 7, Some(list.to_vec()));
+        let append = |number| lists::MicroOp::Append(lists::AppendWord::Append, 7, number);
+        let read = |list: &[u64]| lists::MicroOp::Read(lists::ReadWord::Read, 7, Some(list.to_vec()));
         let text = |last: &[u64]| {
             exported(|journal| {
                 let log = Recorder::new(journal);

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::svg::{escape, kind, seconds};
 use super::vms::recorded;
-use crate::harness::witness::Lifetime;
+use crate::harness::process_monitor::Lifetime;
 use crate::history::Fault;
 
 /// Greatest number of rows in either table.

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::svg::{escape, seconds};
 use super::{Report, charts, edn, moves, rules, series, svg, timeline, vms};
-use crate::checker::{Finding, Verdict};
+use crate::checker::{CheckResult, Verdict};
 use crate::history::{Fault, stored};
 
 /// Writes all pages of `report` into its folder.
@@ -47,7 +47,7 @@ pub fn write(report: &Report) -> Result<()> {
 
 /// Numbers of the operations that a verdict names, as in `op 17`.
 fn named_operations(verdict: &Verdict) -> Vec<u64> {
-    let Finding::Invalid(because) = &verdict.finding else { return Vec::new() };
+    let CheckResult::Invalid(because) = &verdict.finding else { return Vec::new() };
     let words = because.iter().flat_map(|line| line.split("op ").skip(1));
     words.filter_map(|rest| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()).collect()
 }
@@ -87,9 +87,9 @@ fn index(report: &Report, faults: &[Fault], about_vms: bool, moves: &str, folder
     page.push_str("<h2>Verdicts</h2>\n<table><tr><th>checker</th><th>the rule</th><th>verdict</th><th>looked at</th></tr>\n");
     for verdict in &report.verdicts {
         let (word, because) = match &verdict.finding {
-            Finding::Valid => ("valid", String::new()),
-            Finding::Invalid(because) => ("invalid", because.join("\n")),
-            Finding::Unknown(because) => ("unknown", because.clone()),
+            CheckResult::Valid => ("valid", String::new()),
+            CheckResult::Invalid(because) => ("invalid", because.join("\n")),
+            CheckResult::Unknown(because) => ("unknown", because.clone()),
         };
         let because = if because.is_empty() { because } else { format!("<pre>{}</pre>", escape(&because)) };
         let _ = writeln!(

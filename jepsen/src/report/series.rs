@@ -14,18 +14,18 @@ pub struct Point {
     pub invoked_ns: u64,
     /// None if the operation never completed.
     pub completed_ns: Option<u64>,
-    pub end: End,
+    pub end: OperationEnd,
 }
 
 /// How an operation ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum OperationEnd {
     Ok,
     Fail,
     Info,
 }
 
-impl End {
+impl OperationEnd {
     pub const ALL: [Self; 3] = [Self::Ok, Self::Info, Self::Fail];
 
     pub fn name(self) -> &'static str {
@@ -60,15 +60,15 @@ pub fn points(lines: &[Line]) -> Vec<Point> {
                 detail: words("value"),
                 invoked_ns: line.time_ns,
                 completed_ns: None,
-                end: End::Info,
+                end: OperationEnd::Info,
             });
         } else if let Some(point) = usize::try_from(op).ok().and_then(|op| points.get_mut(op)) {
             point.completed_ns = Some(line.time_ns);
             point.detail = format!("{} → {} {}", point.detail, line.kind(), words("answer"));
             point.end = match line.kind() {
-                "ok" => End::Ok,
-                "fail" => End::Fail,
-                _ => End::Info,
+                "ok" => OperationEnd::Ok,
+                "fail" => OperationEnd::Fail,
+                _ => OperationEnd::Info,
             };
         }
     }

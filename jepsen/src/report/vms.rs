@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::series::{End, Point};
+use super::series::{OperationEnd, Point};
 use super::svg::{Chart, seconds};
-use crate::harness::witness::Lifetime;
+use crate::harness::process_monitor::Lifetime;
 use crate::history::Fault;
 
 const WIDTH: f64 = 1_060.0;
@@ -97,7 +97,7 @@ fn rows(
 ) -> Vec<Row> {
     let mut by_name = BTreeMap::<String, Row>::new();
     let mut ids = recorded.clone();
-    for point in points.iter().filter(|point| point.end == End::Ok) {
+    for point in points.iter().filter(|point| point.end == OperationEnd::Ok) {
         let (Some(name), Some(done)) = (quoted(&point.detail, "name"), point.completed_ns) else { continue };
         let row = by_name.entry(name.clone()).or_insert_with(|| Row { name: name.clone(), ..Row::default() });
         match point.f.as_str() {

@@ -8,7 +8,7 @@ use clap::ValueEnum;
 
 use super::{FaultPlan, Options, Parameters, Test, run_under, stored};
 use crate::harness::Hypervisor;
-use crate::nemesis::{Extent, Nemesis};
+use crate::nemesis::{Nemesis, RunLength};
 use crate::report::Report;
 
 /// Tries for each number of faults, since the interleaving of real processes varies.
@@ -30,13 +30,13 @@ pub async fn replay(folder: &Path) -> Result<Report> {
 /// As [`replay`], and when the run's length was given in seconds.
 pub async fn shrink(folder: &Path) -> Result<Report> {
     let (test, options, plan) = asked(folder)?;
-    let by_rounds = plan.is_none_or(|plan| matches!(plan.extent, Extent::Rounds(_)));
+    let by_rounds = plan.is_none_or(|plan| matches!(plan.extent, RunLength::Rounds(_)));
     ensure!(by_rounds, "only runs of a number of rounds can be shrunk");
     let mut last = None;
     for rounds in lengths(options.rounds) {
         for _ in 0..ATTEMPTS {
             let options = Options { rounds, ..options.clone() };
-            let plan = plan.map(|plan| FaultPlan { extent: Extent::Rounds(rounds), ..plan });
+            let plan = plan.map(|plan| FaultPlan { extent: RunLength::Rounds(rounds), ..plan });
             let report = Box::pin(run_under(test, &options, plan)).await?;
             let broke = report.is_invalid();
             eprintln!("{rounds} rounds: {}", if broke { "broken" } else { "not broken" });
@@ -71,8 +71,8 @@ impl Parameters {
         let hypervisor = [Hypervisor::Simulated, Hypervisor::CloudHypervisor];
         let hypervisor = hypervisor.into_iter().find(|known| known.as_str() == self.hypervisor);
         let extent = match self.seconds {
-            Some(seconds) => Extent::Seconds(seconds),
-            None => Extent::Rounds(self.rounds.unwrap_or(1)),
+            Some(seconds) => RunLength::Seconds(seconds),
+            None => RunLength::Rounds(self.rounds.unwrap_or(1)),
         };
         let plan = match &self.nemesis {
             Some(name) => {
@@ -113,7 +113,7 @@ mod tests {
             hypervisor: Hypervisor::CloudHypervisor,
             store: "/store".into(),
         };
-        for plan in [None, Some(FaultPlan { nemesis: Nemesis::PowerAll, extent: Extent::Rounds(4) })] {
+        for plan in [None, Some(FaultPlan { nemesis: Nemesis::PowerAll, extent: RunLength::Rounds(4) })] {
             let parameters = Parameters::of(Test::Register, &options, plan);
             let (test, again, under) = parameters.asked(Path::new("/store")).unwrap();
             assert_eq!((test, under), (Test::Register, plan));

@@ -8,13 +8,13 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::measure::{counts, unavailability};
-use super::stored::Stored;
-use super::{Aftermath, Judged, OwnFaults, Running};
+use super::stored::StoredRun;
+use super::{FinalState, OwnFaults, TestContext, TestResult};
 use crate::checker::{faults, no_leftovers, serializable, vacuity};
 use crate::history::Recorder;
 use crate::seed;
 use crate::workload::aggregates::{self, Pool};
-use crate::workload::lists::{self, Answer, Call, LISTS, Micro};
+use crate::workload::lists::{self, Call, LISTS, MicroOp, Response};
 
 const CLIENTS: u64 = 6;
 const AT_ONCE: u64 = 3;
@@ -23,10 +23,10 @@ const OPERATIONS: u64 = 70;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Evidence {
-    aftermath: Aftermath,
+    aftermath: FinalState,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let seed = running.options.seed;
     let log = Arc::new(Recorder::new(running.journal.clone()));
     let pool = Arc::new(Pool::new(AT_ONCE, OPERATIONS));
@@ -44,12 +44,12 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
     Ok(Evidence { aftermath: running.aftermath(injected) })
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
-    let (operations, faults) = (stored.operations::<Call, Answer>()?, stored.faults()?);
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
+    let (operations, faults) = (stored.operations::<Call, Response>()?, stored.faults()?);
     let aftermath = &stored.evidence.aftermath;
     let appends = |call: &Call| {
         let Call::Txn(steps) = call;
-        steps.iter().any(|step| matches!(step, Micro::Append(..)))
+        steps.iter().any(|step| matches!(step, MicroOp::Append(..)))
     };
     let kind = |call: &Call| if appends(call) { "append" } else { "read" };
     let verdicts = vec![
@@ -60,5 +60,5 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
     ];
     let gap = unavailability("a fault", faults.iter(), &operations, appends);
     let figures = gap.into_iter().chain(aftermath.figures.clone()).collect();
-    Ok(Judged { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
+    Ok(TestResult { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
 }

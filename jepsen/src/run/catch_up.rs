@@ -15,8 +15,8 @@ use rand::Rng;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use super::stored::Stored;
-use super::{Judged, Running};
+use super::stored::StoredRun;
+use super::{TestContext, TestResult};
 use crate::checker::{Verdict, events, faults, no_leftovers, replicas};
 use crate::harness::client::{Call, Endpoint, Error};
 use crate::harness::events::{Follower, Stream, drain};
@@ -32,7 +32,7 @@ const PURGE_LIMIT: Duration = Duration::from_secs(240);
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(90);
 
 /// Numbers that the flavor of each writer may have now, by writer.
-type Known = Arc<Mutex<BTreeMap<usize, BTreeSet<u64>>>>;
+type PossibleValues = Arc<Mutex<BTreeMap<usize, BTreeSet<u64>>>>;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Evidence {
@@ -49,10 +49,10 @@ pub(super) struct Evidence {
     left: Vec<String>,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let rounds = running.options.rounds.max(1);
     let mut rng = seed::stream(running.options.seed, "nemesis", 0);
-    let known = Known::default();
+    let known = PossibleValues::default();
     let (mut figures, mut ended, mut written) = (Vec::new(), Vec::new(), 0);
     let mut checkpoints: Vec<Checkpoint> = Vec::new();
     for round in 0..rounds {
@@ -120,7 +120,7 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
 
 /// A client that asks for events of long ago is refused, and learns from which revision it can continue; it does so at
 /// every node, and must get the same events everywhere.
-async fn watched(running: &Running) -> Result<(Vec<Stream>, Vec<String>)> {
+async fn watched(running: &TestContext) -> Result<(Vec<Stream>, Vec<String>)> {
     let (mut followers, mut wrong) = (Vec::new(), Vec::new());
     for daemon in &running.cluster.daemons {
         let call = Call::get("/v1/events?follow=false&since=1");
@@ -137,7 +137,7 @@ async fn watched(running: &Running) -> Result<(Vec<Stream>, Vec<String>)> {
     Ok((streams, wrong))
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     let (evidence, faults) = (&stored.evidence, stored.faults()?);
     let until = evidence.streams.iter().map(|stream| stream.at).max().unwrap_or_default();
     let verdicts = vec![
@@ -153,7 +153,7 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
         no_leftovers::check(&evidence.ended, &evidence.left),
     ];
     let counts = Counts { faults: faults.len(), ok: evidence.written, ..Counts::default() };
-    Ok(Judged { verdicts, figures: evidence.figures.clone(), counts })
+    Ok(TestResult { verdicts, figures: evidence.figures.clone(), counts })
 }
 
 const STALE: &str = "/v1/cluster?consistency=stale";
@@ -162,7 +162,7 @@ fn index(view: &ClusterView) -> u64 {
     view.applied_index
 }
 
-fn cut(running: &mut Running, victim: usize, kind: FaultKind) -> Result<()> {
+fn cut(running: &mut TestContext, victim: usize, kind: FaultKind) -> Result<()> {
     if kind == FaultKind::PowerOne {
         return running.cluster.power_off(&[victim]);
     }
@@ -175,7 +175,7 @@ fn cut(running: &mut Running, victim: usize, kind: FaultKind) -> Result<()> {
     Ok(())
 }
 
-fn heal(running: &mut Running, victim: usize, kind: FaultKind) -> Result<()> {
+fn heal(running: &mut TestContext, victim: usize, kind: FaultKind) -> Result<()> {
     if kind == FaultKind::PowerOne {
         return running.cluster.power_on(victim);
     }
@@ -193,7 +193,7 @@ struct Writers {
 }
 
 impl Writers {
-    fn start(running: &Running, victim: usize, known: &Known) -> Self {
+    fn start(running: &TestContext, victim: usize, known: &PossibleValues) -> Self {
         let daemons = running.cluster.daemons.iter().enumerate();
         let others: Vec<_> =
             daemons.filter(|(at, _)| *at != victim).map(|(_, daemon)| daemon.endpoint()).collect();
@@ -238,7 +238,7 @@ async fn purged_index(at: Endpoint) -> Option<u64> {
 }
 
 /// Replaces the writer's flavor again and again: adds the next one, then removes the previous one.
-async fn write(writer: usize, at: Endpoint, known: Known, stop: Arc<AtomicBool>) -> u64 {
+async fn write(writer: usize, at: Endpoint, known: PossibleValues, stop: Arc<AtomicBool>) -> u64 {
     let mut client = Client::new(at);
     let mut number = newest(&known, writer).map_or(0, |number| number + 1);
     let mut written = 0;
@@ -282,21 +282,21 @@ fn name(writer: usize, number: u64) -> String {
     format!("w{writer}-{number}")
 }
 
-fn note(known: &Known, writer: usize, change: impl FnOnce(&mut BTreeSet<u64>) -> bool) {
+fn note(known: &PossibleValues, writer: usize, change: impl FnOnce(&mut BTreeSet<u64>) -> bool) {
     change(known.lock().entry(writer).or_default());
 }
 
-fn all(known: &Known, writer: usize) -> Vec<u64> {
+fn all(known: &PossibleValues, writer: usize) -> Vec<u64> {
     let known = known.lock();
     known.get(&writer).into_iter().flatten().copied().collect()
 }
 
-fn newest(known: &Known, writer: usize) -> Option<u64> {
+fn newest(known: &PossibleValues, writer: usize) -> Option<u64> {
     all(known, writer).into_iter().max()
 }
 
 /// Compares a node's flavors with those that the writers know, which have ended with every write acknowledged.
-fn differences(node: &str, found: &BTreeSet<String>, known: &Known) -> Vec<String> {
+fn differences(node: &str, found: &BTreeSet<String>, known: &PossibleValues) -> Vec<String> {
     let known = known.lock();
     let wanted: BTreeSet<_> =
         known.iter().flat_map(|(writer, of)| of.iter().map(|number| name(*writer, *number))).collect();

@@ -14,26 +14,26 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::measure::{counts, unavailability};
-use super::stored::Stored;
-use super::{Aftermath, Judged, OwnFaults, Running};
-use crate::checker::failover::{self, Kept, Terms};
+use super::stored::StoredRun;
+use super::{FinalState, OwnFaults, TestContext, TestResult};
+use crate::checker::failover::{self, FinalVm, LeaseTiming};
 use crate::checker::{epochs, events, faults, leaders, no_leftovers, vacuity};
 use crate::harness::client::Call as Request;
 use crate::harness::events::{Follower, Stream, drain};
+use crate::harness::process_monitor::{Lifetime, ProcessMonitor};
 use crate::harness::vms::tiny_vm;
 use crate::harness::wait_for;
-use crate::harness::witness::{Lifetime, Witness};
 use crate::history::Recorder;
 use crate::nemesis::Nemesis;
 use crate::seed;
-use crate::workload::flavor_set::{self, Answer, Call, Shared};
+use crate::workload::flavor_set::{self, Call, Counters, Response};
 
 /// Number of VMs of each kind: a few on every node, and room for all of them if one node is lost.
 const FAILOVER: usize = 6;
 const PINNED: usize = 3;
 const WRITERS: u64 = 2;
 /// The shortest lease and margin that the product allows.
-const TERMS: Terms = Terms { ttl_ms: 8_400, margin_ms: 2_000 };
+const TERMS: LeaseTiming = LeaseTiming { ttl_ms: 8_400, margin_ms: 2_000 };
 /// Less time than hosts spend without a quorum after a boot.
 const AUTOSTART_WAIT_MS: u64 = 5_000;
 const START_LIMIT: Duration = Duration::from_secs(60);
@@ -44,21 +44,21 @@ const IMAGE: &str = "guest";
 #[derive(Serialize, Deserialize)]
 pub(super) struct Evidence {
     lifetimes: Vec<Lifetime>,
-    vms: Vec<Kept>,
+    vms: Vec<FinalVm>,
     /// Events of one node, from before the first VM.
     stream: Stream,
-    aftermath: Aftermath,
+    aftermath: FinalState,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let mut client = running.cluster.daemons[0].client();
     let since = client.get::<ClusterView>("/v1/cluster").await?.revision;
     let follower = Follower::start(&running.cluster.daemons[0].name, client.address(), since);
     prepare(running).await?;
     let folder = running.cluster.scratch.path().to_owned();
-    let witness = Witness::start(&folder, running.clock());
+    let witness = ProcessMonitor::start(&folder, running.clock());
     let log = Arc::new(Recorder::new(running.journal.clone()));
-    let (shared, stop) = (Arc::new(Shared::default()), CancellationToken::new());
+    let (shared, stop) = (Arc::new(Counters::default()), CancellationToken::new());
     let mut clients = JoinSet::new();
     for writer in 0..WRITERS {
         let (targets, shared, log) = (running.targets(), shared.clone(), log.clone());
@@ -76,7 +76,7 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
     Ok(Evidence { lifetimes, vms, stream, aftermath })
 }
 
-async fn prepare(running: &Running) -> Result<()> {
+async fn prepare(running: &TestContext) -> Result<()> {
     let mut client = running.cluster.daemons[0].client();
     let policy = PatchClusterPolicy {
         lease_ttl_ms: Some(TERMS.ttl_ms),
@@ -112,7 +112,7 @@ async fn prepare(running: &Running) -> Result<()> {
 
 /// Returns the records once every VM is ACTIVE and has a process on the node that its record names; after the time
 /// limit, returns them as they are, for the checker to judge.
-async fn settled(running: &Running, witness: &Witness) -> Result<Vec<Kept>> {
+async fn settled(running: &TestContext, witness: &ProcessMonitor) -> Result<Vec<FinalVm>> {
     let endpoint = running.cluster.daemons[0].endpoint();
     let runs = |vm: &Vm, alive: &[(Uuid, String)]| {
         let here = (vm.id, vm.node.clone().unwrap_or_default());
@@ -127,7 +127,7 @@ async fn settled(running: &Running, witness: &Witness) -> Result<Vec<Kept>> {
         Ok(vms) => vms,
         Err(_) => crate::harness::Client::new(endpoint).all_vms().await?,
     };
-    let kept = |vm: Vm| Kept {
+    let kept = |vm: Vm| FinalVm {
         failover: vm.availability == Availability::Failover,
         node: vm.node.filter(|_| vm.status == VmStatus::Active),
         name: vm.name,
@@ -136,9 +136,9 @@ async fn settled(running: &Running, witness: &Witness) -> Result<Vec<Kept>> {
     Ok(vms.into_iter().map(kept).collect())
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     use clap::ValueEnum;
-    let (operations, faults) = (stored.operations::<Call, Answer>()?, stored.faults()?);
+    let (operations, faults) = (stored.operations::<Call, Response>()?, stored.faults()?);
     let Evidence { lifetimes, vms, stream, aftermath } = &stored.evidence;
     let nemesis = stored.parameters.nemesis.as_ref().and_then(|name| Nemesis::from_str(name, false).ok());
     let must_move = nemesis.is_some_and(Nemesis::outlasts_leases);
@@ -159,5 +159,5 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
         by_kind.into_iter().map(|(kind, count)| format!("{count} × {kind:?}")).collect::<Vec<_>>().join(", ");
     let figures =
         [format!("faults: {mix}")].into_iter().chain(gap).chain(aftermath.figures.clone()).collect();
-    Ok(Judged { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
+    Ok(TestResult { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
 }

@@ -12,8 +12,8 @@ use holm_api::{ClusterPolicy, CreateVm, PatchClusterPolicy, Vm, VmStatus};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::stored::Stored;
-use super::{Judged, Running};
+use super::stored::StoredRun;
+use super::{TestContext, TestResult};
 use crate::checker::{Verdict, faults, no_leftovers};
 use crate::harness::client::Call;
 use crate::harness::vms::tiny_vm;
@@ -39,7 +39,7 @@ pub(super) struct Evidence {
     left: Vec<String>,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let mut client = running.cluster.daemons[0].client();
     let policy =
         PatchClusterPolicy { autostart_wait_ms: Some(AUTOSTART_WAIT_MS), ..PatchClusterPolicy::default() };
@@ -86,7 +86,7 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
 }
 
 /// Imports an image through the host, which then has a copy, and damages that copy.
-async fn spoilt_copy(running: &Running, host: usize, name: &str, guest: &[u8]) -> Result<PathBuf> {
+async fn spoilt_copy(running: &TestContext, host: usize, name: &str, guest: &[u8]) -> Result<PathBuf> {
     // Another image in each round: the bytes after the program have no effect.
     let bytes = [guest, name.as_bytes()].concat();
     let daemon = &running.cluster.daemons[host];
@@ -103,7 +103,7 @@ fn overwrite(file: &Path, bytes: &[u8]) -> Result<()> {
 }
 
 /// Waits until the VM, which only that host may have, was placed there and given back.
-async fn given_back(running: &Running, other: usize, host: usize, name: &str) -> Result<()> {
+async fn given_back(running: &TestContext, other: usize, host: usize, name: &str) -> Result<()> {
     let wanted = CreateVm {
         node: Some(running.cluster.daemons[host].name.clone()),
         ..tiny_vm(name, &format!("image-{name}"))
@@ -123,7 +123,7 @@ async fn given_back(running: &Running, other: usize, host: usize, name: &str) ->
 }
 
 /// Whether the replica with which the host came back still shows the claim.
-async fn shows_the_claim(running: &Running, host: usize, name: &str) -> Result<bool> {
+async fn shows_the_claim(running: &TestContext, host: usize, name: &str) -> Result<bool> {
     let daemon = &running.cluster.daemons[host];
     let path = format!("/v1/vms/{name}?consistency=stale");
     let record = wait_for("the daemon to answer", LIMIT, || async {
@@ -139,14 +139,14 @@ async fn shows_the_claim(running: &Running, host: usize, name: &str) -> Result<b
 
 /// The violation, if the operating system shows a process of a VM on that host. There is only this VM: earlier ones are
 /// gone.
-async fn process_within(running: &Running, host: usize, name: &str, limit: Duration) -> Option<String> {
+async fn process_within(running: &TestContext, host: usize, name: &str, limit: Duration) -> Option<String> {
     let node = &running.cluster.daemons[host].name;
     let found = wait_for("a process", limit, || async { Ok(running.cluster.vmms_of(host).pop()) }).await;
     let (vm, process) = found.ok()?;
     Some(format!("{name} ({vm}) was given back by {node} and runs there, as process {}", process.pid))
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     let (evidence, faults) = (&stored.evidence, stored.faults()?);
     let figures = format!("{} of {} times the replica still showed the claim", evidence.lagged, faults.len());
     let given_back = match (evidence.started.is_empty(), evidence.lagged) {
@@ -159,5 +159,5 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
         no_leftovers::check(&evidence.ended, &evidence.left),
     ];
     let counts = Counts { faults: faults.len(), ok: faults.len() as u64, ..Counts::default() };
-    Ok(Judged { verdicts, figures: Vec::new(), counts })
+    Ok(TestResult { verdicts, figures: Vec::new(), counts })
 }

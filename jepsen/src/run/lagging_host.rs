@@ -10,8 +10,8 @@ use holm_api::{CreateVm, Vm, VmStatus};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::stored::Stored;
-use super::{Judged, Running};
+use super::stored::StoredRun;
+use super::{TestContext, TestResult};
 use crate::checker::{Verdict, faults, no_leftovers};
 use crate::harness::client::Call;
 use crate::harness::process::Process;
@@ -34,7 +34,7 @@ pub(super) struct Evidence {
     left: Vec<String>,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let mut client = running.cluster.daemons[0].client();
     client.import_kernel(IMAGE, running.cluster.test_guest("banner")?).await?;
     client.create_tiny_flavor().await?;
@@ -93,7 +93,7 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
 }
 
 /// Waits for the VM's first VMM.
-async fn first_process(running: &Running, host: usize, name: &str) -> Result<Process> {
+async fn first_process(running: &TestContext, host: usize, name: &str) -> Result<Process> {
     let endpoint = running.cluster.daemons[host].endpoint();
     let id = crate::harness::Client::new(endpoint).get::<Vm>(&format!("/v1/vms/{name}")).await?.id;
     let began = Instant::now();
@@ -108,7 +108,7 @@ async fn first_process(running: &Running, host: usize, name: &str) -> Result<Pro
 }
 
 /// Whether the replica with which the host came back does not ask for the VM to run.
-async fn lags(running: &mut Running, host: usize, name: &str) -> Result<bool> {
+async fn lags(running: &mut TestContext, host: usize, name: &str) -> Result<bool> {
     let endpoint = running.cluster.daemons[host].endpoint();
     let path = format!("/v1/vms/{name}?consistency=stale");
     let record = wait_for("the daemon to answer", LIMIT, || async {
@@ -127,7 +127,7 @@ fn ended_words(guest: &Process, name: &str, when: &str) -> Option<String> {
     (!guest.is_alive()).then(|| format!("the guest of {name} (process {}) was ended {when}", guest.pid))
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     let (evidence, faults) = (&stored.evidence, stored.faults()?);
     let figures = format!("{} of {} times the replica lagged", evidence.lagged, faults.len());
     let untouched = match (evidence.touched.is_empty(), evidence.lagged) {
@@ -140,5 +140,5 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
         no_leftovers::check(&evidence.ended, &evidence.left),
     ];
     let counts = Counts { faults: faults.len(), ok: faults.len() as u64, ..Counts::default() };
-    Ok(Judged { verdicts, figures: Vec::new(), counts })
+    Ok(TestResult { verdicts, figures: Vec::new(), counts })
 }

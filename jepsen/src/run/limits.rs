@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::measure::{counts, unavailability};
-use super::stored::Stored;
-use super::{Aftermath, Judged, OwnFaults, Running};
+use super::stored::StoredRun;
+use super::{FinalState, OwnFaults, TestContext, TestResult};
 use crate::checker::{
     Verdict, capacity, claims, events, faults, leaders, no_leftovers, quota, unique, vacuity,
 };
@@ -24,7 +24,7 @@ use crate::harness::wait_for;
 use crate::history::{Outcome, Recorder};
 use crate::seed;
 use crate::workload::burst::{self, FLAVOR};
-use crate::workload::vm_lifecycle::{Answer, Call, IMAGE, Log};
+use crate::workload::vm_lifecycle::{Call, IMAGE, Log, Response};
 
 const CLIENTS: u64 = 8;
 /// Number of VMs that fit on one node.
@@ -39,10 +39,10 @@ pub(super) struct Evidence {
     streams: Vec<Stream>,
     nodes: Vec<Node>,
     vms: Vec<Vm>,
-    aftermath: Aftermath,
+    aftermath: FinalState,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let mut client = running.cluster.daemons[0].client();
     client.import_kernel(IMAGE, running.cluster.test_guest("banner")?).await?;
     let nodes = client.get::<List<Node>>("/v1/nodes").await?.items;
@@ -88,7 +88,7 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
 }
 
 /// Nodes and VMs of one state, once no VM is being deleted or built. VMs that wait for room keep waiting.
-async fn at_rest(running: &Running) -> Result<(Vec<Node>, Vec<Vm>)> {
+async fn at_rest(running: &TestContext) -> Result<(Vec<Node>, Vec<Vm>)> {
     let endpoint = running.cluster.daemons[0].endpoint();
     wait_for("nothing to be under way", SETTLE_LIMIT, || async {
         let mut client = crate::harness::Client::new(endpoint);
@@ -101,8 +101,8 @@ async fn at_rest(running: &Running) -> Result<(Vec<Node>, Vec<Vm>)> {
     .await
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
-    let (operations, faults) = (stored.operations::<Call, Answer>()?, stored.faults()?);
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
+    let (operations, faults) = (stored.operations::<Call, Response>()?, stored.faults()?);
     let Evidence { vcpus, capacity, quota, streams, nodes, vms, aftermath } = &stored.evidence;
     let kind = |call: &Call| if matches!(call, Call::Delete { .. }) { "delete" } else { "create" };
     let refused = operations.iter().filter(
@@ -130,7 +130,7 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
     ];
     let gap = unavailability("a fault", faults.iter(), &operations, |_| true);
     let figures = gap.into_iter().chain(aftermath.figures.clone()).collect();
-    Ok(Judged { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
+    Ok(TestResult { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
 }
 
 /// A VM waits for room for the whole build time-out, which is longer than any run: none may fail earlier, whatever wall

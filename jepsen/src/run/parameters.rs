@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{FaultPlan, Options, Test};
 use crate::history::Fault;
-use crate::nemesis::Extent;
+use crate::nemesis::RunLength;
 
 /// Parameters of a run: the first line of its history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -29,10 +29,10 @@ impl Parameters {
     pub(super) fn of(test: Test, options: &Options, plan: Option<FaultPlan>) -> Self {
         let (extent, rounds) = match plan {
             None => (format!("--rounds {}", options.rounds), Some(options.rounds)),
-            Some(FaultPlan { nemesis, extent: Extent::Rounds(rounds) }) => {
+            Some(FaultPlan { nemesis, extent: RunLength::Rounds(rounds) }) => {
                 (format!("--nemesis {} --rounds {rounds}", nemesis.name()), Some(rounds))
             }
-            Some(FaultPlan { nemesis, extent: Extent::Seconds(seconds) }) => {
+            Some(FaultPlan { nemesis, extent: RunLength::Seconds(seconds) }) => {
                 (format!("--nemesis {} --seconds {seconds}", nemesis.name()), None)
             }
         };
@@ -51,8 +51,8 @@ impl Parameters {
             isolated: plan.is_some() || test.is_isolated(),
             nemesis: plan.map(|plan| plan.nemesis.name()),
             seconds: plan.and_then(|plan| match plan.extent {
-                Extent::Seconds(seconds) => Some(seconds),
-                Extent::Rounds(_) => None,
+                RunLength::Seconds(seconds) => Some(seconds),
+                RunLength::Rounds(_) => None,
             }),
         }
     }

@@ -8,13 +8,13 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::measure::{counts, unavailability};
-use super::stored::Stored;
-use super::{Aftermath, Judged, OwnFaults, Running};
+use super::stored::StoredRun;
+use super::{FinalState, OwnFaults, TestContext, TestResult};
 use crate::checker::{faults, linearizable, no_leftovers, vacuity};
 use crate::history::Recorder;
 use crate::seed;
 use crate::workload::aggregates::{self, Pool};
-use crate::workload::registers::{self, Answer, Call, KEY};
+use crate::workload::registers::{self, Call, KEY, Response};
 
 /// Number of clients; more would make the search of a history too long.
 const CLIENTS: u64 = 8;
@@ -23,10 +23,10 @@ const OPERATIONS: u64 = 200;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Evidence {
-    aftermath: Aftermath,
+    aftermath: FinalState,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let seed = running.options.seed;
     let log = Arc::new(Recorder::new(running.journal.clone()));
     let pool = Arc::new(Pool::new(AT_ONCE, OPERATIONS));
@@ -44,8 +44,8 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
     Ok(Evidence { aftermath: running.aftermath(injected) })
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
-    let (operations, faults) = (stored.operations::<Call, Answer>()?, stored.faults()?);
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
+    let (operations, faults) = (stored.operations::<Call, Response>()?, stored.faults()?);
     let aftermath = &stored.evidence.aftermath;
     let kind = |call: &Call| match call {
         Call::Read { .. } => "read",
@@ -61,5 +61,5 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
     let is_write = |call: &Call| !matches!(call, Call::Read { .. });
     let gap = unavailability("a fault", faults.iter(), &operations, is_write);
     let figures = gap.into_iter().chain(aftermath.figures.clone()).collect();
-    Ok(Judged { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
+    Ok(TestResult { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
 }

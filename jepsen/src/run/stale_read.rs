@@ -8,24 +8,24 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::measure::{counts, unavailability};
-use super::stored::Stored;
-use super::{Aftermath, Judged, OwnFaults, Running};
+use super::stored::StoredRun;
+use super::{FinalState, OwnFaults, TestContext, TestResult};
 use crate::checker::{faults, fresh, no_leftovers, vacuity};
 use crate::history::Recorder;
 use crate::seed;
-use crate::workload::flavor_set::{self, Answer, Call, Shared};
+use crate::workload::flavor_set::{self, Call, Counters, Response};
 
 const WRITERS: u64 = 3;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Evidence {
-    aftermath: Aftermath,
+    aftermath: FinalState,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let seed = running.options.seed;
     let log = Arc::new(Recorder::new(running.journal.clone()));
-    let shared = Arc::new(Shared::default());
+    let shared = Arc::new(Counters::default());
     let stop = CancellationToken::new();
     let mut clients = JoinSet::new();
     for writer in 0..WRITERS {
@@ -41,8 +41,8 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
     Ok(Evidence { aftermath: running.aftermath(injected) })
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
-    let (operations, faults) = (stored.operations::<Call, Answer>()?, stored.faults()?);
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
+    let (operations, faults) = (stored.operations::<Call, Response>()?, stored.faults()?);
     let aftermath = &stored.evidence.aftermath;
     let kind = |call: &Call| match call {
         Call::Add(_) => "add",
@@ -58,5 +58,5 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
     let is_write = |call: &Call| matches!(call, Call::Add(_));
     let gap = unavailability("a fault", faults.iter(), &operations, is_write);
     let figures = gap.into_iter().chain(aftermath.figures.clone()).collect();
-    Ok(Judged { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
+    Ok(TestResult { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
 }

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
-    Judged, Parameters, Test, append, catch_up, did_not_heal, failover, given_back, lagging_host, limits,
+    Parameters, Test, TestResult, append, catch_up, did_not_heal, failover, given_back, lagging_host, limits,
     register, stale_read, vm_lifecycle, wiped,
 };
 use crate::history::stored::{self, Line};
@@ -22,13 +22,13 @@ pub(super) const HISTORY: &str = "history.jsonl";
 pub(super) const EVIDENCE: &str = "evidence.json";
 
 /// The recorded data of a run, for judging it.
-pub(super) struct Stored<E> {
+pub(super) struct StoredRun<E> {
     pub(super) parameters: Parameters,
     pub(super) evidence: E,
     lines: Vec<Line>,
 }
 
-impl<E> Stored<E> {
+impl<E> StoredRun<E> {
     pub(super) fn operations<C: DeserializeOwned, A: DeserializeOwned>(
         &self,
     ) -> Result<Vec<Operation<C, A>>> {
@@ -80,7 +80,7 @@ fn first(lines: &[Line]) -> Result<Parameters> {
         .context("the history does not begin with the parameters of a run")
 }
 
-pub(super) fn judge(folder: &Path) -> Result<(Parameters, Judged)> {
+pub(super) fn judge(folder: &Path) -> Result<(Parameters, TestResult)> {
     let lines = stored::lines(&folder.join(HISTORY))?;
     let parameters = first(&lines)?;
     let test = Test::from_str(&parameters.test, false)
@@ -90,11 +90,11 @@ pub(super) fn judge(folder: &Path) -> Result<(Parameters, Judged)> {
         let error = anyhow::anyhow!(
             "there is no {EVIDENCE}: the cluster did not come back, or the harness was ended"
         );
-        return Ok((parameters, Judged { counts: tally(folder)?, ..did_not_heal(&error) }));
+        return Ok((parameters, TestResult { counts: tally(folder)?, ..did_not_heal(&error) }));
     }
     let evidence =
         serde_json::from_slice(&std::fs::read(&file)?).with_context(|| file.display().to_string())?;
-    let stored = Stored { parameters: parameters.clone(), evidence, lines };
+    let stored = StoredRun { parameters: parameters.clone(), evidence, lines };
     let judged = match test {
         Test::VmLifecycle => vm_lifecycle::judge(&stored.typed()?),
         Test::StaleRead => stale_read::judge(&stored.typed()?),
@@ -110,9 +110,9 @@ pub(super) fn judge(folder: &Path) -> Result<(Parameters, Judged)> {
     Ok((parameters, judged?))
 }
 
-impl Stored<Value> {
-    fn typed<E: DeserializeOwned>(self) -> Result<Stored<E>> {
+impl StoredRun<Value> {
+    fn typed<E: DeserializeOwned>(self) -> Result<StoredRun<E>> {
         let evidence = serde_json::from_value(self.evidence).context("the evidence is of another version")?;
-        Ok(Stored { parameters: self.parameters, evidence, lines: self.lines })
+        Ok(StoredRun { parameters: self.parameters, evidence, lines: self.lines })
     }
 }

@@ -11,20 +11,20 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::measure::{counts, unavailability};
-use super::stored::Stored;
-use super::{Aftermath, Judged, OwnFaults, Running};
+use super::stored::StoredRun;
+use super::{FinalState, OwnFaults, TestContext, TestResult};
 use crate::checker::{
     self, Verdict, acknowledged, claims, epochs, events, faults, leaders, lifetimes, no_leftovers,
     no_vm_errors, once, reads, replicas, settled, states, unique, vacuity,
 };
 use crate::harness::events::{Follower, Stream, drain};
-use crate::harness::witness::{Lifetime, Witness};
+use crate::harness::process_monitor::{Lifetime, ProcessMonitor};
 use crate::harness::{Hypervisor, wait_for};
 use crate::history::Recorder;
-use crate::nemesis::faults::Injected;
+use crate::nemesis::faults::InjectedFaults;
 use crate::seed;
-use crate::workload::power::{self, Asked};
-use crate::workload::vm_lifecycle::{self, Answer, Call, IMAGE, Log};
+use crate::workload::power::{self, PowerRequests};
+use crate::workload::vm_lifecycle::{self, Call, IMAGE, Log, Response};
 
 const CLIENTS: u64 = 4;
 /// Number of VMs that are stopped and started, under faults on isolated nodes.
@@ -44,22 +44,22 @@ pub(super) struct Evidence {
     lifetimes: Option<Vec<Lifetime>>,
     /// Time from a whole cluster until every ACTIVE VM had a process.
     running_after_ms: u64,
-    asked: Vec<Asked>,
-    aftermath: Aftermath,
+    asked: Vec<PowerRequests>,
+    aftermath: FinalState,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let log: Log = Arc::new(Recorder::new(running.journal.clone()));
     let followers = prepare(running).await?;
     let real = running.options.hypervisor == Hypervisor::CloudHypervisor;
     let folder = running.cluster.scratch.path().to_owned();
-    let witness = real.then(|| Witness::start(&folder, running.clock()));
+    let witness = real.then(|| ProcessMonitor::start(&folder, running.clock()));
     let (injected, asked) = with_faults(running, &log).await?;
     gather(running, injected, asked, followers, witness).await
 }
 
 /// Makes image and flavor, and follows the events of every node from one revision on.
-async fn prepare(running: &Running) -> Result<Vec<Follower>> {
+async fn prepare(running: &TestContext) -> Result<Vec<Follower>> {
     let daemons = &running.cluster.daemons;
     let mut client = daemons[0].client();
     client.import_kernel(IMAGE, running.cluster.test_guest("banner")?).await?;
@@ -69,7 +69,7 @@ async fn prepare(running: &Running) -> Result<Vec<Follower>> {
 }
 
 /// Runs clients and nemesis at the same time; returns after the clients have ended.
-async fn with_faults(running: &mut Running, log: &Log) -> Result<(Injected, Vec<Asked>)> {
+async fn with_faults(running: &mut TestContext, log: &Log) -> Result<(InjectedFaults, Vec<PowerRequests>)> {
     let options = running.options.clone();
     let stop = CancellationToken::new();
     let mut clients = JoinSet::new();
@@ -88,11 +88,11 @@ async fn with_faults(running: &mut Running, log: &Log) -> Result<(Injected, Vec<
 }
 
 async fn gather(
-    running: &mut Running,
-    injected: Injected,
-    asked: Vec<Asked>,
+    running: &mut TestContext,
+    injected: InjectedFaults,
+    asked: Vec<PowerRequests>,
     followers: Vec<Follower>,
-    witness: Option<Witness>,
+    witness: Option<ProcessMonitor>,
 ) -> Result<Evidence> {
     let cluster = &mut running.cluster;
     cluster.wait_whole().await?;
@@ -124,7 +124,7 @@ async fn gather(
     }
     let mut client = cluster.daemons[0].client();
     let nodes = client.get::<List<Node>>("/v1/nodes").await?.items;
-    let lifetimes = witness.map(Witness::finish);
+    let lifetimes = witness.map(ProcessMonitor::finish);
     let streams = drain(&mut client, followers, SETTLE_LIMIT).await?;
     // The checker reports VMs that cannot be deleted, and the evidence is still judged.
     let undeleted = client.delete_all(SETTLE_LIMIT).await;
@@ -133,10 +133,10 @@ async fn gather(
     Ok(Evidence { views, nodes, checkpoints, streams, lifetimes, running_after_ms, asked, aftermath })
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     let Evidence { views, nodes, checkpoints, streams, lifetimes, running_after_ms, asked, aftermath } =
         &stored.evidence;
-    let (operations, faults) = (stored.operations::<Call, Answer>()?, stored.faults()?);
+    let (operations, faults) = (stored.operations::<Call, Response>()?, stored.faults()?);
     let all = views.first().map(|(_, vms)| vms.clone()).unwrap_or_default();
     let is_busy = |vm: &Vm| vm.name.starts_with(power::PREFIX);
     let views: Vec<(String, Vec<Vm>)> = views
@@ -145,7 +145,7 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
         .collect();
     let names: Vec<_> = views
         .iter()
-        .map(|(node, vms)| acknowledged::View {
+        .map(|(node, vms)| acknowledged::NodeView {
             node: node.clone(),
             vms: vms.iter().map(|vm| (vm.name.clone(), vm.id.to_string())).collect(),
         })
@@ -200,5 +200,5 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
         ));
     }
     figures.extend(aftermath.figures.clone());
-    Ok(Judged { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
+    Ok(TestResult { verdicts, figures, counts: counts(&faults, &operations, aftermath.unavailable_ms) })
 }

@@ -8,8 +8,8 @@ use anyhow::{Context, Result, ensure};
 use holm_api::{CreateFlavor, Flavor, List};
 use serde::{Deserialize, Serialize};
 
-use super::stored::Stored;
-use super::{Judged, Running};
+use super::stored::StoredRun;
+use super::{TestContext, TestResult};
 use crate::checker::{Verdict, faults, no_leftovers};
 use crate::harness::client::Call;
 use crate::harness::wait_for;
@@ -31,7 +31,7 @@ pub(super) struct Evidence {
     left: Vec<String>,
 }
 
-pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
+pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     let (mut lost, mut forgot, mut ended) = (Vec::new(), Vec::new(), Vec::new());
     let mut acknowledged = Vec::new();
     for round in 0..running.options.rounds {
@@ -79,7 +79,7 @@ pub(super) async fn run(running: &mut Running) -> Result<Evidence> {
     Ok(Evidence { lost, forgot, acknowledged: acknowledged.len() as u64, ended, left })
 }
 
-async fn add(running: &Running, at: usize, name: &str) -> Result<()> {
+async fn add(running: &TestContext, at: usize, name: &str) -> Result<()> {
     let flavor = CreateFlavor {
         name: name.to_owned(),
         vcpus: 1,
@@ -97,7 +97,7 @@ async fn add(running: &Running, at: usize, name: &str) -> Result<()> {
 }
 
 /// Whether the daemon found a quorum; false if it ended by itself, as it should.
-async fn served(running: &mut Running, at: usize) -> Result<bool> {
+async fn served(running: &mut TestContext, at: usize) -> Result<bool> {
     let began = std::time::Instant::now();
     loop {
         let daemon = &mut running.cluster.daemons[at];
@@ -119,7 +119,7 @@ async fn served(running: &mut Running, at: usize) -> Result<bool> {
 }
 
 /// Acknowledged flavors that are missing in a linearizable read at this node.
-async fn missing(running: &Running, at: usize, acknowledged: &[String]) -> Result<Vec<String>> {
+async fn missing(running: &TestContext, at: usize, acknowledged: &[String]) -> Result<Vec<String>> {
     let daemon = &running.cluster.daemons[at];
     let found: List<Flavor> = wait_for("a read", LIMIT, || async {
         Ok(daemon.client().call(Call::get("/v1/flavors?limit=1000")).await.ok().map(|reply| reply.body))
@@ -130,7 +130,7 @@ async fn missing(running: &Running, at: usize, acknowledged: &[String]) -> Resul
     Ok(lost.map(|name| format!("{name} was acknowledged and is not at {}", daemon.name)).collect())
 }
 
-pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
+pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     let (evidence, faults) = (&stored.evidence, stored.faults()?);
     let verdicts = vec![
         Verdict::of("kept", evidence.lost.clone(), format!("{} writes acknowledged", evidence.acknowledged)),
@@ -139,5 +139,5 @@ pub(super) fn judge(stored: &Stored<Evidence>) -> Result<Judged> {
         no_leftovers::check(&evidence.ended, &evidence.left),
     ];
     let counts = Counts { faults: faults.len(), ok: evidence.acknowledged, ..Counts::default() };
-    Ok(Judged { verdicts, figures: Vec::new(), counts })
+    Ok(TestResult { verdicts, figures: Vec::new(), counts })
 }

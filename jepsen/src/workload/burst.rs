@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use tokio::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-use super::vm_lifecycle::{Answer, Call, IMAGE, Log};
+use super::vm_lifecycle::{Call, IMAGE, Log, Response};
 use super::{Attempts, Nodes, Target, patience, pause_up_to};
 use crate::harness::client::Call as Request;
 use crate::harness::vms::tiny_vm;
@@ -101,7 +101,7 @@ async fn insist(
     process: &mut u64,
     clients: u64,
     rng: &mut StdRng,
-) -> Outcome<Answer> {
+) -> Outcome<Response> {
     let mut attempts = Attempts::none();
     for _ in 0..ATTEMPTS {
         let (node, client) = nodes.pick(rng);
@@ -111,15 +111,14 @@ async fn insist(
             Call::Delete { .. } => {
                 let request = Request::delete(format!("/v1/vms/{name}")).key(format!("delete-{name}"));
                 Outcome::of(client.call::<Deleted>(request.limit(patience(rng))).await, |reply| {
-                    Answer::Deleted { duplicate: reply.duplicate }
+                    Response::Deleted { duplicate: reply.duplicate }
                 })
             }
             _ => {
                 let body = CreateVm { flavor: FLAVOR.to_owned(), ..tiny_vm(name, IMAGE) };
                 let request = Request::post("/v1/vms", &body).key(format!("create-{name}"));
-                Outcome::of(client.call::<Vm>(request.limit(patience(rng))).await, |reply| Answer::Created {
-                    id: reply.body.id,
-                    duplicate: reply.duplicate,
+                Outcome::of(client.call::<Vm>(request.limit(patience(rng))).await, |reply| {
+                    Response::Created { id: reply.body.id, duplicate: reply.duplicate }
                 })
             }
         };

@@ -36,7 +36,7 @@ pub enum Call {
 /// The answer to a successful request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Answer {
+pub enum Response {
     Added,
     Present(bool),
     /// All numbers, in the order of the answer.
@@ -44,13 +44,13 @@ pub enum Answer {
 }
 
 /// One attempt at a request.
-pub type Operation = history::Operation<Call, Answer>;
+pub type Operation = history::Operation<Call, Response>;
 /// The recorder of this workload.
-pub type Log = Arc<Recorder<Call, Answer>>;
+pub type Log = Arc<Recorder<Call, Response>>;
 
 /// State that writers and readers share: the next number, and the highest acknowledged one plus one.
 #[derive(Debug, Default)]
-pub struct Shared {
+pub struct Counters {
     next: AtomicU64,
     acknowledged: AtomicU64,
 }
@@ -59,7 +59,7 @@ pub struct Shared {
 pub async fn writer(
     process: u64,
     targets: Vec<Target>,
-    shared: Arc<Shared>,
+    shared: Arc<Counters>,
     log: Log,
     mut rng: StdRng,
     stop: CancellationToken,
@@ -74,7 +74,7 @@ pub async fn writer(
             let id = log.invoke(process, node, Call::Add(number));
             let request =
                 Request::post("/v1/flavors", &flavor(number)).key(format!("add-{number}")).limit(limit);
-            let outcome = Outcome::of(client.call::<Flavor>(request).await, |_| Answer::Added);
+            let outcome = Outcome::of(client.call::<Flavor>(request).await, |_| Response::Added);
             let done = outcome.ok().is_some();
             log.complete(id, outcome);
             if done {
@@ -92,7 +92,7 @@ pub async fn writer(
 pub async fn reader(
     process: u64,
     target: Target,
-    shared: Arc<Shared>,
+    shared: Arc<Counters>,
     log: Log,
     mut rng: StdRng,
     stop: CancellationToken,
@@ -115,17 +115,17 @@ pub async fn reader(
     }
 }
 
-async fn get(client: &mut Client, number: u64) -> Outcome<Answer> {
+async fn get(client: &mut Client, number: u64) -> Outcome<Response> {
     match client.call::<Flavor>(Request::get(format!("/v1/flavors/{}", name(number)))).await {
         Err(error @ Error::Refused(_)) if error.code() == Some(Code::NotFound) => {
-            Outcome::Ok(Answer::Present(false))
+            Outcome::Ok(Response::Present(false))
         }
-        result => Outcome::of(result, |_| Answer::Present(true)),
+        result => Outcome::of(result, |_| Response::Present(true)),
     }
 }
 
 /// Reads all pages: a flavor that existed when the first was read is on one of them.
-async fn list(client: &mut Client) -> Outcome<Answer> {
+async fn list(client: &mut Client) -> Outcome<Response> {
     let mut numbers = Vec::new();
     let mut marker = String::new();
     loop {
@@ -135,10 +135,10 @@ async fn list(client: &mut Client) -> Outcome<Answer> {
                 numbers.extend(page.body.items.iter().filter_map(|flavor| number(&flavor.name)));
                 match page.body.next {
                     Some(next) => marker = format!("&marker={next}"),
-                    None => return Outcome::Ok(Answer::All(numbers)),
+                    None => return Outcome::Ok(Response::All(numbers)),
                 }
             }
-            failed => return Outcome::of(failed, |_| Answer::Added),
+            failed => return Outcome::of(failed, |_| Response::Added),
         }
     }
 }

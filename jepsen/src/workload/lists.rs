@@ -30,7 +30,7 @@ const TEXT_MAX: usize = 240;
 /// is known.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Micro {
+pub enum MicroOp {
     Append(AppendWord, u64, u64),
     Read(ReadWord, u64, Option<Vec<u64>>),
 }
@@ -53,15 +53,15 @@ pub enum ReadWord {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", content = "value", rename_all = "kebab-case")]
 pub enum Call {
-    Txn(Vec<Micro>),
+    Txn(Vec<MicroOp>),
 }
 
 /// The answer to a successful request: the same steps, with the lists filled in.
-pub type Answer = Vec<Micro>;
+pub type Response = Vec<MicroOp>;
 /// One transaction.
-pub type Operation = history::Operation<Call, Answer>;
+pub type Operation = history::Operation<Call, Response>;
 /// The recorder of this workload.
-pub type Log = Arc<Recorder<Call, Answer>>;
+pub type Log = Arc<Recorder<Call, Response>>;
 
 /// Number of a list among all: `key` of aggregate `table`.
 fn global(table: u64, key: u64) -> u64 {
@@ -99,7 +99,7 @@ pub async fn client(
             process += clients;
         }
         let acknowledged =
-            outcome.ok().is_some_and(|steps| steps.iter().any(|step| matches!(step, Micro::Append(..))));
+            outcome.ok().is_some_and(|steps| steps.iter().any(|step| matches!(step, MicroOp::Append(..))));
         log.complete(op, outcome);
         if acknowledged {
             log.journal.acknowledge();
@@ -108,15 +108,15 @@ pub async fn client(
 }
 
 /// Draws one to three steps, each on another list of the aggregate.
-fn steps(table: u64, unique: &mut impl FnMut() -> u64, rng: &mut StdRng) -> Vec<Micro> {
+fn steps(table: u64, unique: &mut impl FnMut() -> u64, rng: &mut StdRng) -> Vec<MicroOp> {
     let first = rng.random_range(0..LISTS);
     let count = rng.random_range(1..=3);
     (0..count)
         .map(|step| {
             let key = global(table, (first + step) % LISTS);
             match rng.random_bool(0.5) {
-                true => Micro::Append(AppendWord::Append, key, unique()),
-                false => Micro::Read(ReadWord::Read, key, None),
+                true => MicroOp::Append(AppendWord::Append, key, unique()),
+                false => MicroOp::Read(ReadWord::Read, key, None),
             }
         })
         .collect()
@@ -126,9 +126,9 @@ async fn transact(
     nodes: &mut Nodes,
     table: u64,
     id: Uuid,
-    steps: &[Micro],
+    steps: &[MicroOp],
     rng: &mut StdRng,
-) -> Outcome<Answer> {
+) -> Outcome<Response> {
     let path = format!("/v1/aggregates/{id}");
     let (_, client) = nodes.pick(rng);
     let seen = match client.call::<Aggregate>(Request::get(&path).limit(patience(rng))).await {
@@ -146,14 +146,14 @@ async fn transact(
     let mut done = Vec::new();
     for step in steps {
         match step {
-            Micro::Read(word, key, _) => done.push(Micro::Read(*word, *key, Some(list(*key)))),
-            Micro::Append(word, key, number) => {
+            MicroOp::Read(word, key, _) => done.push(MicroOp::Read(*word, *key, Some(list(*key)))),
+            MicroOp::Append(word, key, number) => {
                 let text = text(list(*key).into_iter().chain([*number]));
                 if text.len() > TEXT_MAX {
                     return fail("list_full", format!("list {key} is full"));
                 }
                 appends.insert(name(key - table * LISTS), Some(text));
-                done.push(Micro::Append(*word, *key, *number));
+                done.push(MicroOp::Append(*word, *key, *number));
             }
         }
     }
@@ -168,9 +168,9 @@ async fn write(
     path: &str,
     revision: u64,
     appends: BTreeMap<String, Option<String>>,
-    done: Vec<Micro>,
+    done: Vec<MicroOp>,
     rng: &mut StdRng,
-) -> Outcome<Answer> {
+) -> Outcome<Response> {
     let body = PatchAggregate { metadata: appends, ..PatchAggregate::default() };
     let request = Request::patch(path, &body).key(format!("txn-{}", Uuid::new_v4())).expecting(revision);
     let mut attempts = Attempts::none();
@@ -186,7 +186,7 @@ async fn write(
     attempts.outcome()
 }
 
-fn fail(code: &str, detail: String) -> Outcome<Answer> {
+fn fail(code: &str, detail: String) -> Outcome<Response> {
     Outcome::Fail(history::operation::Refusal { code: code.to_owned(), detail })
 }
 
@@ -205,13 +205,13 @@ mod tests {
     #[test]
     fn steps_are_written_as_jepsen_writes_them() {
         let steps = vec![
-            Micro::Append(AppendWord::Append, 7, 3),
-            Micro::Read(ReadWord::Read, 7, None),
-            Micro::Read(ReadWord::Read, 8, Some(vec![1, 2])),
+            MicroOp::Append(AppendWord::Append, 7, 3),
+            MicroOp::Read(ReadWord::Read, 7, None),
+            MicroOp::Read(ReadWord::Read, 8, Some(vec![1, 2])),
         ];
         let text = serde_json::to_string(&steps).unwrap();
         assert_eq!(text, r#"[["append",7,3],["r",7,null],["r",8,[1,2]]]"#);
-        assert_eq!(serde_json::from_str::<Vec<Micro>>(&text).unwrap(), steps);
+        assert_eq!(serde_json::from_str::<Vec<MicroOp>>(&text).unwrap(), steps);
     }
 
     #[test]

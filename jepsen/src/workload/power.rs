@@ -20,7 +20,7 @@ const THINK_MS: u64 = 400;
 
 /// Requests for one VM.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Asked {
+pub struct PowerRequests {
     pub name: String,
     /// Number of accepted requests, by kind.
     pub stops: u64,
@@ -31,9 +31,14 @@ pub struct Asked {
 }
 
 /// Works on VM `index` until stopped, and then until the request to be on was accepted.
-pub async fn client(index: u64, targets: Vec<Target>, mut rng: StdRng, stop: CancellationToken) -> Asked {
+pub async fn client(
+    index: u64,
+    targets: Vec<Target>,
+    mut rng: StdRng,
+    stop: CancellationToken,
+) -> PowerRequests {
     let mut nodes = Nodes::new(&targets);
-    let mut asked = Asked { name: format!("{PREFIX}{index}"), ..Asked::default() };
+    let mut asked = PowerRequests { name: format!("{PREFIX}{index}"), ..PowerRequests::default() };
     let path = format!("/v1/vms/{}", asked.name);
     let rng = &mut rng;
     while !create(&mut nodes, &asked.name, rng).await {

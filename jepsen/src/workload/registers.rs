@@ -46,15 +46,15 @@ impl Call {
 /// The answer to a successful request. A compare-and-set that did not find the expected value is refused: it fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Answer {
+pub enum Response {
     Value(u64),
     Written,
 }
 
 /// One operation.
-pub type Operation = history::Operation<Call, Answer>;
+pub type Operation = history::Operation<Call, Response>;
 /// The recorder of this workload.
-pub type Log = Arc<Recorder<Call, Answer>>;
+pub type Log = Arc<Recorder<Call, Response>>;
 
 /// Works on registers until stopped, as client `index` of `clients`.
 pub async fn client(
@@ -100,14 +100,14 @@ impl Client {
         let request = Request::get(format!("/v1/aggregates/{id}")).limit(patience(rng));
         let outcome = Outcome::of(client.call::<Aggregate>(request).await, |reply| {
             revision = reply.body.revision;
-            Answer::Value(
+            Response::Value(
                 reply.body.metadata.get(KEY).and_then(|value| value.parse().ok()).unwrap_or(u64::MAX),
             )
         });
         let value = outcome.ok().copied();
         self.complete(op, outcome, false);
         match value {
-            Some(Answer::Value(value)) => Some((value, revision)),
+            Some(Response::Value(value)) => Some((value, revision)),
             _ => None,
         }
     }
@@ -135,7 +135,7 @@ impl Client {
         for _ in 0..ATTEMPTS {
             let (_, client) = self.nodes.pick(rng);
             let attempt = client.call::<Aggregate>(request.clone().limit(patience(rng))).await;
-            let again = attempts.add(Outcome::of(attempt, |_| Answer::Written));
+            let again = attempts.add(Outcome::of(attempt, |_| Response::Written));
             if !again || rng.random_bool(GIVES_UP) {
                 break;
             }
@@ -144,7 +144,7 @@ impl Client {
         self.complete(op, attempts.outcome(), true);
     }
 
-    fn complete(&mut self, op: usize, outcome: Outcome<Answer>, is_write: bool) {
+    fn complete(&mut self, op: usize, outcome: Outcome<Response>, is_write: bool) {
         if outcome.is_info() {
             // The operation may still be under way: the client continues as another process.
             self.process += self.clients;

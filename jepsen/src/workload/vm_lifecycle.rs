@@ -58,7 +58,7 @@ impl Call {
 /// The answer to a successful request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Answer {
+pub enum Response {
     Created { id: Uuid, duplicate: bool },
     Deleted { duplicate: bool },
     Found { id: Uuid, status: VmStatus },
@@ -66,12 +66,12 @@ pub enum Answer {
 }
 
 /// One attempt at a request.
-pub type Operation = history::Operation<Call, Answer>;
+pub type Operation = history::Operation<Call, Response>;
 /// The recorder of this workload.
-pub type Log = Arc<Recorder<Call, Answer>>;
+pub type Log = Arc<Recorder<Call, Response>>;
 
 /// A VM as its client remembers it.
-struct Owned {
+struct OwnedVm {
     name: String,
     /// Revision that the client had seen when it decided to create the VM.
     seen: u64,
@@ -122,9 +122,9 @@ struct Client {
     seen: u64,
     made: u64,
     replayed: bool,
-    live: Vec<Owned>,
+    live: Vec<OwnedVm>,
     /// VMs whose create was acknowledged and whose delete was sent.
-    gone: Vec<Owned>,
+    gone: Vec<OwnedVm>,
 }
 
 impl Client {
@@ -134,9 +134,9 @@ impl Client {
         let seen = self.seen;
         let outcome = self.insist(&Call::Create { name: name.clone() }, seen, rng).await;
         match outcome {
-            Outcome::Ok(Answer::Created { id, .. }) => self.live.push(Owned { name, seen, id: Some(id) }),
+            Outcome::Ok(Response::Created { id, .. }) => self.live.push(OwnedVm { name, seen, id: Some(id) }),
             // The VM may exist: the client deletes it by name later.
-            Outcome::Info(_) => self.live.push(Owned { name, seen, id: None }),
+            Outcome::Info(_) => self.live.push(OwnedVm { name, seen, id: None }),
             Outcome::Ok(_) | Outcome::Fail(_) => {}
         }
     }
@@ -168,14 +168,14 @@ impl Client {
         self.attempt(&call, seen, rng).await;
     }
 
-    fn any(&self, rng: &mut StdRng) -> Option<&Owned> {
+    fn any(&self, rng: &mut StdRng) -> Option<&OwnedVm> {
         let (first, second) =
             if rng.random_bool(0.5) { (&self.live, &self.gone) } else { (&self.gone, &self.live) };
         first.choose(rng).or_else(|| second.choose(rng))
     }
 
     /// Repeats a request under the same key while the outcome is unknown or no node accepted it.
-    async fn insist(&mut self, call: &Call, seen: u64, rng: &mut StdRng) -> Outcome<Answer> {
+    async fn insist(&mut self, call: &Call, seen: u64, rng: &mut StdRng) -> Outcome<Response> {
         let mut worst = None;
         for _ in 0..ATTEMPTS {
             let outcome = self.attempt(call, seen, rng).await;
@@ -199,7 +199,7 @@ impl Client {
         worst.expect("at least one attempt was made")
     }
 
-    async fn attempt(&mut self, call: &Call, seen: u64, rng: &mut StdRng) -> Outcome<Answer> {
+    async fn attempt(&mut self, call: &Call, seen: u64, rng: &mut StdRng) -> Outcome<Response> {
         let (node, client) = self.nodes.pick(rng);
         let id = self.log.invoke(self.process, node, call.clone());
         let limit = patience(rng);
@@ -212,7 +212,7 @@ impl Client {
                 let request = request.key(format!("create-{name}")).seen(seen).limit(limit);
                 Outcome::of(client.call::<Vm>(request).await, |reply| {
                     note(reply.revision);
-                    Answer::Created { id: reply.body.id, duplicate: reply.duplicate }
+                    Response::Created { id: reply.body.id, duplicate: reply.duplicate }
                 })
             }
             Call::Delete { .. } => {
@@ -220,17 +220,17 @@ impl Client {
                 let request = request.key(format!("delete-{name}")).seen(seen).limit(limit);
                 Outcome::of(client.call::<Deleted>(request).await, |reply| {
                     note(reply.revision);
-                    Answer::Deleted { duplicate: reply.duplicate }
+                    Response::Deleted { duplicate: reply.duplicate }
                 })
             }
             Call::Read { .. } => {
                 match client.call::<Vm>(Request::get(format!("/v1/vms/{name}")).limit(limit)).await {
                     Err(error @ Error::Refused(_)) if error.code() == Some(Code::NotFound) => {
-                        Outcome::Ok(Answer::Absent)
+                        Outcome::Ok(Response::Absent)
                     }
                     result => Outcome::of(result, |reply| {
                         note(reply.revision);
-                        Answer::Found { id: reply.body.id, status: reply.body.status }
+                        Response::Found { id: reply.body.id, status: reply.body.status }
                     }),
                 }
             }

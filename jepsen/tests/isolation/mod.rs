@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use holm_jepsen::harness::Hypervisor;
 use holm_jepsen::harness::cluster::isolation_missing;
-use holm_jepsen::nemesis::{Extent, Nemesis};
+use holm_jepsen::nemesis::{Nemesis, RunLength};
 use holm_jepsen::run::{self, FaultPlan, Options, Test};
 
 /// Whether `test` must be skipped; prints the reason in one visible line.
@@ -25,7 +25,7 @@ pub async fn run(name: &str, test: Test, nemesis: Nemesis, rounds: u64) {
     if skipped(name) {
         return;
     }
-    let plan = FaultPlan { nemesis, extent: Extent::Rounds(rounds) };
+    let plan = FaultPlan { nemesis, extent: RunLength::Rounds(rounds) };
     prove(test, rounds, rand::random(), Some(plan)).await;
 }
 

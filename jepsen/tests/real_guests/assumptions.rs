@@ -11,9 +11,9 @@ use anyhow::{Context, Result, ensure};
 use holm_api::vm::Availability;
 use holm_api::{ClusterPolicy, CreateVm, Node, PatchClusterPolicy, Vm, VmStatus};
 use holm_jepsen::harness::client::Call;
-use holm_jepsen::harness::process::Stopped;
+use holm_jepsen::harness::process::StoppedProcess;
 use holm_jepsen::harness::vms::tiny_vm;
-use holm_jepsen::harness::{Cluster, Lateness, Process, Setup, binary, process, real, wait_for};
+use holm_jepsen::harness::{Cluster, DelayMonitor, Process, Setup, binary, process, real, wait_for};
 
 const LIMIT: Duration = Duration::from_secs(90);
 /// The shortest lease that the product allows.
@@ -35,7 +35,7 @@ async fn a_host_that_stood_still_ends_its_vm_at_once_when_it_goes_on() -> Result
         let frozen = stop_all(&cluster, at, |_| true)?;
         let (_, elsewhere) = moved(&cluster, at).await?;
         ensure!(here.is_alive() && elsewhere.is_alive(), "one stands still, one runs");
-        let (machine, thawed) = (Lateness::watch(), Instant::now());
+        let (machine, thawed) = (DelayMonitor::watch(), Instant::now());
         drop(frozen);
         let overlap = until_gone(&here, thawed).await?;
         println!(
@@ -60,7 +60,7 @@ async fn a_vmm_whose_daemon_and_shim_are_stopped_is_ended_by_the_watchdog_or_whe
         let stopped = stop_all(&cluster, at, |process| !is_vmm(process))?;
         let (began, elsewhere) = moved(&cluster, at).await?;
         ensure!(here.is_alive() && elsewhere.is_alive(), "nobody is there who could end the old one");
-        let (machine, thawed) = (Lateness::watch(), Instant::now());
+        let (machine, thawed) = (DelayMonitor::watch(), Instant::now());
         drop(stopped);
         let after = until_gone(&here, thawed).await?;
         println!(
@@ -141,7 +141,7 @@ fn is_vmm(process: &Process) -> bool {
 }
 
 /// Stops the processes of a node that `which` selects, until the result is dropped.
-fn stop_all(cluster: &Cluster, at: usize, which: impl Fn(&Process) -> bool) -> Result<Vec<Stopped>> {
+fn stop_all(cluster: &Cluster, at: usize, which: impl Fn(&Process) -> bool) -> Result<Vec<StoppedProcess>> {
     let found = process::of_folder(cluster.daemons[at].dir());
     // A process that has ended since the search need not be stopped.
     let stopped = found.iter().filter(|one| which(one) && one.is_alive()).map(Process::stop);

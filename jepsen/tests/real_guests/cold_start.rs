@@ -9,8 +9,8 @@ use anyhow::{Context, Result, ensure};
 use holm_api::vm::Availability;
 use holm_api::{ClusterPolicy, CreateVm, PatchClusterPolicy, Vm, VmStatus};
 use holm_jepsen::harness::client::Call;
+use holm_jepsen::harness::process_monitor::{Lifetime, ProcessMonitor};
 use holm_jepsen::harness::vms::tiny_vm;
-use holm_jepsen::harness::witness::{Lifetime, Witness};
 use holm_jepsen::harness::{Cluster, Setup, real, wait_for};
 use holm_jepsen::history::Journal;
 use holm_jepsen::seed;
@@ -49,7 +49,7 @@ async fn after_a_power_cut_of_all_what_should_run_runs_once_with_one_node_missin
     let mut cluster = Cluster::start_isolated(&Setup::real(NODES)).await?;
     let journal = Journal::create(&cluster.scratch.path().join("history.jsonl"), &serde_json::json!({}))?;
     let placed = place(&mut cluster).await?;
-    let witness = Witness::start(cluster.scratch.path(), move || journal.now_ns());
+    let witness = ProcessMonitor::start(cluster.scratch.path(), move || journal.now_ns());
     wait_for("the witness to see every VM", LIMIT, || async {
         Ok((witness.alive().len() == placed.len()).then_some(()))
     })

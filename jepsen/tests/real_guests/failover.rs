@@ -8,7 +8,7 @@ use holm_api::vm::Availability;
 use holm_api::{ClusterPolicy, CreateVm, Node, PatchClusterPolicy, Vm, VmStatus};
 use holm_jepsen::harness::client::Call;
 use holm_jepsen::harness::vms::tiny_vm;
-use holm_jepsen::harness::{Cluster, Daemon, Lateness, Process, Setup, process, real, wait_for};
+use holm_jepsen::harness::{Cluster, Daemon, DelayMonitor, Process, Setup, process, real, wait_for};
 use serde_json::json;
 
 const LIMIT: Duration = Duration::from_secs(180);
@@ -36,7 +36,7 @@ async fn a_failover_vm_ends_with_its_lease_and_runs_elsewhere_and_its_host_comes
     })
     .await?;
     cluster.daemons[lost].kill()?;
-    let (machine, killed) = (Lateness::watch(), Instant::now());
+    let (machine, killed) = (DelayMonitor::watch(), Instant::now());
     let left = lease_left(&cluster.daemons[lost])?;
     assert!(
         left > Duration::ZERO && left <= TTL + UPTIME_STEP,

@@ -13,7 +13,7 @@ pub struct AuditLog {
     pub next: Option<String>,
     pub revision: u64,
     /// Nodes whose records are missing on this page.
-    pub unanswered: Vec<Unanswered>,
+    pub unanswered: Vec<UnreachableNode>,
 }
 
 /// A write, a join of a node, or a refused request.
@@ -42,7 +42,8 @@ pub struct AuditRecord {
 
 /// A node that did not send its records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Unanswered {
+#[schema(as = Unanswered)]
+pub struct UnreachableNode {
     pub node: String,
     pub reason: String,
 }

@@ -1,8 +1,8 @@
 //! Backups of VMs: what is kept of a VM beside its disk, and the parts of the answer to `GET /v1/vms/{vm}/backup`.
 //!
 //! Each part begins with its kind, one byte, and its length, four bytes with the highest first. A part of kind 0 is a
-//! [`BackupNews`] in JSON, one of kind 1 the next bytes of the disk: raw, packed with zstd. An answer without
-//! [`BackupNews::End`] at its end was cut off.
+//! [`BackupProgress`] in JSON, one of kind 1 the next bytes of the disk: raw, packed with zstd. An answer without
+//! [`BackupProgress::End`] at its end was cut off.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ pub struct BackupImage {
 /// News about a backup that is being made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum BackupNews {
+pub enum BackupProgress {
     /// The node copies the disk first, while the guest runs.
     Copying { done_bytes: u64, total_bytes: u64 },
     /// The guest runs on, and its disk follows, if it has one.
@@ -85,7 +85,7 @@ pub enum BackupNews {
 /// One part of the answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackupPart {
-    News(BackupNews),
+    News(BackupProgress),
     Disk(Vec<u8>),
 }
 

@@ -31,23 +31,25 @@ pub struct Cell {
     pub vms: u64,
     pub vms_coming: u64,
     /// Room for new VMs in each availability zone.
-    pub zones: BTreeMap<String, ZoneRoom>,
+    pub zones: BTreeMap<String, ZoneCapacity>,
     pub joined_at: Timestamp,
     pub revision: u64,
 }
 
 /// Room for new VMs in one availability zone of a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct ZoneRoom {
+#[schema(as = ZoneRoom)]
+pub struct ZoneCapacity {
     /// Free on all nodes of the zone together.
-    pub free: Room,
+    pub free: FreeCapacity,
     /// Free on the node that has most free memory: the largest VM that fits.
-    pub largest: Room,
+    pub largest: FreeCapacity,
 }
 
 /// Free amounts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Room {
+#[schema(as = Room)]
+pub struct FreeCapacity {
     pub vcpus: u64,
     pub memory_mib: u64,
     pub disk_gib: u64,

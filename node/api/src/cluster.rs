@@ -63,12 +63,13 @@ pub struct UnreportedNode {
 pub struct Upgrade {
     pub version: u32,
     /// Members that hold the upgrade up; empty when `POST /v1/cluster/upgrade` would succeed.
-    pub waits_for: Vec<Laggard>,
+    pub waits_for: Vec<UpgradeBlocker>,
 }
 
 /// A member that holds up the upgrade to the next version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Laggard {
+#[schema(as = Laggard)]
+pub struct UpgradeBlocker {
     pub node: String,
     /// Why the member holds it up, and what to do about that.
     pub message: String,

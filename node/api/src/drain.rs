@@ -53,7 +53,7 @@ pub struct DrainProgress {
     /// Whether all VMs that were to leave have left.
     pub done: bool,
     /// VMs that may still run on the node, in the order in which they leave.
-    pub left: Vec<LeftVm>,
+    pub left: Vec<RemainingVm>,
     /// Whether this is a dry run, which changes nothing.
     pub dry_run: bool,
     pub revision: u64,
@@ -61,11 +61,12 @@ pub struct DrainProgress {
 
 /// A VM that may still run on a node that is being drained.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct LeftVm {
+#[schema(as = LeftVm)]
+pub struct RemainingVm {
     pub name: String,
     pub id: Uuid,
     pub availability: Availability,
-    pub next: NextForVm,
+    pub next: DrainAction,
     /// With `moves`: a host that now has room for the VM.
     pub to: Option<String>,
     /// With `stuck`: why hosts refuse the VM; 32 at most, with at least one of every filter.
@@ -75,7 +76,8 @@ pub struct LeftVm {
 /// Next step for a VM on a node that is being drained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum NextForVm {
+#[schema(as = NextForVm)]
+pub enum DrainAction {
     /// The VM is being moved or deleted.
     Leaving,
     /// The VM leaves after the ones before it have left.
@@ -90,7 +92,7 @@ pub enum NextForVm {
     Kept,
 }
 
-impl NextForVm {
+impl DrainAction {
     /// As it is written.
     pub fn as_str(self) -> &'static str {
         match self {

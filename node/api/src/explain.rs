@@ -40,7 +40,7 @@ pub struct Explanation {
     /// In a dry run with `count`: the node for each VM, in order. Among equally good nodes the VM's id decides, so the
     /// VMs that are really created may go to others.
     #[serde(default)]
-    pub placements: Vec<Planned>,
+    pub placements: Vec<PlannedPlacement>,
     /// In a dry run with `count`: VMs that would not be created, and why.
     #[serde(default)]
     pub refused: Vec<RefusedVm>,
@@ -83,7 +83,8 @@ pub struct Eviction {
 
 /// Planned node of a VM in a dry run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Planned {
+#[schema(as = Planned)]
+pub struct PlannedPlacement {
     pub vm: String,
     /// Null when no host would have room for the VM.
     pub node: Option<String>,

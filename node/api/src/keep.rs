@@ -57,7 +57,7 @@ pub struct Recovery {
     /// While the VM is `restarting`: start of its next run.
     pub next_restart_at: Option<Timestamp>,
     /// Why the VM has to leave its node; null if it stays.
-    pub leaving: Option<Leaving>,
+    pub leaving: Option<PendingMove>,
     /// Name of the node whose drain stopped the VM; the end of the drain starts it again.
     pub stopped_for_drain_of: Option<String>,
     /// Name of the node to which the VM was moved while it was off. It starts there if it still fits.
@@ -67,7 +67,8 @@ pub struct Recovery {
 
 /// Why a VM leaves its node, on which it is stopped before it is placed anew.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Leaving {
+#[schema(as = Leaving)]
+pub struct PendingMove {
     pub since: Timestamp,
     pub reason: String,
 }

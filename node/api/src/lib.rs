@@ -45,17 +45,19 @@ pub use access::{
     NodeAccess, SetAccess, WhoAmI,
 };
 pub use aggregate::{Aggregate, AvailabilityZone, CreateAggregate, PatchAggregate};
-pub use audit::{AuditLog, AuditQuery, AuditRecord, Unanswered};
-pub use backup::{BackupImage, BackupNews, BackupPart, BackupParts, VmBackup};
+pub use audit::{AuditLog, AuditQuery, AuditRecord, UnreachableNode};
+pub use backup::{BackupImage, BackupPart, BackupParts, BackupProgress, VmBackup};
 pub use candidates::{AllocationCandidates, Candidate, ClassSummary, ProviderSummary};
-pub use cell::{Cell, CellMove, CellVerdict, JoinTop, MoveVm, PatchCell, Top, ZoneRoom};
-pub use cluster::{Checkpoint, Cluster, ClusterRecovery, Laggard, Member, Role, UnreportedNode, Upgrade};
+pub use cell::{Cell, CellMove, CellVerdict, JoinTop, MoveVm, PatchCell, Top, ZoneCapacity};
+pub use cluster::{
+    Checkpoint, Cluster, ClusterRecovery, Member, Role, UnreportedNode, Upgrade, UpgradeBlocker,
+};
 pub use deleted::Deleted;
-pub use drain::{BeginMaintenance, DrainNode, DrainProgress, LeftVm, NextForVm};
+pub use drain::{BeginMaintenance, DrainAction, DrainNode, DrainProgress, RemainingVm};
 pub use event::{Event, EventKind};
 pub use explain::{
-    Advice, Decision, Eviction, Explanation, HostVerdict, Planned, Refusal, Replay, Score, Step, Verdict,
-    Weight,
+    Advice, Decision, Eviction, Explanation, HostVerdict, PlannedPlacement, Refusal, Replay, Score, Step,
+    Verdict, Weight,
 };
 pub use flavor::{CreateFlavor, Flavor};
 pub use group::{CreateServerGroup, GroupMember, GroupPolicy, PatchServerGroup, ServerGroup};
@@ -72,7 +74,7 @@ pub use node::{
     Condition, DrainPinned, Fence, Hypervisor, HypervisorKind, Inventory, InventoryOverride, LostVm,
     Maintenance, Node, NodeDrain, NodeRef, Orphan, PatchInventory, PatchNode, PciDevice,
 };
-pub use policy::{BeginFreeze, Bounded, ClusterPolicy, Freeze, PatchClusterPolicy};
+pub use policy::{BeginFreeze, BoundedValue, ClusterPolicy, Freeze, PatchClusterPolicy};
 pub use problem::{Code, Problem, QuotaExceeded};
 pub use project::{CreateProject, PatchProject, Project};
 pub use query::{
@@ -81,11 +83,11 @@ pub use query::{
     RemoveNodeQuery, TunnelQuery, UploadQuery, VmListQuery,
 };
 pub use quota::{LendQuota, Quota, QuotaClass, SetQuota};
-pub use rebalance::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, Staying};
+pub use rebalance::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, UnmovableVms};
 pub use restore::{BeginRestore, Origin, Predecessor, Restore};
 pub use scheduler::{NPlusOne, SchedulerPolicy, SetSchedulerPolicy};
 pub use scheduling::{Effect, Operator, Requirement, Scheduling, Taint, Toleration};
 pub use time::Timestamp;
 pub use vm::{CreateVm, CreatedVms, RebootVm, RefusedVm, StopVm, Vm, VmStatus};
 pub use volume::{CreateVolume, Volume, VolumeLock};
-pub use what_if::{Move, NPlusOneVerdict, NodeLoss, Stay, WhatIf};
+pub use what_if::{Move, NPlusOneVerdict, NodeLoss, StayReason, WhatIf};

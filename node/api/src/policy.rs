@@ -9,11 +9,11 @@ use crate::time::Timestamp;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterPolicy {
     /// How long a node may run failover VMs after the heartbeat for which it got its lease.
-    pub lease_ttl_ms: Bounded,
+    pub lease_ttl_ms: BoundedValue,
     /// Extra wait after a lease ends, before its node is fenced: time for clock drift, wake-up and ending the VMs.
-    pub margin_ms: Bounded,
+    pub margin_ms: BoundedValue,
     /// How long a node that booted waits for a quorum before it starts its pinned VMs.
-    pub autostart_wait_ms: Bounded,
+    pub autostart_wait_ms: BoundedValue,
     /// A node that is silent for longer than this is fenced, and its failover VMs are placed elsewhere. More than ttl
     /// and margin while leases of an earlier, longer ttl may be valid.
     pub fence_after_ms: u64,
@@ -27,7 +27,8 @@ pub struct ClusterPolicy {
 
 /// A number with its least and greatest allowed value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Bounded {
+#[schema(as = Bounded)]
+pub struct BoundedValue {
     pub value: u64,
     pub least: u64,
     pub most: u64,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::scheduling::{Unreadable, unreadable};
+use crate::scheduling::{ShortFormError, unreadable};
 
 /// Bytes of a MiB, in which memory is counted.
 pub const MIB: u64 = 1 << 20;
@@ -18,7 +18,7 @@ const COMMA: &str = "has a comma; write decimals with a point, such as `1.5`";
 ///
 /// # Errors
 /// A sentence that names the accepted forms.
-pub fn duration(text: &str) -> Result<Duration, Unreadable> {
+pub fn duration(text: &str) -> Result<Duration, ShortFormError> {
     let wrong = || unreadable(text, if text.contains(',') { COMMA } else { DURATIONS });
     if let Some(ms) = times(text.trim(), 1_000) {
         return u64::try_from(ms).map(Duration::from_millis).map_err(|_| wrong());
@@ -38,7 +38,7 @@ pub fn duration(text: &str) -> Result<Duration, Unreadable> {
 ///
 /// # Errors
 /// A sentence that names the accepted forms.
-pub fn size(text: &str, unit: u64) -> Result<u64, Unreadable> {
+pub fn size(text: &str, unit: u64) -> Result<u64, ShortFormError> {
     let wrong = || unreadable(text, if text.contains(',') { COMMA } else { SIZES });
     let (number, name, rest) = leading(text.trim());
     let bytes = if name.is_empty() { Some(unit) } else { unit_bytes(name) };
@@ -51,7 +51,7 @@ pub fn size(text: &str, unit: u64) -> Result<u64, Unreadable> {
 ///
 /// # Errors
 /// A sentence that names the accepted forms.
-pub fn amount(class: &str, text: &str) -> Result<u64, Unreadable> {
+pub fn amount(class: &str, text: &str) -> Result<u64, ShortFormError> {
     match class {
         "MEMORY_MB" => size(text, MIB),
         "DISK_GB" => size(text, GIB),

@@ -24,7 +24,7 @@ pub struct Rebalance {
     #[serde(default)]
     pub under_way: u64,
     /// VMs that cannot be moved, by reason.
-    pub staying: Vec<Staying>,
+    pub staying: Vec<UnmovableVms>,
     /// Whether the request began the moves.
     pub applied: bool,
     /// Moves that had become impossible when they were to begin.
@@ -45,7 +45,8 @@ pub struct PlannedMove {
 
 /// VMs that cannot be moved for one common reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Staying {
+#[schema(as = Staying)]
+pub struct UnmovableVms {
     pub why: String,
     pub count: u64,
     /// Names of some of these VMs.

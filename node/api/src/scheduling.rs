@@ -80,8 +80,8 @@ pub struct Scheduling {
 
 impl<'de> Deserialize<'de> for Requirement {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Either;
-        impl<'de> Visitor<'de> for Either {
+        struct EitherFormVisitor;
+        impl<'de> Visitor<'de> for EitherFormVisitor {
             type Value = Requirement;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -95,17 +95,18 @@ impl<'de> Deserialize<'de> for Requirement {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Requirement, A::Error> {
-                let Long { key, operator, values } = Long::deserialize(MapAccessDeserializer::new(map))?;
+                let LongForm { key, operator, values } =
+                    LongForm::deserialize(MapAccessDeserializer::new(map))?;
                 Ok(Requirement { key, operator, values })
             }
         }
-        deserializer.deserialize_any(Either)
+        deserializer.deserialize_any(EitherFormVisitor)
     }
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Long {
+struct LongForm {
     key: String,
     operator: Operator,
     #[serde(default)]
@@ -114,21 +115,21 @@ struct Long {
 
 /// The error for a short form that cannot be read; names the accepted forms.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unreadable {
+pub struct ShortFormError {
     text: String,
     message: String,
 }
 
-impl fmt::Display for Unreadable {
+impl fmt::Display for ShortFormError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}` {}", self.text, self.message)
     }
 }
 
-impl std::error::Error for Unreadable {}
+impl std::error::Error for ShortFormError {}
 
-pub(crate) fn unreadable(text: &str, message: &str) -> Unreadable {
-    Unreadable { text: text.to_owned(), message: message.to_owned() }
+pub(crate) fn unreadable(text: &str, message: &str) -> ShortFormError {
+    ShortFormError { text: text.to_owned(), message: message.to_owned() }
 }
 
 const SELECTORS: &str = "is not a selector; write `gpu`, `!slow`, `disk = nvme`, `disk != hdd`, \
@@ -142,9 +143,9 @@ fn leading_key(text: &str) -> (&str, &str) {
 }
 
 impl FromStr for Requirement {
-    type Err = Unreadable;
+    type Err = ShortFormError;
 
-    fn from_str(text: &str) -> Result<Self, Unreadable> {
+    fn from_str(text: &str) -> Result<Self, ShortFormError> {
         let wrong = || unreadable(text, SELECTORS);
         let whole = text.trim();
         let (negated, whole) = match whole.strip_prefix('!') {
@@ -216,9 +217,9 @@ fn parts(text: &str) -> Option<(&str, Option<&str>, Option<Effect>)> {
 }
 
 impl FromStr for Taint {
-    type Err = Unreadable;
+    type Err = ShortFormError;
 
-    fn from_str(text: &str) -> Result<Self, Unreadable> {
+    fn from_str(text: &str) -> Result<Self, ShortFormError> {
         match parts(text) {
             Some((key, value, Some(effect))) if !key.is_empty() => {
                 Ok(Self { key: key.to_owned(), value: value.unwrap_or_default().to_owned(), effect })
@@ -239,9 +240,9 @@ impl fmt::Display for Taint {
 }
 
 impl FromStr for Toleration {
-    type Err = Unreadable;
+    type Err = ShortFormError;
 
-    fn from_str(text: &str) -> Result<Self, Unreadable> {
+    fn from_str(text: &str) -> Result<Self, ShortFormError> {
         let wrong = || {
             unreadable(
                 text,

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use crate::cell::CellMove;
 use crate::explain::{Advice, Decision};
-pub use crate::keep::{Availability, DiskLoss, EvacuateVm, Leaving, PatchVm, Recovery, RestartPolicy};
+pub use crate::keep::{Availability, DiskLoss, EvacuateVm, PatchVm, PendingMove, Recovery, RestartPolicy};
 use crate::network::{Port, PortRequest};
 use crate::node::Hypervisor;
 use crate::restore::{BeginRestore, Origin, Restore};

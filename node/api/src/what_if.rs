@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::explain::{Advice, Planned};
+use crate::explain::{Advice, PlannedPlacement};
 use crate::scheduler::NPlusOne;
 use crate::vm::HostReason;
 
@@ -28,7 +28,7 @@ pub struct WhatIf {
     pub vms: Vec<Move>,
     /// Waiting VMs that take part, in the order of the queue.
     #[serde(default)]
-    pub waiting: Vec<Planned>,
+    pub waiting: Vec<PlannedPlacement>,
     /// Next steps against the refusals of the other nodes.
     #[serde(default)]
     pub advice: Vec<Advice>,
@@ -55,7 +55,7 @@ pub struct Move {
     pub by_itself: bool,
     /// Treatment of the VM on a drained node, if it is not moved.
     #[serde(default)]
-    pub stays: Option<Stay>,
+    pub stays: Option<StayReason>,
     /// Why hosts would refuse the VM; 32 at most, with at least one of every filter. Empty when a host fits, and after
     /// the first hundred VMs that fit nowhere.
     pub refusals: Vec<HostReason>,
@@ -67,7 +67,8 @@ pub struct Move {
 /// Treatment of a VM on a drained node, if it is not moved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Stay {
+#[schema(as = Stay)]
+pub enum StayReason {
     /// The VM is off, and stays there.
     Off,
     /// The VM is pinned: it is shut down or keeps running, as the drain's request says.

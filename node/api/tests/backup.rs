@@ -1,7 +1,7 @@
 //! Backups of VMs are read for as long as they are kept: their record never changes but by new fields.
 
 use holm_api::{
-    BackupImage, BackupNews, BackupPart, BackupParts, CreateVm, ImageKind, Timestamp, VmBackup, backup,
+    BackupImage, BackupPart, BackupParts, BackupProgress, CreateVm, ImageKind, Timestamp, VmBackup, backup,
 };
 use uuid::Uuid;
 
@@ -50,9 +50,9 @@ fn record_of_a_backup_is_stable() {
 #[test]
 fn parts_are_whole_or_not_there_however_they_arrive() {
     let parts = [
-        BackupPart::News(BackupNews::Vm(Box::new(record()))),
+        BackupPart::News(BackupProgress::Vm(Box::new(record()))),
         BackupPart::Disk(vec![7; 300]),
-        BackupPart::News(BackupNews::End),
+        BackupPart::News(BackupProgress::End),
     ];
     let sent: Vec<u8> = parts.iter().flat_map(BackupPart::to_bytes).collect();
     for size in [1, 7, sent.len()] {

@@ -11,7 +11,7 @@ fn at(second: u32) -> Timestamp {
 
 #[test]
 fn shapes_of_drain_and_policy_are_stable() {
-    let left = |next, to: Option<&str>| LeftVm {
+    let left = |next, to: Option<&str>| RemainingVm {
         name: "web".to_owned(),
         id: Uuid::from_u128(1),
         availability: Availability::Failover,
@@ -28,11 +28,11 @@ fn shapes_of_drain_and_policy_are_stable() {
         stop_timeout_s: 60,
         pinned: DrainPinned::Keep,
         done: false,
-        left: vec![left(NextForVm::Moves, Some("n2")), left(NextForVm::Kept, None)],
+        left: vec![left(DrainAction::Moves, Some("n2")), left(DrainAction::Kept, None)],
         dry_run: false,
         revision: 9,
     };
-    let bounded = |value, least, most| Bounded { value, least, most };
+    let bounded = |value, least, most| BoundedValue { value, least, most };
     let policy = ClusterPolicy {
         lease_ttl_ms: bounded(15_000, 8_400, 600_000),
         margin_ms: bounded(5_000, 2_000, 120_000),

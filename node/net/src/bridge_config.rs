@@ -7,10 +7,10 @@ use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteProtocol};
 
 use crate::lan::{is_permanent, own_addresses};
 use crate::managers::{Manager, Managers, values};
-use crate::observe::{Interface, Observed, Route};
+use crate::observe::{Interface, ObservedHost, Route};
 
 /// Instructions for the operator of this host; none if no manager configures the interface, or it needs no new bridge.
-pub fn for_interface(managers: &Managers, observed: &Observed, index: u32) -> Option<String> {
+pub fn for_interface(managers: &Managers, observed: &ObservedHost, index: u32) -> Option<String> {
     let interface = observed.interfaces.get(&index)?;
     let manager = interface.manager?;
     let controller = interface.bridge.and_then(|index| observed.interfaces.get(&index));

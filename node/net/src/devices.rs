@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
+use crate::desired::{DesiredState, Kind as NetworkKind, Mac, Network, RemotePort};
 use crate::lan::Lans;
 use crate::names::{Scope, tap_name};
-use crate::wanted::{Kind as NetworkKind, Mac, Network, RemotePort, Wanted};
 
 /// Interfaces by name.
 pub type Devices = BTreeMap<String, Device>;
@@ -93,7 +93,7 @@ impl Underlay {
 }
 
 /// The interfaces that `wanted` needs. `owner` is the user that VMs run as.
-pub fn devices(scope: Scope, wanted: &Wanted, underlay: Underlay, owner: u32, lans: &Lans) -> Devices {
+pub fn devices(scope: Scope, wanted: &DesiredState, underlay: Underlay, owner: u32, lans: &Lans) -> Devices {
     let mut devices = Devices::new();
     for network in &wanted.networks {
         let (name, mtu) = match &network.kind {

@@ -11,7 +11,7 @@ use smoltcp::wire::{
     EthernetRepr, IpProtocol, Ipv4Packet, Ipv4Repr, UdpPacket, UdpRepr,
 };
 
-use crate::wanted::Mac;
+use crate::desired::Mac;
 
 /// The leases of guests on one bridge, by MAC.
 pub type Leases = BTreeMap<Mac, Lease>;
@@ -55,7 +55,7 @@ mod option {
 }
 
 /// A guest's DHCP request.
-struct Question {
+struct DhcpRequest {
     kind: DhcpMessageType,
     transaction: u32,
     mac: Mac,
@@ -87,7 +87,7 @@ pub fn answer(leases: &Leases, frame: &[u8]) -> Option<Vec<u8>> {
     Some(wrap(lease, &question, &message(lease, &question, kind)?))
 }
 
-fn question(frame: &[u8]) -> Option<Question> {
+fn question(frame: &[u8]) -> Option<DhcpRequest> {
     let frame = EthernetFrame::new_checked(frame).ok()?;
     if frame.ethertype() != EthernetProtocol::Ipv4 {
         return None;
@@ -108,7 +108,7 @@ fn question(frame: &[u8]) -> Option<Question> {
     if frame.src_addr() != mac || !message.relay_agent_ip().is_unspecified() {
         return None;
     }
-    Some(Question {
+    Some(DhcpRequest {
         kind: DhcpMessageType::from(*find(option::MESSAGE_TYPE)?.first()?),
         transaction: message.transaction_id(),
         mac: mac.0,
@@ -120,7 +120,7 @@ fn question(frame: &[u8]) -> Option<Question> {
     })
 }
 
-fn message(lease: &Lease, question: &Question, kind: DhcpMessageType) -> Option<Vec<u8>> {
+fn message(lease: &Lease, question: &DhcpRequest, kind: DhcpMessageType) -> Option<Vec<u8>> {
     let is_refusal = kind == DhcpMessageType::Nak;
     let is_lease = !is_refusal && question.kind != DhcpMessageType::Inform;
     let resolvers: Vec<u8> = lease.server.resolvers.iter().flat_map(|ip| ip.octets()).collect();
@@ -168,7 +168,7 @@ fn message(lease: &Lease, question: &Question, kind: DhcpMessageType) -> Option<
 }
 
 /// Puts a message into a frame for the guest alone.
-fn wrap(lease: &Lease, question: &Question, message: &[u8]) -> Vec<u8> {
+fn wrap(lease: &Lease, question: &DhcpRequest, message: &[u8]) -> Vec<u8> {
     let to = if !question.client_ip.is_unspecified() {
         question.client_ip
     } else if question.is_broadcast {

@@ -8,16 +8,16 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use holm_model::limits::MESSAGE_MAX;
 
+use crate::desired::{DesiredState, Protocol};
 use crate::devices::Kind as DeviceKind;
-use crate::host::{Host, Todo};
+use crate::host::{Host, HostPlan};
 use crate::nft::Nftables;
 use crate::nft::foreign::{self, ForeignTable};
 use crate::nft::simulate::{Packet, blocking_chain};
-use crate::nft::table::Point;
+use crate::nft::table::HookPoint;
 use crate::perform::TUNNEL_PORT;
 use crate::problems::Problem;
 use crate::settings;
-use crate::wanted::{Protocol, Wanted};
 
 /// An address of a machine outside the cluster.
 const OUTSIDE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1));
@@ -57,7 +57,7 @@ pub struct Firewall {
 
 impl Firewall {
     /// The firewalls that block traffic of this host's guests, with the commands that open them.
-    pub fn problems(&mut self, host: &Host, wanted: &Wanted, now: &Todo) -> Vec<Problem> {
+    pub fn problems(&mut self, host: &Host, wanted: &DesiredState, now: &HostPlan) -> Vec<Problem> {
         let samples = samples(host, wanted, now);
         let Ok(generation) = Nftables::generation() else { return Vec::new() };
         if (generation, &samples) != (self.generation, &self.samples) {
@@ -98,13 +98,13 @@ fn problems(table: &ForeignTable, samples: &[(Traffic, Packet)]) -> Vec<Problem>
 }
 
 /// A packet for each kind of traffic that this host has to pass at present.
-fn samples(host: &Host, wanted: &Wanted, now: &Todo) -> Vec<(Traffic, Packet)> {
+fn samples(host: &Host, wanted: &DesiredState, now: &HostPlan) -> Vec<(Traffic, Packet)> {
     let named = |name: &str| now.observed.named(name).map(|(index, _)| (index, name.to_owned()));
     let uplink = now.observed.interface_with(host.address).and_then(|interface| named(&interface.name));
     // A node that is known by a loopback address reaches other machines through another interface.
     let uplink = uplink.filter(|_| !host.address.is_loopback());
     let routed = |input: &(u32, String), output: Option<&(u32, String)>, from, to| Packet {
-        point: Point::Forward,
+        point: HookPoint::Forward,
         input: input.clone(),
         output: output.cloned(),
         protocol: Protocol::Tcp,
@@ -115,7 +115,7 @@ fn samples(host: &Host, wanted: &Wanted, now: &Todo) -> Vec<(Traffic, Packet)> {
         is_published: false,
     };
     let incoming = |input: (u32, String), from, to, port| Packet {
-        point: Point::Input,
+        point: HookPoint::Input,
         protocol: Protocol::Udp,
         port: Some(port),
         ..routed(&input, None, from, to)

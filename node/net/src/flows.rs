@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
+use crate::desired::{DesiredState, Kind, Protocol};
 use crate::listeners::Listeners;
 use crate::nft::conntrack::{self, Direction};
-use crate::observe::Observed;
-use crate::wanted::{Kind, Protocol, Wanted};
+use crate::observe::ObservedHost;
 
 /// The destinations of the UDP ports that this host publishes.
 #[derive(Clone, Debug, Default)]
@@ -25,7 +25,7 @@ pub struct Targets {
 
 impl Targets {
     /// The destinations that the rules for `wanted` give.
-    pub fn of(wanted: &Wanted, listeners: &Listeners, observed: &Observed) -> Self {
+    pub fn of(wanted: &DesiredState, listeners: &Listeners, observed: &ObservedHost) -> Self {
         let nat = wanted.networks.iter().filter(|network| matches!(network.kind, Kind::Nat { .. }));
         let guests =
             nat.flat_map(|network| &network.ports).filter_map(|port| Some((port.ip?, &port.publish)));

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 
+use crate::desired::{DesiredState, Kind};
 use crate::devices::{Devices, Underlay, devices};
 use crate::flows;
 use crate::lan::{self, Lans};
@@ -14,13 +15,12 @@ use crate::names::Scope;
 use crate::netlink::Netlink;
 use crate::nft::Nftables;
 use crate::nft::table::{Family, Table};
-use crate::observe::{Observed, observe};
-use crate::perform::{Refused, perform};
+use crate::observe::{ObservedHost, observe};
+use crate::perform::{StepError, perform};
 use crate::plan::{Change, Step, plan};
 use crate::problems::{self, Problem};
-use crate::rules::{Circumstances, Tunnels, tables};
+use crate::rules::{HostFacts, Tunnels, tables};
 use crate::settings;
-use crate::wanted::{Kind, Wanted};
 
 /// The networks of one daemon on this host.
 #[derive(Clone, Debug)]
@@ -41,7 +41,7 @@ pub enum Error {
     #[error("cannot set the firewall rules of Holm's own networks")]
     Tables(#[source] io::Error),
     #[error(transparent)]
-    Step(#[from] Refused),
+    Step(#[from] StepError),
     #[error("cannot make {interface} route packets")]
     Forward { interface: String, source: io::Error },
     #[error("cannot redirect running UDP traffic to the VMs that publish its ports")]
@@ -50,7 +50,7 @@ pub enum Error {
 
 /// The steps that make the host match, and the observation from which they follow.
 #[derive(Debug)]
-pub struct Todo {
+pub struct HostPlan {
     pub tables: Vec<Table>,
     /// Steps that move the host's own interfaces into or out of bridges. A step that fails ends its move.
     pub moves: Vec<Vec<Step>>,
@@ -63,7 +63,7 @@ pub struct Todo {
     pub routing_for_us: BTreeSet<String>,
     /// Destinations of published UDP ports, which tracked flows must agree with.
     pub udp_ports: flows::Targets,
-    pub observed: Observed,
+    pub observed: ObservedHost,
     pub listeners: Listeners,
     /// Greatest MTU of a guest.
     pub mtu: u32,
@@ -80,9 +80,9 @@ impl Host {
     pub fn compare(
         &self,
         netlink: &mut Netlink,
-        wanted: &Wanted,
+        wanted: &DesiredState,
         routing_for_us: &BTreeSet<String>,
-    ) -> Result<Todo, Error> {
+    ) -> Result<HostPlan, Error> {
         let mut observed = observe(netlink, self.scope).map_err(Error::Look)?;
         if wanted.networks.iter().any(|network| matches!(network.kind, Kind::Lan(_))) {
             self.managers.mark(&mut observed);
@@ -107,12 +107,12 @@ impl Host {
         // Listing them takes the kernel tens of milliseconds, for which a starting VM would wait.
         let listeners =
             if wanted.publishes() { Listeners::look(&wanted.gateways()) } else { Listeners::default() };
-        let circumstances = Circumstances {
+        let circumstances = HostFacts {
             listeners: listeners.clone(),
             routing_for_us: routing_for_us.clone(),
             tunnels: Tunnels::of(self.address, wanted, &devices, &observed),
         };
-        Ok(Todo {
+        Ok(HostPlan {
             tables: tables(self.scope, wanted, &circumstances),
             steps: plan(&devices, &observed.devices),
             lans: lan.lans,
@@ -129,7 +129,7 @@ impl Host {
     }
 
     /// Replaces addresses of other daemons of this host, which others may know by another address of the host.
-    fn localize(&self, wanted: &mut Wanted, observed: &Observed) {
+    fn localize(&self, wanted: &mut DesiredState, observed: &ObservedHost) {
         let is_here = |node: IpAddr| node.is_loopback() || observed.interface_with(node).is_some();
         let remote = wanted.networks.iter_mut().flat_map(|network| &mut network.remote);
         remote.filter(|port| is_here(port.node)).for_each(|port| port.node = self.address);
@@ -138,7 +138,7 @@ impl Host {
     }
 
     /// Performs the steps. An error in one part does not stop the others.
-    pub fn perform(&self, netlink: &mut Netlink, todo: &Todo) -> Vec<Error> {
+    pub fn perform(&self, netlink: &mut Netlink, todo: &HostPlan) -> Vec<Error> {
         let mut errors = Vec::new();
         for interface in &todo.stop_forwarding {
             // Stop routing before removing the rules that keep others from using it. A removed interface routes
@@ -202,7 +202,7 @@ impl Host {
 }
 
 /// Interfaces through which the host reaches others, but which do not route the answers for guests.
-fn closed_ways_back(wanted: &Wanted, observed: &Observed) -> BTreeSet<String> {
+fn closed_ways_back(wanted: &DesiredState, observed: &ObservedHost) -> BTreeSet<String> {
     if wanted.gateways().is_empty() && wanted.published_elsewhere.is_empty() {
         return BTreeSet::new();
     }

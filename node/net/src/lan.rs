@@ -16,19 +16,19 @@ use netlink_packet_route::AddressFamily;
 use netlink_packet_route::address::{AddressAttribute, AddressFlags};
 use netlink_packet_route::route::{RouteAttribute, RouteProtocol};
 
+use crate::desired::{DesiredState, Kind as NetworkKind, Lan, Mac};
 use crate::devices::{Bridge, Device, Devices, Kind};
 use crate::names::Scope;
-use crate::observe::{Address, Interface, Observed, Route};
+use crate::observe::{Address, Interface, ObservedHost, Route};
 use crate::plan::{Change, Step};
 use crate::problems::Problem;
-use crate::wanted::{Kind as NetworkKind, Lan, Mac, Wanted};
 
 /// The place of each LAN on this host.
-pub type Lans = BTreeMap<Lan, Place>;
+pub type Lans = BTreeMap<Lan, LanBridge>;
 
 /// The bridge for guests of a LAN, and what it needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct LanBridge {
     pub bridge: String,
     pub mac: Mac,
     pub mtu: u32,
@@ -48,7 +48,7 @@ pub struct Plan {
 }
 
 /// Finds a bridge for each wanted LAN, and takes interfaces that are no longer needed out of their bridges.
-pub fn plan(scope: Scope, wanted: &Wanted, observed: &Observed) -> Plan {
+pub fn plan(scope: Scope, wanted: &DesiredState, observed: &ObservedHost) -> Plan {
     let mut plan = Plan::default();
     let lans: BTreeSet<&Lan> = wanted
         .networks
@@ -99,7 +99,7 @@ pub fn plan(scope: Scope, wanted: &Wanted, observed: &Observed) -> Plan {
 }
 
 /// An interface has each VLAN once. If the host uses this one itself, guests share its interface.
-fn on_this_host(scope: Scope, lan: &Lan, observed: &Observed) -> Lan {
+fn on_this_host(scope: Scope, lan: &Lan, observed: &ObservedHost) -> Lan {
     let vlan = lan.vlan.zip(observed.named(&lan.device).map(|(number, _)| number));
     let is_it = |interface: &&Interface| interface.vlan == vlan && !scope.owns(&interface.name);
     match vlan.and_then(|_| observed.interfaces.values().find(is_it)) {
@@ -109,7 +109,7 @@ fn on_this_host(scope: Scope, lan: &Lan, observed: &Observed) -> Lan {
 }
 
 /// The place of a LAN, and whether its interface is put into a bridge of Holm's.
-fn place(scope: Scope, lan: &Lan, observed: &Observed) -> Result<(Place, bool), Problem> {
+fn place(scope: Scope, lan: &Lan, observed: &ObservedHost) -> Result<(LanBridge, bool), Problem> {
     let device = &lan.device;
     let missing = || Problem::NoDevice { device: device.clone() };
     let (_, interface) = observed.named(device).ok_or_else(missing)?;
@@ -125,7 +125,7 @@ fn place(scope: Scope, lan: &Lan, observed: &Observed) -> Result<(Place, bool), 
         let kind = Kind::Vlan { id, over: device.clone() };
         let of_vlan = Device { kind, bridge: Some(bridge.clone()), ..of_bridge.clone() };
         let devices = [(name, of_bridge), (vlan, of_vlan)].into();
-        return Ok((Place { bridge, mac, mtu, devices, address: None }, false));
+        return Ok((LanBridge { bridge, mac, mtu, devices, address: None }, false));
     }
     let address = |interface: &Interface| interface.addresses.iter().map(|has| has.ip).find(IpAddr::is_ipv4);
     let ours = scope.lan(device);
@@ -135,7 +135,7 @@ fn place(scope: Scope, lan: &Lan, observed: &Observed) -> Result<(Place, bool), 
         interface.bridge.and_then(|number| observed.interfaces.get(&number)).filter(|bridge| bridge.is_bridge)
     };
     if let Some(bridge) = existing.filter(|bridge| bridge.name != ours) {
-        let place = Place {
+        let place = LanBridge {
             bridge: bridge.name.clone(),
             mac: bridge.mac,
             mtu,
@@ -149,7 +149,7 @@ fn place(scope: Scope, lan: &Lan, observed: &Observed) -> Result<(Place, bool), 
     }
     let known = observed.named(&ours).and_then(|(_, bridge)| address(bridge));
     let address = known.or(address(interface));
-    let place = Place { mac, mtu, devices: Devices::new(), address, bridge: ours };
+    let place = LanBridge { mac, mtu, devices: Devices::new(), address, bridge: ours };
     Ok((place, true))
 }
 
@@ -168,7 +168,7 @@ pub(crate) fn own_addresses(interface: &Interface) -> impl Iterator<Item = &Addr
 }
 
 /// Routes that the kernel does not make by itself; routes to neighbours come before the routes that need them.
-fn own_routes(number: u32, observed: &Observed) -> Vec<&Route> {
+fn own_routes(number: u32, observed: &ObservedHost) -> Vec<&Route> {
     let is_own = |route: &&Route| {
         let header = &route.message.header;
         route.interface == number
@@ -189,7 +189,12 @@ fn own_routes(number: u32, observed: &Observed) -> Vec<&Route> {
 
 /// The remaining steps that put an interface into its bridge, with all addresses and routes of the host there, or that
 /// take it out again.
-fn moves((number, interface): (u32, &Interface), bridge: &str, observed: &Observed, join: bool) -> Vec<Step> {
+fn moves(
+    (number, interface): (u32, &Interface),
+    bridge: &str,
+    observed: &ObservedHost,
+    join: bool,
+) -> Vec<Step> {
     let step = |device: &str, change| Step { device: device.to_owned(), change };
     let nothing = Interface::default();
     let there = observed.named(bridge);
@@ -236,23 +241,23 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::wanted::Network;
+    use crate::desired::Network;
 
     /// A host whose `eth0` is number 2, with more interfaces from number 3 on.
-    fn host(eth0_is_up: bool, more: Vec<Interface>) -> Observed {
+    fn host(eth0_is_up: bool, more: Vec<Interface>) -> ObservedHost {
         let eth0 = Interface { name: "eth0".into(), mtu: 1500, is_up: eth0_is_up, ..Interface::default() };
         let interfaces = (2..).zip([eth0].into_iter().chain(more)).collect();
-        Observed { interfaces, ..Observed::default() }
+        ObservedHost { interfaces, ..ObservedHost::default() }
     }
 
     /// The bridge for guests on VLAN 5 of `eth0`, and the steps before it can be used.
-    fn vlan_5(observed: &Observed) -> (String, Vec<Change>) {
+    fn vlan_5(observed: &ObservedHost) -> (String, Vec<Change>) {
         let lan =
             Lan { device: "eth0".into(), vlan: Some(5), subnet: None, gateway: None, unmanaged_only: true };
         let kind = NetworkKind::Lan(lan.clone());
         let network =
             Network { number: 2, name: "office".into(), kind, ports: Vec::new(), remote: Vec::new() };
-        let wanted = Wanted { networks: vec![network], ..Wanted::default() };
+        let wanted = DesiredState { networks: vec![network], ..DesiredState::default() };
         let plan = plan(Scope::of(Path::new("/run/holm")), &wanted, observed);
         assert_eq!(plan.problems, []);
         let changes = plan.moves.concat().into_iter().map(|step| step.change).collect();

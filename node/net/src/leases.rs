@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
+use crate::desired::{DesiredState, Kind, Network};
 use crate::dhcp::{Lease, Leases, Server};
 use crate::lan::Lans;
 use crate::names::Scope;
-use crate::wanted::{Kind, Network, Wanted};
 
 /// The leases of each bridge on which Holm answers.
 pub fn leases(
     scope: Scope,
-    wanted: &Wanted,
+    wanted: &DesiredState,
     mtu: u16,
     resolvers: &[Ipv4Addr],
     lans: &Lans,

@@ -1,8 +1,9 @@
-//! This host's part of the cluster's networks. Plain data describes the wanted state ([`wanted`]) and the existing one
+//! This host's part of the cluster's networks. Plain data describes the desired state ([`desired`]) and the existing one
 //! ([`observe`]); pure functions derive devices, firewall rules, DHCP answers and single steps from it; a thin shell
 //! talks with the kernel. [`Networks`] combines all of it for one daemon.
 
 mod bridge_config;
+pub mod desired;
 pub mod devices;
 pub mod dhcp;
 mod dhcp_server;
@@ -15,7 +16,6 @@ pub mod lan;
 pub mod leases;
 mod listeners;
 pub mod managers;
-mod memory;
 pub mod names;
 pub mod netlink;
 mod networks;
@@ -26,10 +26,10 @@ pub mod plan;
 mod problems;
 pub mod resolvers;
 pub mod rules;
+mod saved_state;
 pub mod servers;
 mod settings;
 pub mod tap;
-pub mod wanted;
 
 pub use names::{Scope, tap_name};
 pub use networks::{Networks, Outcome, Settings};

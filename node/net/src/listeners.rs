@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use crate::wanted::Protocol;
+use crate::desired::Protocol;
 
 /// Ports in use, of IPv4 and IPv6 alike.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub struct Listeners {
 
 /// The kind of address at which a program listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum ListenScope {
     Everywhere,
     Loopback,
     Address(Option<Ipv4Addr>),
@@ -35,11 +35,11 @@ impl Listeners {
         for (file, protocol) in files {
             let table = std::fs::read_to_string(format!("/proc/thread-self/net/{file}")).unwrap_or_default();
             for (place, port) in read(&table, protocol) {
-                if matches!(place, Place::Everywhere | Place::Loopback) {
+                if matches!(place, ListenScope::Everywhere | ListenScope::Loopback) {
                     listeners.loopback.insert((protocol, port));
                 }
-                let is_for_guests = matches!(place, Place::Address(Some(ip)) if gateways.contains(&ip));
-                if place != Place::Loopback && !is_for_guests {
+                let is_for_guests = matches!(place, ListenScope::Address(Some(ip)) if gateways.contains(&ip));
+                if place != ListenScope::Loopback && !is_for_guests {
                     listeners.outside.insert((protocol, port));
                 }
             }
@@ -49,7 +49,7 @@ impl Listeners {
 }
 
 /// Reads the addresses and ports of listening sockets from a table of `/proc`.
-fn read(table: &str, protocol: Protocol) -> Vec<(Place, u16)> {
+fn read(table: &str, protocol: Protocol) -> Vec<(ListenScope, u16)> {
     // States by their numbers: a listening connection, and a datagram socket without a fixed peer.
     let open = match protocol {
         Protocol::Tcp => "0A",
@@ -65,16 +65,16 @@ fn read(table: &str, protocol: Protocol) -> Vec<(Place, u16)> {
 }
 
 /// Reads an address as the kernel writes it: in words of the host's byte order.
-fn place(address: &str) -> Place {
+fn place(address: &str) -> ListenScope {
     const LOOPBACK_IPV6: &str = "00000000000000000000000001000000";
     if address.bytes().all(|digit| digit == b'0') {
-        return Place::Everywhere;
+        return ListenScope::Everywhere;
     }
     let ip = u32::from_str_radix(address, 16).ok().map(|word| Ipv4Addr::from(word.to_ne_bytes()));
     if address == LOOPBACK_IPV6 || ip.is_some_and(|ip| ip.is_loopback()) {
-        return Place::Loopback;
+        return ListenScope::Loopback;
     }
-    Place::Address(ip)
+    ListenScope::Address(ip)
 }
 
 #[cfg(test)]
@@ -88,12 +88,12 @@ mod tests {
                      1: 0100007F:0277 00000000:0000 0A 00000000:00000000\n\
                      2: 640200C0:1F90 650200C0:D431 01 00000000:00000000\n\
                      3: 0100560A:0035 00000000:0000 0A 00000000:00000000\n";
-        let gateway = Place::Address(Some(Ipv4Addr::new(10, 86, 0, 1)));
+        let gateway = ListenScope::Address(Some(Ipv4Addr::new(10, 86, 0, 1)));
         assert_eq!(
             read(table, Protocol::Tcp),
-            [(Place::Everywhere, 22), (Place::Loopback, 631), (gateway, 53)]
+            [(ListenScope::Everywhere, 22), (ListenScope::Loopback, 631), (gateway, 53)]
         );
         let table = "sl local rem st\n 1: 00000000000000000000000001000000:0035 0:0000 07 0:0\n";
-        assert_eq!(read(table, Protocol::Udp), [(Place::Loopback, 53)]);
+        assert_eq!(read(table, Protocol::Udp), [(ListenScope::Loopback, 53)]);
     }
 }

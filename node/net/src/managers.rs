@@ -7,7 +7,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use crate::observe::Observed;
+use crate::observe::ObservedHost;
 
 /// A service that configures interfaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +37,7 @@ impl Default for Managers {
 
 impl Managers {
     /// Sets the manager of each interface.
-    pub fn mark(&self, observed: &mut Observed) {
+    pub fn mark(&self, observed: &mut ObservedHost) {
         for (index, interface) in &mut observed.interfaces {
             interface.manager = self.of(*index);
         }

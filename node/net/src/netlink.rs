@@ -14,7 +14,7 @@ use netlink_sys::{Socket, SocketAddr};
 const LISTS: u32 = 16;
 
 /// Properties of the kernel's answer.
-struct Answered {
+struct ReplyInfo {
     /// Whether the list did not change while it was read.
     is_complete: bool,
 }
@@ -64,7 +64,7 @@ impl Netlink {
         message: RouteNetlinkMessage,
         flags: u16,
         mut each: impl FnMut(RouteNetlinkMessage),
-    ) -> io::Result<Answered> {
+    ) -> io::Result<ReplyInfo> {
         let mut is_complete = true;
         self.sequence += 1;
         let mut header = NetlinkHeader::default();
@@ -88,10 +88,10 @@ impl Netlink {
                 }
                 is_complete &= answer.header.flags & NLM_F_DUMP_INTR == 0;
                 match answer.payload {
-                    NetlinkPayload::Done(_) => return Ok(Answered { is_complete }),
+                    NetlinkPayload::Done(_) => return Ok(ReplyInfo { is_complete }),
                     NetlinkPayload::Error(error) => {
                         return if error.code.is_none() {
-                            Ok(Answered { is_complete })
+                            Ok(ReplyInfo { is_complete })
                         } else {
                             Err(error.to_io())
                         };

@@ -6,18 +6,18 @@ use std::path::PathBuf;
 
 use holm_model::ClusterId;
 
+use crate::desired::DesiredState;
 use crate::devices::{Device, Kind};
 use crate::firewall::Firewall;
-use crate::host::{Error, Host, Todo};
+use crate::host::{Error, Host, HostPlan};
 use crate::leases::leases;
 use crate::managers::Managers;
-use crate::memory::Memory;
 use crate::names::Scope;
 use crate::netlink::Netlink;
 use crate::problems::{self, Problem};
 use crate::resolvers::Resolvers;
+use crate::saved_state::SavedState;
 use crate::servers::Servers;
-use crate::wanted::Wanted;
 
 /// Settings that differ between daemons and hosts.
 #[derive(Clone, Debug)]
@@ -38,7 +38,7 @@ pub struct Settings {
 pub struct Networks {
     settings: Settings,
     host: Host,
-    memory: Memory,
+    memory: SavedState,
     servers: Servers,
     firewall: Firewall,
 }
@@ -65,7 +65,7 @@ impl Networks {
                 address: settings.address,
                 managers: settings.managers.clone(),
             },
-            memory: Memory::read(&settings.run_dir, &settings.cluster.0.to_string()),
+            memory: SavedState::read(&settings.run_dir, &settings.cluster.0.to_string()),
             servers: Servers::new(settings.resolvers.clone()),
             firewall: Firewall::default(),
             settings,
@@ -79,12 +79,12 @@ impl Networks {
 
     /// Makes the host match the state of this revision; a state that is older than the last one changes nothing. Call
     /// this in a runtime, on a thread that may block.
-    pub fn follow(&mut self, revision: u64, wanted: Wanted) -> Outcome {
+    pub fn follow(&mut self, revision: u64, wanted: DesiredState) -> Outcome {
         self.look(revision, wanted)
             .unwrap_or_else(|error| Outcome { problems: problems::of_errors(&[error]), ..Outcome::default() })
     }
 
-    fn look(&mut self, revision: u64, wanted: Wanted) -> Result<Outcome, Error> {
+    fn look(&mut self, revision: u64, wanted: DesiredState) -> Result<Outcome, Error> {
         let mut memory = self.memory.clone();
         if revision >= memory.revision {
             (memory.revision, memory.wanted) = (revision, wanted);
@@ -112,7 +112,7 @@ impl Networks {
         Ok(Outcome { taps, problems, is_settled: after.steps.is_empty() && after.moves.is_empty() })
     }
 
-    fn problems(&mut self, now: &Todo, errors: &[Error]) -> BTreeSet<Problem> {
+    fn problems(&mut self, now: &HostPlan, errors: &[Error]) -> BTreeSet<Problem> {
         let mut found = problems::of_errors(errors);
         let wanted = &self.memory.wanted;
         found.extend(now.problems.iter().cloned());
@@ -122,7 +122,7 @@ impl Networks {
     }
 
     /// Writes the memory before anything is changed. If that fails, everything works until the next restart.
-    fn remember(&mut self, memory: Memory) {
+    fn remember(&mut self, memory: SavedState) {
         let is_new =
             (&memory.wanted, &memory.routing_for_us) != (&self.memory.wanted, &self.memory.routing_for_us);
         if is_new && let Err(error) = memory.write(&self.settings.run_dir) {

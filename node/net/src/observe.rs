@@ -16,17 +16,17 @@ use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 
 use self::neighbours::{guests, neighbours};
+use crate::desired::Mac;
 use crate::devices::{Bridge, Device, Devices, Kind, Tunnel};
 use crate::managers::Manager;
 use crate::names::Scope;
 use crate::netlink::Netlink;
 use crate::perform::TUNNEL_PORT;
 use crate::settings;
-use crate::wanted::Mac;
 
 /// The observed state of the host.
 #[derive(Clone, Debug, Default)]
-pub struct Observed {
+pub struct ObservedHost {
     /// Devices that this daemon made.
     pub devices: Devices,
     /// All interfaces, by number.
@@ -70,7 +70,7 @@ pub struct Route {
     pub message: RouteMessage,
 }
 
-impl Observed {
+impl ObservedHost {
     /// Whether another program's tunnel has this VXLAN id on Holm's UDP port.
     pub fn has_foreign_tunnel(&self, id: u32) -> bool {
         let mut tunnels = self.interfaces.values().filter(|interface| interface.vxlan_id == Some(id));
@@ -95,8 +95,8 @@ impl Observed {
 ///
 /// # Errors
 /// When the kernel refuses a query.
-pub fn observe(netlink: &mut Netlink, scope: Scope) -> io::Result<Observed> {
-    let mut observed = Observed::default();
+pub fn observe(netlink: &mut Netlink, scope: Scope) -> io::Result<ObservedHost> {
+    let mut observed = ObservedHost::default();
     let (mut bridges, mut under) = (BTreeMap::new(), BTreeMap::new());
     for message in netlink.list(RouteNetlinkMessage::GetLink(LinkMessage::default()))? {
         let RouteNetlinkMessage::NewLink(link) = message else { continue };
@@ -231,7 +231,7 @@ fn owner(data: &[InfoTun]) -> u32 {
     owner.unwrap_or(u32::MAX)
 }
 
-fn addresses(netlink: &mut Netlink, observed: &mut Observed) -> io::Result<()> {
+fn addresses(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<()> {
     for message in netlink.list(RouteNetlinkMessage::GetAddress(AddressMessage::default()))? {
         let RouteNetlinkMessage::NewAddress(address) = message else { continue };
         let of = |wanted_local: bool| {
@@ -259,7 +259,7 @@ fn bridge_of<'a>(devices: &'a mut Devices, name: &str) -> Option<&'a mut Bridge>
     }
 }
 
-fn routes(netlink: &mut Netlink, observed: &mut Observed) -> io::Result<()> {
+fn routes(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<()> {
     const MAIN: u8 = 254;
     for family in [AddressFamily::Inet, AddressFamily::Inet6] {
         let mut question = RouteMessage::default();

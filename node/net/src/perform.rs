@@ -18,10 +18,10 @@ use netlink_packet_route::route::{
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage as Message};
 use nix::libc;
 
+use crate::desired::Mac;
 use crate::netlink::Netlink;
 use crate::observe::QUIET;
 use crate::plan::{Change, Step};
-use crate::wanted::Mac;
 use crate::{settings, tap};
 
 /// The port that IANA assigned to VXLAN.
@@ -30,7 +30,7 @@ pub const TUNNEL_PORT: u16 = 4789;
 /// The kernel refused a step.
 #[derive(Debug, thiserror::Error)]
 #[error("{device}: cannot perform {change:?}")]
-pub struct Refused {
+pub struct StepError {
     pub device: String,
     pub change: Change,
     #[source]
@@ -41,8 +41,8 @@ pub struct Refused {
 ///
 /// # Errors
 /// When the kernel refuses it.
-pub fn perform(netlink: &mut Netlink, step: &Step) -> Result<(), Refused> {
-    change(netlink, &step.device, &step.change).map_err(|source| Refused {
+pub fn perform(netlink: &mut Netlink, step: &Step) -> Result<(), StepError> {
+    change(netlink, &step.device, &step.change).map_err(|source| StepError {
         device: step.device.clone(),
         change: step.change.clone(),
         source,

@@ -7,8 +7,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use netlink_packet_route::address::AddressMessage;
 use netlink_packet_route::route::RouteMessage;
 
+use crate::desired::Mac;
 use crate::devices::{Bridge, Device, Devices, Kind, Tunnel};
-use crate::wanted::Mac;
 
 /// One change of one interface.
 #[derive(Clone, Debug, PartialEq, Eq)]

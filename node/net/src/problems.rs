@@ -7,12 +7,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::Ipv4Net;
 use nix::libc;
 
-use crate::host::{Error, Todo};
+use crate::desired::{DesiredState, Kind, Network, Protocol};
+use crate::host::{Error, HostPlan};
 use crate::managers::Manager;
 use crate::names::{BRIDGES, Scope};
-use crate::observe::Observed;
+use crate::observe::ObservedHost;
 use crate::plan::Change;
-use crate::wanted::{Kind, Network, Protocol, Wanted};
 
 /// A problem with the host's networks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -157,7 +157,7 @@ impl fmt::Display for Problem {
 
 /// Networks that cannot be made, since the host itself is in their subnet: the host's own connections come first. A
 /// network that already exists stays.
-pub fn overlaps(scope: Scope, wanted: &Wanted, observed: &Observed) -> Vec<(u16, Problem)> {
+pub fn overlaps(scope: Scope, wanted: &DesiredState, observed: &ObservedHost) -> Vec<(u16, Problem)> {
     let overlap = |network: &Network| {
         let Kind::Nat { subnet } = network.kind else { return None };
         if observed.devices.contains_key(&scope.bridge(network.number)) {
@@ -179,7 +179,7 @@ pub fn overlaps(scope: Scope, wanted: &Wanted, observed: &Observed) -> Vec<(u16,
 }
 
 /// Published ports that are left to a program of the host.
-pub fn taken_ports(wanted: &Wanted, todo: &Todo) -> Vec<Problem> {
+pub fn taken_ports(wanted: &DesiredState, todo: &HostPlan) -> Vec<Problem> {
     let ports = wanted.networks.iter().flat_map(|network| &network.ports);
     let here = ports.flat_map(|port| &port.publish).map(|publish| (publish.protocol, publish.node_port));
     let taken = here.filter(|port| todo.listeners.outside.contains(port));

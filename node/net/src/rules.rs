@@ -10,14 +10,14 @@ mod tunnels;
 use std::collections::BTreeSet;
 
 pub use self::tunnels::Tunnels;
+use crate::desired::DesiredState;
 use crate::listeners::Listeners;
 use crate::names::Scope;
 use crate::nft::table::Table;
-use crate::wanted::Wanted;
 
 /// Facts about the host that the rules depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Circumstances {
+pub struct HostFacts {
     /// Ports of the host's own programs, which no guest takes over.
     pub listeners: Listeners,
     /// Interfaces that route packets only because Holm needs them to; no packet passes between them.
@@ -27,7 +27,7 @@ pub struct Circumstances {
 }
 
 /// The tables for frames and for packets.
-pub fn tables(scope: Scope, wanted: &Wanted, circumstances: &Circumstances) -> Vec<Table> {
+pub fn tables(scope: Scope, wanted: &DesiredState, circumstances: &HostFacts) -> Vec<Table> {
     if wanted.networks.is_empty() && wanted.published_elsewhere.is_empty() {
         return Vec::new();
     }

@@ -8,9 +8,9 @@
 //! have.
 
 mod cell;
+mod messages;
 pub mod scale;
 mod sim;
-mod talk;
 
 use std::fmt;
 
@@ -42,13 +42,13 @@ pub enum Bug {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
     pub violation: Option<String>,
-    pub figures: Figures,
+    pub figures: Statistics,
     pub trace: String,
 }
 
 /// What happened in runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Figures {
+pub struct Statistics {
     pub requests: u64,
     pub built: u64,
     pub refused_by_cells: u64,
@@ -58,7 +58,7 @@ pub struct Figures {
     pub lost_messages: u64,
 }
 
-impl Figures {
+impl Statistics {
     pub fn add(&mut self, other: &Self) {
         self.requests += other.requests;
         self.built += other.built;
@@ -70,7 +70,7 @@ impl Figures {
     }
 }
 
-impl fmt::Display for Figures {
+impl fmt::Display for Statistics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,

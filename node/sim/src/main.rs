@@ -2,7 +2,7 @@
 
 use clap::{Parser, Subcommand};
 use holm_sim::cells;
-use holm_sim::cluster::{self, Bug, Figures, Options};
+use holm_sim::cluster::{self, Bug, Options, Statistics};
 use holm_sim::fencing::{Rules, walk};
 
 /// Attack the fencing protocol and simulate the cluster.
@@ -79,7 +79,7 @@ fn fencing(rules: Rules, seed: u64, steps: u64) -> anyhow::Result<()> {
 }
 
 fn run(seeds: u64, from: u64, trace: bool, bug: Option<Bug>) -> anyhow::Result<()> {
-    let mut all = Figures::default();
+    let mut all = Statistics::default();
     let took_s = each_seed("run", seeds, from, bug.map(name), |seed| {
         let outcome = cluster::run(Options { seed, bug, trace });
         all.add(&outcome.figures);
@@ -90,7 +90,7 @@ fn run(seeds: u64, from: u64, trace: bool, bug: Option<Bug>) -> anyhow::Result<(
 }
 
 fn run_cells(seeds: u64, from: u64, trace: bool, bug: Option<cells::Bug>) -> anyhow::Result<()> {
-    let mut all = cells::Figures::default();
+    let mut all = cells::Statistics::default();
     let took_s = each_seed("cells", seeds, from, bug.map(name), |seed| {
         let outcome = cells::run(cells::Options { seed, bug, trace, day: false });
         all.add(&outcome.figures);

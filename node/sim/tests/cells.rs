@@ -2,14 +2,14 @@
 //! seeds, as many as there is time for.
 
 use clap::ValueEnum;
-use holm_sim::cells::{Bug, Figures, Options, run};
+use holm_sim::cells::{Bug, Options, Statistics, run};
 
 /// Number of seeds in a run of all tests.
 const SEEDS: u64 = 30;
 
 #[test]
 fn every_request_ends_as_one_vm_or_as_an_explained_error_whatever_is_lost() {
-    let mut all = Figures::default();
+    let mut all = Statistics::default();
     for seed in 1..=SEEDS {
         let outcome = run(Options { seed, ..Options::default() });
         assert_eq!(outcome.violation, None, "cargo run -p holm-sim -- cells --from {seed} --seeds 1 --trace");

@@ -2,7 +2,7 @@
 //! that are found. `cargo xtask simulate` runs other seeds, as many as there is time for.
 
 use clap::ValueEnum;
-use holm_sim::cluster::{Bug, Figures, Options, run};
+use holm_sim::cluster::{Bug, Options, Statistics, run};
 
 fn seed(seed: u64) -> Options {
     Options { seed, ..Options::default() }
@@ -13,7 +13,7 @@ const SEEDS: u64 = 100;
 
 #[test]
 fn no_seed_violates_anything_and_all_settle() {
-    let mut all = Figures::default();
+    let mut all = Statistics::default();
     for n in 1..=SEEDS {
         let outcome = run(seed(n));
         assert_eq!(outcome.violation, None, "cargo run -p holm-sim -- run --from {n} --seeds 1 --trace");

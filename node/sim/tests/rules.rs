@@ -3,7 +3,7 @@
 //! with it, and the test says so.
 
 use holm_sim::fencing::search::{Bounds, Outcome, search};
-use holm_sim::fencing::walk::{self, Finding};
+use holm_sim::fencing::walk::{self, Counterexample};
 use holm_sim::fencing::{Action, Availability, Rule, Rules, Violation, piece};
 
 const SEED: u64 = 1;
@@ -49,7 +49,7 @@ fn the_rules_that_others_stand_in_for_are_not_found_alone() {
     }
 }
 
-fn print(rule: Rule, rules: Rules, found: &Finding) {
+fn print(rule: Rule, rules: Rules, found: &Counterexample) {
     println!("without {}: {}\n  rules {rules}, {:?}:", rule.number(), rule.says(), found.violation);
     for action in &found.actions {
         println!("    {action}");

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::node::HypervisorKind;
 use holm_model::{NodeId, State, VmId};
-use holm_net::wanted::Wanted;
+use holm_net::desired::DesiredState;
 use holm_net::{Networks, Outcome, Problem, Scope, Settings, tap_name};
 use holm_vmm::hypervisor::Nic;
 use tokio::sync::{Notify, watch};
@@ -176,7 +176,7 @@ struct Keeper {
     networks: Networks,
     addresses: PeerAddresses,
     /// The networks that were wanted at the latest check of the host, and its time.
-    latest: Option<(Wanted, Instant)>,
+    latest: Option<(DesiredState, Instant)>,
     seen: Arc<Seen>,
 }
 

@@ -7,16 +7,16 @@ use holm_model::network::{Network, NetworkKind};
 use holm_model::node::Node;
 use holm_model::port::{Port, Protocol, Publish};
 use holm_model::{NetworkId, NodeId, State, VmId};
+use holm_net::desired::{self, DesiredState, Kind, Lan, PublishedElsewhere, RemotePort, Service};
 use holm_net::perform::TUNNEL_PORT;
-use holm_net::wanted::{self, Kind, Lan, PublishedElsewhere, RemotePort, Service, Wanted};
 
 /// Networks with ports on `me`, and the routes to their ports on other nodes. `addresses` looks up the addresses of a
 /// node from the text in its record, the preferred one first.
-pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<IpAddr>) -> Wanted {
+pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<IpAddr>) -> DesiredState {
     let others = state.nodes.values().filter(|node| node.id != me);
     let members = others.flat_map(|node| addresses(&node.peer_addr)).collect();
     let mut address = |peer: &str| addresses(peer).first().copied();
-    let mut networks: BTreeMap<NetworkId, wanted::Network> = BTreeMap::new();
+    let mut networks: BTreeMap<NetworkId, desired::Network> = BTreeMap::new();
     for vm in state.vms_on(me) {
         for (index, port) in (0..).zip(state.ports_of(vm.id)) {
             let Some(record) = state.networks.get(&port.network) else { continue };
@@ -49,7 +49,7 @@ pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<
     let published_elsewhere = elsewhere.collect();
     let services =
         state.nodes.values().flat_map(|node| services(node, node.id == me, &mut address)).collect();
-    Wanted { networks: networks.into_values().collect(), published_elsewhere, services, members }
+    DesiredState { networks: networks.into_values().collect(), published_elsewhere, services, members }
 }
 
 /// Addresses at which the daemon of a node listens: for users, for other nodes, and for their tunnels.
@@ -61,16 +61,16 @@ fn services(node: &Node, is_here: bool, address: &mut impl FnMut(&str) -> Option
     let port = |text: &str| text.rsplit_once(':')?.1.parse().ok();
     let (api, peer) = (&node.api_addr, &node.peer_addr);
     [
-        service(api, wanted::Protocol::Tcp, port(api)),
-        service(peer, wanted::Protocol::Tcp, port(peer)),
-        service(peer, wanted::Protocol::Udp, Some(TUNNEL_PORT)),
+        service(api, desired::Protocol::Tcp, port(api)),
+        service(peer, desired::Protocol::Tcp, port(peer)),
+        service(peer, desired::Protocol::Udp, Some(TUNNEL_PORT)),
     ]
     .into_iter()
     .flatten()
     .collect()
 }
 
-fn network(record: &Network) -> wanted::Network {
+fn network(record: &Network) -> desired::Network {
     let kind = match &record.kind {
         NetworkKind::Nat { subnet } => Kind::Nat { subnet: *subnet },
         NetworkKind::Bridge(bridge) => Kind::Lan(Lan {
@@ -81,7 +81,7 @@ fn network(record: &Network) -> wanted::Network {
             unmanaged_only: bridge.unmanaged_only,
         }),
     };
-    wanted::Network {
+    desired::Network {
         number: record.number,
         name: record.name.clone(),
         kind,
@@ -90,13 +90,13 @@ fn network(record: &Network) -> wanted::Network {
     }
 }
 
-fn local(vm: VmId, name: &str, index: u8, port: &Port) -> wanted::Port {
-    let publish = |publish: &Publish| wanted::Publish {
+fn local(vm: VmId, name: &str, index: u8, port: &Port) -> desired::Port {
+    let publish = |publish: &Publish| desired::Publish {
         protocol: protocol(publish.protocol),
         node_port: publish.node_port,
         guest_port: publish.guest_port,
     };
-    wanted::Port {
+    desired::Port {
         vm,
         index,
         mac: port.mac.0,
@@ -106,10 +106,10 @@ fn local(vm: VmId, name: &str, index: u8, port: &Port) -> wanted::Port {
     }
 }
 
-fn protocol(protocol: Protocol) -> wanted::Protocol {
+fn protocol(protocol: Protocol) -> desired::Protocol {
     match protocol {
-        Protocol::Tcp => wanted::Protocol::Tcp,
-        Protocol::Udp => wanted::Protocol::Udp,
+        Protocol::Tcp => desired::Protocol::Tcp,
+        Protocol::Udp => desired::Protocol::Udp,
     }
 }
 
@@ -172,7 +172,7 @@ mod tests {
         let state = state();
         let address = |peer: &str| peer.parse().iter().map(std::net::SocketAddr::ip).collect();
         let [one, two] = [1, 2].map(|me| wanted(&state, NodeId(me), address));
-        let ips = |wanted: &Wanted| {
+        let ips = |wanted: &DesiredState| {
             let network = &wanted.networks[0];
             let here: Vec<_> = network.ports.iter().map(|port| port.ip.unwrap().octets()[3]).collect();
             let there: Vec<_> = network
@@ -185,7 +185,7 @@ mod tests {
         assert_eq!(ips(&one), (vec![1], vec![(2, "192.0.2.2".to_owned())]));
         assert_eq!(ips(&two), (vec![2], vec![(1, "192.0.2.1".to_owned())]));
         let far = PublishedElsewhere {
-            protocol: wanted::Protocol::Tcp,
+            protocol: desired::Protocol::Tcp,
             node_port: 8080,
             node: Ipv4Addr::new(192, 0, 2, 2),
         };

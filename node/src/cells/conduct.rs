@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use holm_model::cell_vm::MovePhase;
 use holm_model::command::{MoveStep, ReportCell, ReportCellMove};
 use holm_model::{ClusterId, Command, Revision, State, VmId};
-use holm_sched::cells::{Errand, errands};
+use holm_sched::cells::{CellTask, errands};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -152,7 +152,7 @@ async fn serve(app: &Shared, speaker: &Speaker) {
         let state = states.borrow_and_update().state.clone();
         for errand in errands(&state, speaker.cell) {
             let (places, all) = match errand {
-                Errand::Move(_) => (&mut moving, MOVES_AT_ONCE),
+                CellTask::Move(_) => (&mut moving, MOVES_AT_ONCE),
                 _ => (&mut busy, ERRANDS_AT_ONCE),
             };
             let rests = resting.get(&errand.vm()).is_some_and(|until| *until > Instant::now());
@@ -187,7 +187,13 @@ async fn serve(app: &Shared, speaker: &Speaker) {
 }
 
 /// Records how far the disk of a moving VM is copied, if that has changed.
-async fn tell_of_copy(app: &Shared, speaker: &Speaker, leadership: Revision, errand: Errand, told: &mut u64) {
+async fn tell_of_copy(
+    app: &Shared,
+    speaker: &Speaker,
+    leadership: Revision,
+    errand: CellTask,
+    told: &mut u64,
+) {
     let done_bytes = speaker.copied.done.load(Ordering::Relaxed);
     if done_bytes == *told {
         return;
@@ -203,13 +209,13 @@ async fn tell_of_copy(app: &Shared, speaker: &Speaker, leadership: Revision, err
 }
 
 /// Whether the errand is the copy phase of a move that is still wanted.
-fn is_copying(state: &State, errand: Errand) -> bool {
+fn is_copying(state: &State, errand: CellTask) -> bool {
     let vm = errand.vm().and_then(|vm| state.cells.vms().get(&vm)).filter(|vm| !vm.delete_asked);
     vm.and_then(|vm| vm.move_under_way())
         .is_some_and(|moving| matches!(moving.phase, MovePhase::Copying { .. }))
 }
 
-async fn run_errand(app: Shared, speaker: Speaker, state: State, errand: Errand) -> Tried {
+async fn run_errand(app: Shared, speaker: Speaker, state: State, errand: CellTask) -> Tried {
     let leadership = state.leadership.map(|leadership| leadership.revision).unwrap_or_default();
     let ended = {
         let (mut performed, mut told) = (std::pin::pin!(speaker.perform(&state, errand)), 0);
@@ -241,7 +247,7 @@ async fn run_errand(app: Shared, speaker: Speaker, state: State, errand: Errand)
         _ => PAUSE,
     };
     let delay = if let Ended::Again(why) = ended { Some(why) } else { None };
-    Tried { vm: errand.vm(), is_move: matches!(errand, Errand::Move(_)), pause, delay }
+    Tried { vm: errand.vm(), is_move: matches!(errand, CellTask::Move(_)), pause, delay }
 }
 
 /// An errand that was tried, and the pause before another try if that is needed.

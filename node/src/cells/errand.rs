@@ -13,7 +13,7 @@ use holm_model::cell_vm::{CellRequest, CellVm};
 use holm_model::command::{CellVmReport, DeleteCellVm, MoveStep, RefuseCellVm, ReportCell, ReportCellMove};
 use holm_model::image::Image;
 use holm_model::{ClusterId, Command, ImageId, Revision, State};
-use holm_sched::cells::Errand;
+use holm_sched::cells::CellTask;
 use http_body_util::{BodyExt, Limited};
 use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::{Method, StatusCode};
@@ -81,7 +81,7 @@ impl Ended {
         state: &State,
         leadership: Revision,
         cell: ClusterId,
-        errand: Errand,
+        errand: CellTask,
     ) -> Option<Command> {
         let vm = errand.vm()?;
         let report = |report: ReportCell| Some(Command::ReportCell(ReportCell { leadership, ..report }));
@@ -91,7 +91,7 @@ impl Ended {
                 let message = message.clone();
                 Some(Command::RefuseCellVm(RefuseCellVm { leadership, vm, cell, message }))
             }
-            Self::Deleted if matches!(errand, Errand::Delete(_)) => {
+            Self::Deleted if matches!(errand, CellTask::Delete(_)) => {
                 report(ReportCell { gone: vec![vm], ..silence(state, cell) })
             }
             Self::Deleted => Some(Command::DeleteCellVm(DeleteCellVm { vm, expected: None })),
@@ -137,15 +137,15 @@ pub enum Trouble {
 
 impl Speaker {
     /// Performs one errand.
-    pub async fn perform(&self, state: &State, errand: Errand) -> Ended {
+    pub async fn perform(&self, state: &State, errand: CellTask) -> Ended {
         let Some(id) = errand.vm() else { return self.share(state).await };
         let Some(vm) = state.cells.vms().get(&id) else { return Ended::Done };
         let performed = match (errand, vm.request.as_deref()) {
-            (Errand::HandOver(_), Some(request)) => self.hand_over(state, vm, request).await,
-            (Errand::TakeBack(_), Some(request)) => self.take_back(vm, request).await,
-            (Errand::Delete(_), _) => self.delete(vm).await,
-            (Errand::Move(_), _) => self.go_on_moving(state, vm).await,
-            (Errand::Share | Errand::HandOver(_) | Errand::TakeBack(_), _) => return Ended::Done,
+            (CellTask::HandOver(_), Some(request)) => self.hand_over(state, vm, request).await,
+            (CellTask::TakeBack(_), Some(request)) => self.take_back(vm, request).await,
+            (CellTask::Delete(_), _) => self.delete(vm).await,
+            (CellTask::Move(_), _) => self.go_on_moving(state, vm).await,
+            (CellTask::Share | CellTask::HandOver(_) | CellTask::TakeBack(_), _) => return Ended::Done,
         };
         performed.unwrap_or_else(|trouble| match trouble {
             // Only a VM that is not built can go to another cell instead.

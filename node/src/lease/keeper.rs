@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use holm_model::command::ShortenLease;
 use holm_model::{BootId, Command};
-use holm_raft::leases::{Heartbeat, HeartbeatAnswer};
+use holm_raft::leases::{Heartbeat, HeartbeatReply};
 use holm_vmm::lease::{self, LeaseFile};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval};
@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const IN_FLIGHT: usize = 2;
 
 /// The time at which a heartbeat was sent, and its answer, if there was one.
-type Answered = (u64, Option<HeartbeatAnswer>);
+type Answered = (u64, Option<HeartbeatReply>);
 
 /// Keeps the lease, until cancelled. The present lease stays as it is: a daemon that restarts in time continues it.
 pub async fn run(app: Shared, boot_id: BootId, stop: CancellationToken) {
@@ -136,17 +136,17 @@ impl Keeper {
         }
     }
 
-    fn answered(&mut self, sent_ns: u64, answer: HeartbeatAnswer) {
+    fn answered(&mut self, sent_ns: u64, answer: HeartbeatReply) {
         match answer {
-            HeartbeatAnswer::Granted(grant) => {
+            HeartbeatReply::Granted(grant) => {
                 let ttl_ms = grant.ttl_ms.min(self.longest_ttl_ms());
                 self.granted(Granted { sent_ns, ttl_ms, read_index: grant.read_index });
             }
-            HeartbeatAnswer::Refused(why) if self.told.as_ref() != Some(&why) => {
+            HeartbeatReply::Refused(why) if self.told.as_ref() != Some(&why) => {
                 tracing::warn!(why, "the leader grants this node no lease");
                 self.told = Some(why);
             }
-            HeartbeatAnswer::Refused(_) => {}
+            HeartbeatReply::Refused(_) => {}
         }
     }
 

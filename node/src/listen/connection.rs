@@ -13,7 +13,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::http::Response;
-use holm_trust::Place;
+use holm_trust::ConnectionSlot;
 use hyper::Request;
 use hyper::body::{Frame, Incoming, SizeHint};
 use hyper::server::conn::http1;
@@ -37,7 +37,7 @@ const LOST: &str = "it made no request, and another connection needed its place"
 pub struct Connection {
     /// None for the Unix socket.
     pub from: Option<SocketAddr>,
-    pub place: Arc<Place>,
+    pub place: Arc<ConnectionSlot>,
     pub http: http1::Builder,
     pub router: Router,
     pub audit: Audit,

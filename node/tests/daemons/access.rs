@@ -6,7 +6,7 @@ use hyper::Method;
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
 
-use crate::daemon::{Answer, Daemon, PATIENCE};
+use crate::daemon::{Daemon, HttpResponse, PATIENCE};
 
 /// Somebody with an access token.
 struct Person(String);
@@ -17,13 +17,13 @@ impl Person {
         Self(format!("Bearer {}", token.as_str().expect("the secret is shown once")))
     }
 
-    async fn ask(&self, daemon: &Daemon, method: Method, path: &str, body: Value) -> Answer {
+    async fn ask(&self, daemon: &Daemon, method: Method, path: &str, body: Value) -> HttpResponse {
         let headers = [("authorization", self.0.as_str()), ("content-type", "application/json")];
         let body = if body.is_null() { String::new() } else { body.to_string() };
         daemon.send(method, path, &headers, body.into()).await
     }
 
-    async fn get(&self, daemon: &Daemon, path: &str) -> Answer {
+    async fn get(&self, daemon: &Daemon, path: &str) -> HttpResponse {
         self.ask(daemon, Method::GET, path, Value::Null).await
     }
 }

@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-pub use holm_harness::http::Answer;
 use holm_harness::http::Endpoint;
+pub use holm_harness::http::HttpResponse;
 use holm_harness::{Setup, address, binary, http};
 use holm_vmm::test_guest;
 use hyper::{Method, StatusCode};
@@ -448,7 +448,7 @@ pub async fn send_to(
     path: &str,
     headers: &[(&str, &str)],
     body: Bytes,
-) -> anyhow::Result<Answer> {
+) -> anyhow::Result<HttpResponse> {
     http::send(&Endpoint::Tcp(api.parse()?), method, path, headers, body).await
 }
 

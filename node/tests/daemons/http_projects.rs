@@ -4,7 +4,7 @@ use holm_vmm::test_guest;
 use hyper::Method;
 use serde_json::{Value, json};
 
-use crate::daemon::{Answer, Daemon};
+use crate::daemon::{Daemon, HttpResponse};
 
 /// A daemon with a flavor, an image of `default`, and the projects `shop` and `ship`.
 async fn furnished() -> Daemon {
@@ -18,7 +18,7 @@ async fn furnished() -> Daemon {
     daemon
 }
 
-async fn within(daemon: &Daemon, project: &str, method: Method, path: &str, body: Value) -> Answer {
+async fn within(daemon: &Daemon, project: &str, method: Method, path: &str, body: Value) -> HttpResponse {
     let headers = [("holm-project", project), ("content-type", "application/json")];
     let body = if body.is_null() { String::new() } else { body.to_string() };
     daemon.send(method, path, &headers, body.into()).await

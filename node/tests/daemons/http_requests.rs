@@ -29,7 +29,7 @@ fn vm(name: &str) -> Value {
     json!({"name": name, "flavor": "small", "image": "guest"})
 }
 
-async fn keyed(daemon: &Daemon, method: Method, path: &str, key: &str, body: &Value) -> daemon::Answer {
+async fn keyed(daemon: &Daemon, method: Method, path: &str, key: &str, body: &Value) -> daemon::HttpResponse {
     let headers = [("content-type", "application/json"), ("idempotency-key", key)];
     daemon.send(method, path, &headers, body.to_string().into()).await
 }

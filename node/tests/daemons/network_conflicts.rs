@@ -8,7 +8,7 @@ use nix::sched::{CloneFlags, unshare};
 use serde_json::{Value, json};
 
 use crate::conditions::ip;
-use crate::daemon::{Answer, Daemon};
+use crate::daemon::{Daemon, HttpResponse};
 use crate::disk;
 
 /// The `Authorization` of an operator of the project `default`.
@@ -18,7 +18,7 @@ async fn operator(daemon: &Daemon) -> String {
     format!("Bearer {}", token.as_str().expect("a token"))
 }
 
-async fn ask(daemon: &Daemon, token: &str, method: Method, path: &str, body: Value) -> Answer {
+async fn ask(daemon: &Daemon, token: &str, method: Method, path: &str, body: Value) -> HttpResponse {
     let headers = [("authorization", token), ("content-type", "application/json")];
     daemon.send(method, path, &headers, body.to_string().into()).await
 }

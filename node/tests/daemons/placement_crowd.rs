@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use crate::daemon::{Answer, Daemon};
+use crate::daemon::{Daemon, HttpResponse};
 
 const CREATES: usize = 100;
 const QUOTA: usize = 80;
@@ -72,7 +72,7 @@ async fn create(daemons: &Arc<Vec<Daemon>>) -> Vec<String> {
     let (accepted, refused): (Vec<_>, Vec<_>) =
         answers.into_iter().partition(|(_, answer)| answer.status == 202);
     assert_eq!((accepted.len(), refused.len()), (QUOTA, CREATES - QUOTA));
-    let over_quota = |answer: &Answer| answer.status == 409 && answer.json["code"] == "quota_exceeded";
+    let over_quota = |answer: &HttpResponse| answer.status == 409 && answer.json["code"] == "quota_exceeded";
     for (name, answer) in &refused {
         assert!(over_quota(answer), "{name}: {answer:?}");
     }

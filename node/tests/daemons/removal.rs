@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use crate::daemon::{Answer, Daemon};
+use crate::daemon::{Daemon, HttpResponse};
 use crate::killed_repairs::until_both_vote;
 
-fn warns(answer: &Answer) -> bool {
+fn warns(answer: &HttpResponse) -> bool {
     answer.json.to_string().contains("a removed node still votes")
 }
 

@@ -12,7 +12,7 @@ use holm_vmm::test_guest;
 use hyper::Method;
 use serde_json::{Value, json};
 
-use crate::daemon::{Answer, Daemon};
+use crate::daemon::{Daemon, HttpResponse};
 
 /// A node with `vcpus` vCPUs, a flavor `tiny` and an image `guest`.
 async fn one_node(vcpus: u32) -> Daemon {
@@ -38,7 +38,7 @@ fn vm(name: &str, more: Value) -> Value {
 }
 
 /// Sets the present policy with `change` applied.
-async fn set_policy(daemon: &Daemon, change: Value) -> Answer {
+async fn set_policy(daemon: &Daemon, change: Value) -> HttpResponse {
     daemon.put("/v1/scheduler", change).await.expect(200)
 }
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
-use crate::daemon::{Answer, Daemon, PATIENCE, send_to};
+use crate::daemon::{Daemon, HttpResponse, PATIENCE, send_to};
 
 /// Time limit for an answer: a daemon that stops may leave a request without one, and the next node is asked soon.
 const ANSWER: Duration = Duration::from_secs(5);
@@ -27,7 +27,7 @@ struct Client {
 
 impl Client {
     /// Repeats a request until the cluster accepts or refuses it; all tries of a write have one key.
-    async fn send(&mut self, method: Method, path: &str, body: &Value) -> Answer {
+    async fn send(&mut self, method: Method, path: &str, body: &Value) -> HttpResponse {
         let key = Uuid::new_v4().to_string();
         let headers = [("content-type", "application/json"), ("idempotency-key", key.as_str())];
         let headers = if method == Method::GET { &[][..] } else { &headers[..] };
@@ -119,7 +119,7 @@ async fn make_vms(mut client: Client, ended: Arc<AtomicBool>) -> Acknowledged {
     Acknowledged { flavors: BTreeSet::new(), vms, longest: client.longest }
 }
 
-async fn until(client: &mut Client, path: &str, met: impl Fn(&Answer) -> bool) {
+async fn until(client: &mut Client, path: &str, met: impl Fn(&HttpResponse) -> bool) {
     let begun = Instant::now();
     loop {
         let answer = client.send(Method::GET, path, &Value::Null).await;

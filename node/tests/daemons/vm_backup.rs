@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use holm_api::{BackupNews, BackupPart, BackupParts, VmBackup};
+use holm_api::{BackupPart, BackupParts, BackupProgress, VmBackup};
 use hyper::Method;
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -18,9 +18,9 @@ fn whole(answer: &[u8]) -> (VmBackup, Vec<u8>) {
     parts.push(answer);
     while let Some(part) = parts.next_part().expect("it is a backup") {
         match part {
-            BackupPart::News(BackupNews::Vm(found)) => record = Some(*found),
-            BackupPart::News(BackupNews::End) => return (record.expect("the record comes first"), disk),
-            BackupPart::News(BackupNews::Failed { detail, .. }) => panic!("{detail}"),
+            BackupPart::News(BackupProgress::Vm(found)) => record = Some(*found),
+            BackupPart::News(BackupProgress::End) => return (record.expect("the record comes first"), disk),
+            BackupPart::News(BackupProgress::Failed { detail, .. }) => panic!("{detail}"),
             BackupPart::News(_) => {}
             BackupPart::Disk(bytes) => disk.extend(bytes),
         }

@@ -25,7 +25,7 @@ struct Entry {
     sum: u64,
 }
 
-pub(crate) struct Check {
+pub(crate) struct Checker {
     pub(crate) trace: Trace,
     /// The log of each host, as its store has it: entries that are not durable may disappear.
     logs: Vec<BTreeMap<u64, Entry>>,
@@ -39,7 +39,7 @@ pub(crate) struct Check {
     violation: Option<String>,
 }
 
-impl Check {
+impl Checker {
     pub(crate) fn new(hosts: usize, trace: Trace) -> Self {
         Self {
             trace,

@@ -13,12 +13,12 @@ use holm_raft::store::entries_on_disk;
 use holm_raft::{Config, Handle, Timing, init_cluster, join_cluster, start};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::below::{self, MS, Ns, now};
-use crate::check::Check;
+use crate::check::Checker;
 use crate::client::{self, History, Operation, Outcome};
-use crate::disk::{Disk, End};
-use crate::host::{Process, Speed, World};
-use crate::net::{Net, Pace, lock};
+use crate::disk::{CrashKind, Disk};
+use crate::host::{FsyncSpeed, Process, World};
+use crate::libc_overrides::{self, MS, Ns, now};
+use crate::net::{LinkQuality, Net, lock};
 use crate::rng::Rng;
 use crate::trace::Trace;
 
@@ -27,18 +27,18 @@ const JOINING: Duration = Duration::from_secs(30);
 const STORE_REFUSED: &str = "the store cannot be written";
 
 /// Result of the start of a member.
-type Started = Arc<Mutex<Option<Result<Handle, String>>>>;
+type StartResult = Arc<Mutex<Option<Result<Handle, String>>>>;
 
-struct Running {
+struct RunningMember {
     process: Arc<Process>,
     runtime: Runtime,
-    started: Started,
+    started: StartResult,
     next_timer: Option<Ns>,
 }
 
 /// A host, and the process on it if one is running.
 struct Node {
-    running: Option<Running>,
+    running: Option<RunningMember>,
     has_to_run: bool,
     is_paused: bool,
     /// Whether the node lost its store: it must never start again.
@@ -47,22 +47,22 @@ struct Node {
 }
 
 /// An operation that a client has begun.
-struct Begun {
+struct PendingOperation {
     operation: Operation,
     host: usize,
     floor: u64,
 }
 
 /// Operations that have ended, with their outcomes.
-type Ended = Arc<Mutex<Vec<(u64, Outcome)>>>;
+type FinishedOperations = Arc<Mutex<Vec<(u64, Outcome)>>>;
 
 pub(crate) struct Cluster {
     pub(crate) world: World,
     pub(crate) history: History,
     nodes: Vec<Node>,
     rng: Rng,
-    begun: BTreeMap<u64, Begun>,
-    ended: Ended,
+    begun: BTreeMap<u64, PendingOperation>,
+    ended: FinishedOperations,
     next_operation: u64,
     timing: Timing,
 }
@@ -77,14 +77,14 @@ fn data_dir(host: usize) -> PathBuf {
 }
 
 impl Cluster {
-    pub(crate) fn new(seed: u64, hosts: usize, pace: Pace, timing: Timing, trace: Trace) -> Self {
+    pub(crate) fn new(seed: u64, hosts: usize, pace: LinkQuality, timing: Timing, trace: Trace) -> Self {
         let addrs = (0..hosts).map(|host| (addr(host), host)).collect();
         let disk = |host| Disk::new(Rng::new(seed, 100 + host as u64));
         let world = World {
             net: Arc::new(Mutex::new(Net::new(Rng::new(seed, 2), addrs, pace))),
-            check: Arc::new(Mutex::new(Check::new(hosts, trace))),
+            check: Arc::new(Mutex::new(Checker::new(hosts, trace))),
             disks: (0..hosts).map(|host| Arc::new(Mutex::new(disk(host)))).collect(),
-            speeds: (0..hosts).map(|_| Arc::new(Mutex::new(Speed::Fine))).collect(),
+            speeds: (0..hosts).map(|_| Arc::new(Mutex::new(FsyncSpeed::Fine))).collect(),
         };
         let node =
             || Node { running: None, has_to_run: false, is_paused: false, is_lost: false, wall_offset_ms: 0 };
@@ -94,7 +94,7 @@ impl Cluster {
             nodes: (0..hosts).map(|_| node()).collect(),
             rng: Rng::new(seed, 3),
             begun: BTreeMap::new(),
-            ended: Ended::default(),
+            ended: FinishedOperations::default(),
             next_operation: 0,
             timing,
         }
@@ -158,7 +158,7 @@ impl Cluster {
         };
         let runtime =
             Builder::new_current_thread().enable_all().build().expect("the simulation opens few descriptors");
-        let started = Started::default();
+        let started = StartResult::default();
         let told = Arc::clone(&started);
         runtime.spawn(async move {
             let answer = match prepare(config.data_dir.clone(), config.listen).await {
@@ -168,19 +168,19 @@ impl Cluster {
             *lock(&told) = Some(answer);
         });
         let node = &mut self.nodes[host];
-        node.running = Some(Running { process, runtime, started, next_timer: None });
+        node.running = Some(RunningMember { process, runtime, started, next_timer: None });
         node.has_to_run = true;
         node.is_paused = false;
     }
 
     /// Ends the process on `host`, as a kill or a loss of power does.
-    pub(crate) fn end(&mut self, host: usize, how: End) {
+    pub(crate) fn end(&mut self, host: usize, how: CrashKind) {
         let Some(running) = self.nodes[host].running.take() else { return };
         self.note(format_args!("node {} ends: {how:?}", host + 1));
         running.process.end();
         match how {
-            End::Process => lock(&self.world.net).end_process(host),
-            End::Power => lock(&self.world.net).lose_power(host),
+            CrashKind::Process => lock(&self.world.net).end_process(host),
+            CrashKind::Power => lock(&self.world.net).lose_power(host),
         }
         let process: Arc<dyn host::Host> = running.process;
         enter(Some(process));
@@ -191,7 +191,7 @@ impl Cluster {
         self.settle_disk(host, how);
     }
 
-    fn settle_disk(&self, host: usize, how: End) {
+    fn settle_disk(&self, host: usize, how: CrashKind) {
         lock(&self.world.disks[host]).end(how);
         // Read the log that the next process would find, in a process that does nothing else.
         enter(Some(Process::new(&self.world, host, Rng::new(0, 4))));
@@ -202,7 +202,7 @@ impl Cluster {
 
     /// Cuts the power of `host`, and deletes its store.
     pub(crate) fn lose_store(&mut self, host: usize) {
-        self.end(host, End::Power);
+        self.end(host, CrashKind::Power);
         self.note(format_args!("node {} loses its store", host + 1));
         lock(&self.world.disks[host]).lose_store(&data_dir(host));
         self.nodes[host].is_lost = true;
@@ -215,10 +215,10 @@ impl Cluster {
 
     /// Ends the process on `host`, and replaces its disk by an earlier copy.
     pub(crate) fn set_back(&mut self, host: usize, copy: Disk) {
-        self.end(host, End::Process);
+        self.end(host, CrashKind::Process);
         self.note(format_args!("node {} is set back to a copy", host + 1));
         *lock(&self.world.disks[host]) = copy;
-        self.settle_disk(host, End::Process);
+        self.settle_disk(host, CrashKind::Process);
     }
 
     pub(crate) fn is_lost(&self, host: usize) -> bool {
@@ -261,7 +261,7 @@ impl Cluster {
                 if node.has_to_run { Some(now()) } else { running.next_timer }
             });
             let next = timers.chain(lock(&self.world.net).next_at()).min().unwrap_or(until);
-            below::set_now(next.clamp(now(), until.max(now())));
+            libc_overrides::set_now(next.clamp(now(), until.max(now())));
             for host in lock(&self.world.net).run() {
                 self.nodes[host].has_to_run = true;
             }
@@ -296,12 +296,12 @@ impl Cluster {
         node.has_to_run = false;
         let process: Arc<dyn host::Host> = Arc::clone(&running.process) as _;
         enter(Some(process));
-        below::set_wall_offset_ms(node.wall_offset_ms);
-        running.next_timer = below::run_until_idle(&running.runtime);
+        libc_overrides::set_wall_offset_ms(node.wall_offset_ms);
+        running.next_timer = libc_overrides::run_until_idle(&running.runtime);
         enter(None);
         if let Some(reason) = running.process.ended_itself() {
             self.note(format_args!("node {} ends itself: {reason}", host + 1));
-            self.end(host, End::Process);
+            self.end(host, CrashKind::Process);
             // A restart would hide most bugs that end a process: only a disk that fails is a valid reason.
             if !reason.starts_with(STORE_REFUSED) {
                 self.violated(format!("node {} ended itself: {reason}", host + 1));
@@ -318,7 +318,7 @@ impl Cluster {
     fn refused(&mut self, host: usize, why: &str) {
         self.note(format_args!("node {} does not start: {why}", host + 1));
         let has_disk_failed = lock(&self.world.disks[host]).has_failed;
-        self.end(host, End::Process);
+        self.end(host, CrashKind::Process);
         if !self.nodes[host].is_lost && !has_disk_failed {
             self.violated(format!("node {} does not start: {why}", host + 1));
         }
@@ -338,7 +338,7 @@ impl Cluster {
             let outcome = client::perform(handle, performed).await;
             lock(&ended).push((id, outcome));
         });
-        self.begun.insert(id, Begun { operation, host, floor: self.history.floor() });
+        self.begun.insert(id, PendingOperation { operation, host, floor: self.history.floor() });
         Some(id)
     }
 

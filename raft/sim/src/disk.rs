@@ -121,7 +121,7 @@ struct Trees {
 
 /// How a process ends, as its disk sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum CrashKind {
     /// The kernel keeps all data that the process wrote.
     Process,
     Power,
@@ -308,7 +308,7 @@ impl Disk {
     }
 
     /// Ends a process: afterwards the disk has the data that the next process finds.
-    pub(crate) fn end(&mut self, end: End) {
+    pub(crate) fn end(&mut self, end: CrashKind) {
         let Self { rng, .. } = self;
         for trees in self.stores.values_mut() {
             // sled keeps its last writes in memory for a while: they are lost when the process ends.
@@ -317,7 +317,7 @@ impl Disk {
                 trees.durable.take(write);
             }
             trees.journal.clear();
-            if end == End::Power {
+            if end == CrashKind::Power {
                 for value in trees.durable.log.values_mut().filter(|value| is_large(Some(value))) {
                     let kept = rng.index(value.len());
                     value.truncate(kept);
@@ -325,7 +325,7 @@ impl Disk {
             }
             trees.now = trees.durable.clone();
         }
-        if end == End::Power {
+        if end == CrashKind::Power {
             self.lose_files();
         }
         self.fails_fsync = false;

@@ -1,20 +1,20 @@
 //! Random faults, one at a time or several at once, and their repairs.
 
-use crate::below::{MS, Ns, now};
 use crate::cluster::Cluster;
-use crate::disk::End;
-use crate::host::Speed;
-use crate::net::{Pace, lock};
+use crate::disk::CrashKind;
+use crate::host::FsyncSpeed;
+use crate::libc_overrides::{MS, Ns, now};
+use crate::net::{LinkQuality, lock};
 use crate::rng::Rng;
 
 /// A repair that is due later.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Repair {
     Start(usize),
-    GoOn(usize),
+    Resume(usize),
     Links,
     Disk(usize),
-    Pace(Pace),
+    LinkQuality(LinkQuality),
 }
 
 impl Repair {
@@ -22,13 +22,13 @@ impl Repair {
         match self {
             Self::Start(host) if !cluster.is_running(host) => cluster.start(host),
             Self::Start(_) => {}
-            Self::GoOn(host) => cluster.pause(host, false),
+            Self::Resume(host) => cluster.pause(host, false),
             Self::Links => {
                 cluster.note(format_args!("all links work"));
                 lock(&cluster.world.net).heal();
             }
-            Self::Disk(host) => set_speed(cluster, host, Speed::Fine),
-            Self::Pace(pace) => {
+            Self::Disk(host) => set_speed(cluster, host, FsyncSpeed::Fine),
+            Self::LinkQuality(pace) => {
                 cluster.note(format_args!("the network is as before"));
                 lock(&cluster.world.net).pace = pace;
             }
@@ -36,7 +36,7 @@ impl Repair {
     }
 }
 
-fn set_speed(cluster: &Cluster, host: usize, speed: Speed) {
+fn set_speed(cluster: &Cluster, host: usize, speed: FsyncSpeed) {
     cluster.note(format_args!("the disk of node {} is {speed:?}", host + 1));
     *lock(&cluster.world.speeds[host]) = speed;
 }
@@ -48,8 +48,8 @@ pub(crate) fn any(cluster: &mut Cluster, rng: &mut Rng) -> Vec<(Ns, Repair)> {
         0..15 => isolate(cluster, rng, host),
         15..25 => cut_one_way(cluster, rng, host),
         25..32 => halve(cluster, rng),
-        32..44 => end(cluster, rng, host, End::Process),
-        44..58 => end(cluster, rng, host, End::Power),
+        32..44 => end(cluster, rng, host, CrashKind::Process),
+        44..58 => end(cluster, rng, host, CrashKind::Power),
         58..64 => end_all(cluster, rng),
         64..72 => pause(cluster, rng, host),
         72..80 => slow_disk(cluster, rng, host),
@@ -94,7 +94,7 @@ fn halve(cluster: &Cluster, rng: &mut Rng) -> Vec<(Ns, Repair)> {
     vec![(later(rng, 6_000), Repair::Links)]
 }
 
-fn end(cluster: &mut Cluster, rng: &mut Rng, host: usize, how: End) -> Vec<(Ns, Repair)> {
+fn end(cluster: &mut Cluster, rng: &mut Rng, host: usize, how: CrashKind) -> Vec<(Ns, Repair)> {
     cluster.end(host, how);
     back(rng, host, 5_000)
 }
@@ -107,7 +107,7 @@ fn back(rng: &mut Rng, host: usize, longest_ms: u64) -> Vec<(Ns, Repair)> {
 fn end_all(cluster: &mut Cluster, rng: &mut Rng) -> Vec<(Ns, Repair)> {
     let mut repairs = Vec::new();
     for host in 0..cluster.hosts() {
-        cluster.end(host, End::Power);
+        cluster.end(host, CrashKind::Power);
         repairs.extend(back(rng, host, 1_500));
     }
     repairs
@@ -115,11 +115,11 @@ fn end_all(cluster: &mut Cluster, rng: &mut Rng) -> Vec<(Ns, Repair)> {
 
 fn pause(cluster: &mut Cluster, rng: &mut Rng, host: usize) -> Vec<(Ns, Repair)> {
     cluster.pause(host, true);
-    vec![(later(rng, 6_000), Repair::GoOn(host))]
+    vec![(later(rng, 6_000), Repair::Resume(host))]
 }
 
 fn slow_disk(cluster: &Cluster, rng: &mut Rng, host: usize) -> Vec<(Ns, Repair)> {
-    let speed = if rng.percent(70) { Speed::Slow } else { Speed::Hanging };
+    let speed = if rng.percent(70) { FsyncSpeed::Slow } else { FsyncSpeed::Hanging };
     set_speed(cluster, host, speed);
     vec![(later(rng, 8_000), Repair::Disk(host))]
 }
@@ -140,9 +140,9 @@ fn break_disk(cluster: &Cluster, rng: &mut Rng, host: usize) -> Vec<(Ns, Repair)
 fn slow_network(cluster: &Cluster, rng: &mut Rng) -> Vec<(Ns, Repair)> {
     let mut net = lock(&cluster.world.net);
     let before = net.pace;
-    net.pace = Pace { fastest: MS, slowest: rng.between(10..250) * MS, lost_percent: rng.below(20) };
+    net.pace = LinkQuality { fastest: MS, slowest: rng.between(10..250) * MS, lost_percent: rng.below(20) };
     cluster.note(format_args!("the network is slow: {:?}", net.pace));
-    vec![(later(rng, 5_000), Repair::Pace(before))]
+    vec![(later(rng, 5_000), Repair::LinkQuality(before))]
 }
 
 fn set_clock(cluster: &mut Cluster, rng: &mut Rng, host: usize) -> Vec<(Ns, Repair)> {

@@ -16,14 +16,14 @@ use futures::future::{BoxFuture, poll_fn};
 use holm_raft::simulated::host::{Accept, Event, Host, Io, Key, Store};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::check::Check;
+use crate::check::Checker;
 use crate::disk::Disk;
 use crate::net::{Net, lock};
 use crate::rng::Rng;
 
 /// How long an fsync takes on a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Speed {
+pub(crate) enum FsyncSpeed {
     Fine,
     Slow,
     /// So long that a leader has to hand over.
@@ -33,9 +33,9 @@ pub(crate) enum Speed {
 /// State shared by the hosts and the simulation.
 pub(crate) struct World {
     pub(crate) net: Arc<Mutex<Net>>,
-    pub(crate) check: Arc<Mutex<Check>>,
+    pub(crate) check: Arc<Mutex<Checker>>,
     pub(crate) disks: Vec<Arc<Mutex<Disk>>>,
-    pub(crate) speeds: Vec<Arc<Mutex<Speed>>>,
+    pub(crate) speeds: Vec<Arc<Mutex<FsyncSpeed>>>,
 }
 
 /// One process of a member.
@@ -44,9 +44,9 @@ pub(crate) struct Process {
     is_alive: AtomicBool,
     ended_itself: Mutex<Option<String>>,
     net: Arc<Mutex<Net>>,
-    check: Arc<Mutex<Check>>,
+    check: Arc<Mutex<Checker>>,
     disk: Arc<Mutex<Disk>>,
-    speed: Arc<Mutex<Speed>>,
+    speed: Arc<Mutex<FsyncSpeed>>,
     rng: Mutex<Rng>,
     /// Reference to itself, for the connections and stores that it opens.
     this: std::sync::Weak<Self>,
@@ -117,9 +117,9 @@ impl Host for Process {
         let speed = *lock(&self.speed);
         let mut rng = lock(&self.rng);
         Duration::from_millis(match speed {
-            Speed::Fine => rng.between(0..4),
-            Speed::Slow => rng.between(5..150),
-            Speed::Hanging => rng.between(2_000..8_000),
+            FsyncSpeed::Fine => rng.between(0..4),
+            FsyncSpeed::Slow => rng.between(5..150),
+            FsyncSpeed::Hanging => rng.between(2_000..8_000),
         })
     }
 
@@ -129,7 +129,7 @@ impl Host for Process {
 
     fn open_store(&self, dir: &Path) -> io::Result<Arc<dyn Store>> {
         self.on_disk(|disk| disk.open_store(dir))?;
-        Ok(Arc::new(Open { process: self.this(), dir: dir.to_owned() }))
+        Ok(Arc::new(OpenStore { process: self.this(), dir: dir.to_owned() }))
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
@@ -201,12 +201,12 @@ impl Host for Process {
 }
 
 /// A store that a process has opened.
-struct Open {
+struct OpenStore {
     process: Arc<Process>,
     dir: PathBuf,
 }
 
-impl Store for Open {
+impl Store for OpenStore {
     fn get(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
         self.process.on_disk(|disk| disk.get(&self.dir, name))?
     }

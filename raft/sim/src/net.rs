@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
-use crate::below::{MS, Ns, now};
+use crate::libc_overrides::{MS, Ns, now};
 use crate::rng::Rng;
 
 /// `TCP_USER_TIMEOUT`, and about the time that the keep-alive takes.
@@ -19,7 +19,7 @@ const RETRY: std::ops::Range<Ns> = MS..200 * MS;
 
 /// Delays and losses of segments.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
+pub(crate) struct LinkQuality {
     pub(crate) fastest: Ns,
     pub(crate) slowest: Ns,
     /// Percentage of segments that are lost, and sent again later.
@@ -81,11 +81,11 @@ struct Conn {
 pub(crate) struct Dial {
     from: usize,
     to: SocketAddr,
-    answer: Arc<Mutex<DialAnswer>>,
+    answer: Arc<Mutex<DialResult>>,
 }
 
 #[derive(Default)]
-struct DialAnswer {
+struct DialResult {
     result: Option<Result<u64, io::ErrorKind>>,
     waiting: Option<Waker>,
 }
@@ -104,7 +104,7 @@ impl Dial {
     }
 }
 
-struct Listening {
+struct ListenQueue {
     host: usize,
     arrived: VecDeque<u64>,
     acceptor: Option<Waker>,
@@ -112,12 +112,12 @@ struct Listening {
 
 pub(crate) struct Net {
     rng: Rng,
-    pub(crate) pace: Pace,
+    pub(crate) pace: LinkQuality,
     conns: BTreeMap<u64, Conn>,
     next_conn: u64,
     events: BTreeMap<(Ns, u64), Event>,
     next_event: u64,
-    listening: BTreeMap<SocketAddr, Listening>,
+    listening: BTreeMap<SocketAddr, ListenQueue>,
     hosts: BTreeMap<SocketAddr, usize>,
     /// Links that are cut, by sender and receiver, and since when.
     cut: BTreeMap<(usize, usize), Ns>,
@@ -127,7 +127,7 @@ pub(crate) struct Net {
 }
 
 impl Net {
-    pub(crate) fn new(rng: Rng, hosts: BTreeMap<SocketAddr, usize>, pace: Pace) -> Self {
+    pub(crate) fn new(rng: Rng, hosts: BTreeMap<SocketAddr, usize>, pace: LinkQuality) -> Self {
         Self {
             rng,
             pace,
@@ -275,7 +275,7 @@ impl Net {
     }
 
     pub(crate) fn listen(&mut self, host: usize, addr: SocketAddr) {
-        self.listening.insert(addr, Listening { host, arrived: VecDeque::new(), acceptor: None });
+        self.listening.insert(addr, ListenQueue { host, arrived: VecDeque::new(), acceptor: None });
     }
 
     /// A new connection; the listener has end 1.

@@ -9,13 +9,13 @@ use holm_model::version::CLUSTER_VERSION;
 use holm_raft::Timing;
 use holm_raft::faults::make_clusters_of_the_first_release;
 
-use crate::below::{self, MS, Ns, now};
 use crate::client::{self, Operation};
 use crate::cluster::Cluster;
-use crate::disk::End;
+use crate::disk::CrashKind;
 use crate::faults::{self, Repair};
-use crate::host::Speed;
-use crate::net::{Pace, lock};
+use crate::host::FsyncSpeed;
+use crate::libc_overrides::{self, MS, Ns, now};
+use crate::net::{LinkQuality, lock};
 use crate::rng::Rng;
 use crate::trace::Trace;
 
@@ -50,7 +50,7 @@ pub struct Report {
 pub fn run(seed: u64, plan: Plan, prints: bool) -> Report {
     let thread = std::thread::Builder::new().name("simulation".to_owned()).stack_size(16 << 20);
     let simulated = thread.spawn(move || {
-        below::take_over(seed);
+        libc_overrides::take_over(seed);
         Scenario::new(seed, prints).run(plan)
     });
     simulated.expect("a thread can be had").join().expect("a simulation does not panic")
@@ -75,7 +75,7 @@ impl Scenario {
         let few = if seed.is_multiple_of(3) { 4 } else { 3 };
         let hosts = if rng.percent(25) { 5 } else { few };
         let slowest = rng.between(1..8) * MS;
-        let pace = Pace { fastest: MS / 5, slowest, lost_percent: rng.below(3) };
+        let pace = LinkQuality { fastest: MS / 5, slowest, lost_percent: rng.below(3) };
         let timing = Timing {
             snapshot_every: rng.between(15..80),
             keep: rng.between(5..40),
@@ -242,7 +242,7 @@ impl Scenario {
             self.cluster.run(now() + pause);
         }
         for host in 0..self.cluster.hosts() {
-            self.cluster.end(host, End::Power);
+            self.cluster.end(host, CrashKind::Power);
         }
     }
 
@@ -256,10 +256,10 @@ impl Scenario {
         {
             let mut net = lock(&self.cluster.world.net);
             net.heal();
-            net.pace = Pace { fastest: MS / 5, slowest: 3 * MS, lost_percent: 0 };
+            net.pace = LinkQuality { fastest: MS / 5, slowest: 3 * MS, lost_percent: 0 };
         }
         for host in 0..self.cluster.hosts() {
-            *lock(&self.cluster.world.speeds[host]) = Speed::Fine;
+            *lock(&self.cluster.world.speeds[host]) = FsyncSpeed::Fine;
             let mut disk = lock(&self.cluster.world.disks[host]);
             (disk.fails_fsync, disk.is_full) = (false, false);
         }

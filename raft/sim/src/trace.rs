@@ -3,7 +3,7 @@
 use std::fmt;
 use std::io::Write;
 
-use crate::below::{MS, now};
+use crate::libc_overrides::{MS, now};
 
 #[derive(Debug, Default)]
 pub(crate) struct Trace {

@@ -33,12 +33,12 @@ const SILENCE: Duration = Duration::from_secs(3);
 )]
 pub struct Superseded {
     dir: PathBuf,
-    pub found: Found,
+    pub found: NewerMember,
 }
 
 /// A member of the later generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Found {
+pub struct NewerMember {
     pub generation: Generation,
     pub name: String,
     pub addr: String,
@@ -79,7 +79,7 @@ impl Superseded {
 
     fn by(data_dir: &Path, own: Generation, survey: &Survey, addr: &str) -> Option<Self> {
         let generation = survey.generation;
-        let found = || Found { generation, name: survey.name.clone(), addr: addr.to_owned() };
+        let found = || NewerMember { generation, name: survey.name.clone(), addr: addr.to_owned() };
         (generation.number > own.number).then(|| Self { dir: data_dir.to_owned(), found: found() })
     }
 }

@@ -55,7 +55,7 @@ pub struct Member {
 
 /// What this node has, and each other node that it knows, where that answers.
 #[derive(Clone, Debug)]
-pub struct Findings {
+pub struct SurveyResults {
     pub own: Survey,
     pub others: Vec<(Member, Option<Survey>)>,
 }
@@ -113,7 +113,7 @@ impl Survey {
 ///
 /// # Errors
 /// If the node's data cannot be read.
-pub fn survey<'a>(data_dir: &'a Path, addr: &'a str) -> BoxFuture<'a, Result<Option<Findings>, Error>> {
+pub fn survey<'a>(data_dir: &'a Path, addr: &'a str) -> BoxFuture<'a, Result<Option<SurveyResults>, Error>> {
     Box::pin(async move {
         let identity = Identity::load(data_dir)?;
         let trust = Credentials::open(data_dir)?.trust(&identity, addr)?;
@@ -125,7 +125,7 @@ pub fn survey<'a>(data_dir: &'a Path, addr: &'a str) -> BoxFuture<'a, Result<Opt
             (member.clone(), ask(&trust, &identity, member.node, &member.addr, WAIT).await)
         });
         let others = join_all(others).await;
-        Ok(Some(Findings { own, others }))
+        Ok(Some(SurveyResults { own, others }))
     })
 }
 

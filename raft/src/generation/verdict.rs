@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use holm_model::NodeId;
 
-use super::survey::{Findings, Member, Survey};
+use super::survey::{Member, Survey, SurveyResults};
 use crate::identity::Generation;
 
 /// What follows from what the reachable nodes have.
@@ -23,7 +23,7 @@ pub enum Verdict {
     Lost { missing: Vec<Member>, is_complete: bool },
 }
 
-impl Findings {
+impl SurveyResults {
     /// Judges what was found.
     pub fn verdict(&self) -> Verdict {
         let own = &self.own;
@@ -79,7 +79,7 @@ mod tests {
     }
 
     /// Node 1 of a cluster with `voters`, its log up to `index`; of the others only `answers` answer, with these indexes.
-    fn found(voters: &[u64], index: u64, answers: &[(u64, u64)]) -> Findings {
+    fn found(voters: &[u64], index: u64, answers: &[(u64, u64)]) -> SurveyResults {
         let survey = |node, index| Survey {
             generation: generation(1, 1),
             node: NodeId(node),
@@ -92,7 +92,7 @@ mod tests {
             let answer = answers.iter().find(|(answering, _)| answering == node);
             (member(*node), answer.map(|(_, index)| survey(*node, *index)))
         });
-        Findings { own: survey(1, index), others: others.collect() }
+        SurveyResults { own: survey(1, index), others: others.collect() }
     }
 
     fn lost(missing: &[u64], is_complete: bool) -> Verdict {
@@ -130,7 +130,7 @@ mod tests {
         let others = of_first.others.iter().filter(|(member, _)| member.node != NodeId(4)).cloned();
         let own = of_first.others.iter().find_map(|(_, survey)| survey.clone()).expect("node 4 answers");
         let first = (member(1), Some(of_first.own.clone()));
-        let of_fourth = Findings { own, others: others.chain([first]).collect() };
+        let of_fourth = SurveyResults { own, others: others.chain([first]).collect() };
         assert_eq!(of_fourth.verdict(), Verdict::Behind(member(1)));
     }
 

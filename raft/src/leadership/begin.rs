@@ -11,7 +11,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
 use crate::core::Core;
-use crate::peers::rpc::Proposed;
+use crate::peers::rpc::ProposalResult;
 
 /// Longest wait for one attempt.
 const TRY: Duration = Duration::from_secs(5);
@@ -80,7 +80,7 @@ async fn commit(core: &Core, command: Option<Command>) -> bool {
         return matches!(tokio::time::timeout_at(deadline, core.raft.write_blank()).await, Ok(Ok(_)));
     };
     match core.commit(proposal(core, command), deadline).await {
-        Proposed::Committed { .. } => true,
+        ProposalResult::Committed { .. } => true,
         outcome => {
             tracing::debug!(?outcome, "leadership is not begun yet");
             false

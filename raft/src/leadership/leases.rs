@@ -19,9 +19,9 @@ use crate::core::{Core, deadline_after};
 use crate::handle::Handle;
 use crate::log_clock::boot_ms;
 use crate::peers::Lane;
-use crate::peers::rpc::{Answer, Refused};
+use crate::peers::rpc::{CallRefusal, CallResult};
 use crate::published::{Committed, ProposeError};
-pub use heartbeat::{Grant, Heartbeat, HeartbeatAnswer};
+pub use heartbeat::{Grant, Heartbeat, HeartbeatReply};
 use ledger::Refusal;
 
 /// How often the ledger is updated.
@@ -32,7 +32,7 @@ const ROUND: Duration = Duration::from_millis(1_500);
 /// Why a heartbeat got no reply: there is no leader, or it, or a quorum, could not be reached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no lease: {0}")]
-pub struct NoAnswer(pub String);
+pub struct HeartbeatError(pub String);
 
 /// Facts about leases for the leader's controllers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,20 +65,20 @@ pub(crate) async fn run(core: Arc<Core>) {
 
 impl Core {
     /// Answers a heartbeat of `node`, as the leader.
-    pub(crate) async fn grant(&self, node: NodeId, beat: Heartbeat) -> Answer<HeartbeatAnswer> {
+    pub(crate) async fn grant(&self, node: NodeId, beat: Heartbeat) -> CallResult<HeartbeatReply> {
         if !self.is_leading() {
-            return Err(Refused::Failed("this node is not the leader".to_owned()));
+            return Err(CallRefusal::Failed("this node is not the leader".to_owned()));
         }
         if let Err(refusal) = self.note_heartbeat(node, beat) {
-            return Ok(HeartbeatAnswer::Refused(refusal.to_string()));
+            return Ok(HeartbeatReply::Refused(refusal.to_string()));
         }
         // The round begins after the heartbeat arrived, so any later leader is elected after the heartbeat (rule 6).
         let read_index = match self.lease_round().await {
             Ok(read_index) => read_index,
-            Err(why) => return Err(Refused::Failed(why)),
+            Err(why) => return Err(CallRefusal::Failed(why)),
         };
         if self.wait_applied(read_index, deadline_after(ROUND)).await.is_none() {
-            return Err(Refused::Failed("the leader's replica lags".to_owned()));
+            return Err(CallRefusal::Failed("the leader's replica lags".to_owned()));
         }
         crate::planted::before_grant(self.identity.cluster);
         let mut ledger = self.leases.ledger.lock();
@@ -88,14 +88,14 @@ impl Core {
         let state = &published.state;
         let now = boot_ms();
         if !self.leads_in(state) {
-            return Err(Refused::Failed("this node is no longer the leader".to_owned()));
+            return Err(CallRefusal::Failed("this node is no longer the leader".to_owned()));
         }
         ledger.follow(state, now);
         if let Err(refusal) = ledger.may_grant(state, node).and_then(|()| same_host(state, node, beat)) {
-            return Ok(HeartbeatAnswer::Refused(refusal.to_string()));
+            return Ok(HeartbeatReply::Refused(refusal.to_string()));
         }
         let granted = ledger.grant(state, node, now);
-        Ok(HeartbeatAnswer::Granted(Grant { ttl_ms: granted.ttl_ms, read_index }))
+        Ok(HeartbeatReply::Granted(Grant { ttl_ms: granted.ttl_ms, read_index }))
     }
 
     fn note_heartbeat(&self, node: NodeId, beat: Heartbeat) -> Result<(), Refusal> {
@@ -139,16 +139,20 @@ impl Handle {
     /// Asks the leader, whichever node it is, for this node's lease. The lease counts from before this call.
     ///
     /// # Errors
-    /// [`NoAnswer`]; the current lease runs on to its end.
-    pub async fn heartbeat(&self, beat: Heartbeat, timeout: Duration) -> Result<HeartbeatAnswer, NoAnswer> {
+    /// [`HeartbeatError`]; the current lease runs on to its end.
+    pub async fn heartbeat(
+        &self,
+        beat: Heartbeat,
+        timeout: Duration,
+    ) -> Result<HeartbeatReply, HeartbeatError> {
         let deadline = deadline_after(timeout);
         let core = self.core();
-        let leader = core.find_leader(deadline).await.map_err(NoAnswer)?;
+        let leader = core.find_leader(deadline).await.map_err(HeartbeatError)?;
         if leader == core.node() {
             let answer = tokio::time::timeout_at(deadline, core.grant(leader, beat)).await;
             return match answer {
-                Ok(answer) => answer.map_err(|refused| NoAnswer(refused.to_string())),
-                Err(_) => Err(NoAnswer("no quorum answered in time".to_owned())),
+                Ok(answer) => answer.map_err(|refused| HeartbeatError(refused.to_string())),
+                Err(_) => Err(HeartbeatError("no quorum answered in time".to_owned())),
             };
         }
         let left = deadline.saturating_duration_since(Instant::now());
@@ -156,8 +160,8 @@ impl Handle {
             client.heartbeat(context, caller, beat).await
         });
         match core.while_leader(leader, answer).await {
-            Some(answer) => answer.map_err(|error| NoAnswer(error.to_string())),
-            None => Err(NoAnswer("the leader is changing".to_owned())),
+            Some(answer) => answer.map_err(|error| HeartbeatError(error.to_string())),
+            None => Err(HeartbeatError("the leader is changing".to_owned())),
         }
     }
 

@@ -17,7 +17,7 @@ pub struct Load {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Measured {
+struct LoadSample {
     thousandths: u32,
     /// Time of the measurement on this host's clock since its boot.
     at_ms: u64,
@@ -25,11 +25,11 @@ struct Measured {
 
 /// The loads that this node knows.
 #[derive(Debug, Default)]
-pub(crate) struct Loads(Mutex<BTreeMap<NodeId, Measured>>);
+pub(crate) struct Loads(Mutex<BTreeMap<NodeId, LoadSample>>);
 
 impl Loads {
     pub(crate) fn report(&self, node: NodeId, thousandths: u32, now_ms: u64) {
-        self.0.lock().insert(node, Measured { thousandths, at_ms: now_ms });
+        self.0.lock().insert(node, LoadSample { thousandths, at_ms: now_ms });
     }
 
     /// Adds loads that another node reported, if they are younger.
@@ -38,7 +38,7 @@ impl Loads {
         for (node, Load { thousandths, age_ms }) in heard {
             let at_ms = now_ms.saturating_sub(age_ms);
             if known.get(&node).is_none_or(|known| known.at_ms < at_ms) {
-                known.insert(node, Measured { thousandths, at_ms });
+                known.insert(node, LoadSample { thousandths, at_ms });
             }
         }
     }
@@ -48,7 +48,7 @@ impl Loads {
         let mut known = self.0.lock();
         known.retain(|node, _| state.nodes.contains_key(node));
         let load =
-            |of: &Measured| Load { thousandths: of.thousandths, age_ms: now_ms.saturating_sub(of.at_ms) };
+            |of: &LoadSample| Load { thousandths: of.thousandths, age_ms: now_ms.saturating_sub(of.at_ms) };
         known.iter().map(|(node, of)| (*node, load(of))).collect()
     }
 }

@@ -11,7 +11,9 @@ use holm_model::version::CLUSTER_VERSION;
 use holm_model::{Actor, ClusterId, Command, IdempotencyKey, Kind, Outcome, Proposal, Reason, Reply, State};
 
 use crate::core::Core;
-use crate::peers::rpc::{Admitted, InvitedRequest, JoinRefused, JoinRequest, Joined, Welcome, Wishes};
+use crate::peers::rpc::{
+    InvitedRequest, JoinAccepted, JoinOptions, JoinRefused, JoinRequest, JoinedCluster, TokenJoinAccepted,
+};
 use crate::published::{ProposeError, Published};
 
 /// Longest wait of a joining node for its place.
@@ -23,13 +25,13 @@ impl Core {
         self: &Arc<Self>,
         request: JoinRequest,
         known: u32,
-        wishes: Wishes,
-    ) -> Result<Admitted, JoinRefused> {
+        wishes: JoinOptions,
+    ) -> Result<JoinAccepted, JoinRefused> {
         if known < CLUSTER_VERSION {
             check_version(&self.current().await?.state, known)?;
         }
         let add = added(&request);
-        if wishes == Wishes::default() {
+        if wishes == JoinOptions::default() {
             return self.admit(&request, "", Command::AddNode(add)).await;
         }
         let replaces = if wishes.replaces {
@@ -54,8 +56,8 @@ impl Core {
         self: &Arc<Self>,
         invited: InvitedRequest,
         key: Digest,
-        wishes: Wishes,
-    ) -> Result<Welcome, JoinRefused> {
+        wishes: JoinOptions,
+    ) -> Result<TokenJoinAccepted, JoinRefused> {
         let InvitedRequest { request, version, token, secret } = invited;
         let secret = Digest::of(secret.as_bytes());
         let current = self.current().await?;
@@ -70,8 +72,8 @@ impl Core {
                     if node.witness { "with" } else { "without" }
                 )));
             }
-            let joined = Joined { cluster: self.identity.cluster, node: node.id };
-            return Ok(self.welcome(Admitted { joined, version: current.state.version() }));
+            let joined = JoinedCluster { cluster: self.identity.cluster, node: node.id };
+            return Ok(self.welcome(JoinAccepted { joined, version: current.state.version() }));
         }
         // A stranger without a valid secret must not fill the log with entries that apply refuses.
         if current.state.access.join_tokens.get(&token).is_none_or(|known| known.secret != secret) {
@@ -88,11 +90,11 @@ impl Core {
         Ok(self.welcome(self.admit(&request, &key.to_string(), command).await?))
     }
 
-    fn welcome(&self, admitted: Admitted) -> Welcome {
+    fn welcome(&self, admitted: JoinAccepted) -> TokenJoinAccepted {
         self.follow_members();
         let members = self.trust.members();
         let members = rmp_serde::to_vec_named(&*members).expect("plain data always encodes into memory");
-        Welcome { admitted, members: members.into() }
+        TokenJoinAccepted { admitted, members: members.into() }
     }
 
     /// The state as of now: this node may lag.
@@ -106,7 +108,7 @@ impl Core {
         request: &JoinRequest,
         shown: &str,
         command: Command,
-    ) -> Result<Admitted, JoinRefused> {
+    ) -> Result<JoinAccepted, JoinRefused> {
         let asked = format!("{}\n{}\n{}{shown}", request.name, request.peer_addr, request.api_addr);
         let proposal = Proposal {
             key: Some(IdempotencyKey {
@@ -122,7 +124,7 @@ impl Core {
             .await
             .map_err(|error: ProposeError| JoinRefused::Unavailable(error.to_string()))?;
         let joined = joined(self.identity.cluster, committed.reply)?;
-        Ok(Admitted { joined, version: self.state().state.version() })
+        Ok(JoinAccepted { joined, version: self.state().state.version() })
     }
 }
 
@@ -142,10 +144,10 @@ fn added(request: &JoinRequest) -> AddNode {
     AddNode { name, peer_addr, api_addr }
 }
 
-fn joined(cluster: ClusterId, reply: Reply) -> Result<Joined, JoinRefused> {
+fn joined(cluster: ClusterId, reply: Reply) -> Result<JoinedCluster, JoinRefused> {
     match reply {
         Reply::Done(done) => match done.outcome {
-            Outcome::Node(node) => Ok(Joined { cluster, node }),
+            Outcome::Node(node) => Ok(JoinedCluster { cluster, node }),
             other => Err(JoinRefused::Unavailable(format!("the cluster answered {other:?}"))),
         },
         Reply::Duplicate(original) => joined(cluster, *original),

@@ -7,7 +7,7 @@ use crate::data_dir::Error;
 use crate::generation::{plan, superseded};
 use crate::host::{files, reserve};
 use crate::identity::{self, FILE};
-use crate::membership::{credentials, join, other_host, told_addresses};
+use crate::membership::{address_overrides, credentials, join, other_host};
 use crate::{snapshot, store};
 
 /// Files of a node beside its log and its snapshot.
@@ -19,7 +19,7 @@ const FILES: [&str; 10] = [
     other_host::FILE,
     superseded::FILE,
     plan::FILE,
-    told_addresses::FILE,
+    address_overrides::FILE,
     store::PROBE_FILE,
     reserve::FILE,
 ];

@@ -16,10 +16,10 @@ use crate::generation::plan;
 use crate::host::{durable, files};
 use crate::identity::{Error as IdentityError, Generation, Identity};
 use crate::log_clock::wall;
-pub use crate::membership::ask::Error;
-use crate::membership::ask::{Way, ask};
 use crate::membership::credentials::Credentials;
-use crate::peers::rpc::{Admitted, JoinRequest, Wishes};
+pub use crate::membership::join_request::Error;
+use crate::membership::join_request::{JoinMethod, ask};
+use crate::peers::rpc::{JoinAccepted, JoinOptions, JoinRequest};
 use crate::planted;
 use crate::{snapshot, store};
 
@@ -108,7 +108,7 @@ pub async fn join_cluster(
     timeout: Duration,
 ) -> Result<Identity, Error> {
     let node = NewNode { data_dir, name: node_name, peer_addr, api_addr };
-    join_wishing(node, &Members::Seeds(seeds), Wishes::default(), timeout).await
+    join_wishing(node, &Members::Seeds(seeds), JoinOptions::default(), timeout).await
 }
 
 /// Joins a closed cluster by a join token, over TLS: the token's fingerprint tells members from others.
@@ -120,7 +120,7 @@ pub async fn join_by_token(
     invitation: &Invitation,
     timeout: Duration,
 ) -> Result<Identity, Error> {
-    join_wishing(node, &Members::Invitation(invitation), Wishes::default(), timeout).await
+    join_wishing(node, &Members::Invitation(invitation), JoinOptions::default(), timeout).await
 }
 
 /// The members that a node asks to admit it.
@@ -139,7 +139,7 @@ pub enum Members<'a> {
 pub fn join_wishing<'a>(
     node: NewNode<'a>,
     members: &'a Members<'a>,
-    wishes: Wishes,
+    wishes: JoinOptions,
     timeout: Duration,
 ) -> BoxFuture<'a, Result<Identity, Error>> {
     Box::pin(async move {
@@ -155,7 +155,7 @@ pub fn join_wishing<'a>(
         let invitation = match members {
             Members::Seeds(seeds) => {
                 let request = unfinished.map_or_else(|| node.new_request(), Ok)?;
-                let asked = ask(seeds, &Way::Open, &request, wishes, timeout).await;
+                let asked = ask(seeds, &JoinMethod::Open, &request, wishes, timeout).await;
                 return node.join(asked.map(|(admitted, _, generation)| (admitted, generation)));
             }
             Members::Invitation(invitation) => invitation,
@@ -166,7 +166,7 @@ pub fn join_wishing<'a>(
         };
         credentials.save_key()?;
         let key = credentials.key().expect("only simulated nodes have no key, and they join without tokens");
-        let way = Way::Token { invitation, key };
+        let way = JoinMethod::Token { invitation, key };
         let asked = ask(&invitation.addresses, &way, &request, wishes, timeout).await;
         if let Ok((_, Some(members), _)) = &asked {
             credentials.save_members(members)?;
@@ -195,8 +195,8 @@ impl NewNode<'_> {
     }
 
     /// Becomes the node that was admitted, if it was.
-    fn join(&self, asked: Result<(Admitted, Option<Generation>), Error>) -> Result<Identity, Error> {
-        let (Admitted { joined, version }, generation) = match asked {
+    fn join(&self, asked: Result<(JoinAccepted, Option<Generation>), Error>) -> Result<Identity, Error> {
+        let (JoinAccepted { joined, version }, generation) = match asked {
             Err(error @ Error::Rejected(_)) => {
                 // The cluster keeps its reply to this request, so another attempt must be a new request.
                 self.forget_request();

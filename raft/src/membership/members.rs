@@ -12,9 +12,9 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::core::Core;
+use crate::membership::address_overrides::AddressOverrides;
 use crate::membership::contacts::Contacts;
 use crate::membership::next_step::{Step, next_step};
-use crate::membership::told_addresses::ToldAddresses;
 use crate::peers::Lane;
 use crate::planted;
 use crate::published::Published;
@@ -99,7 +99,7 @@ pub(crate) async fn follow(core: Arc<Core>) {
     let mut published = core.published.clone();
     let (mut required, mut next_try) = (1, Instant::now());
     let mut nodes = holm_model::State::default().nodes;
-    let mut told = ToldAddresses::open(&core.data_dir);
+    let mut told = AddressOverrides::open(&core.data_dir);
     loop {
         planted::in_a_task();
         let version = core.state().state.version();

@@ -8,7 +8,7 @@ use holm_model::{NodeId, State};
 use openraft::ChangeMembers;
 
 use crate::membership::contacts::{Contacts, LATELY_MS};
-use crate::membership::voters::{Candidate, Standing, choose};
+use crate::membership::voters::{Candidate, Reachability, choose};
 use crate::published::RaftStatus;
 use crate::types::{Metrics, Node, is_settled, node_id};
 
@@ -59,11 +59,11 @@ pub(crate) fn next_step(
             votes,
             is_removed: record.is_none(),
             standing: match () {
-                () if node == this => Standing::Steady,
-                () if contacts.is_silent(node) => Standing::Silent,
-                () if !answers(node, status) || !votes && !is_close(*id, metrics) => Standing::Away,
-                () if contacts.is_steady(node) => Standing::Steady,
-                () => Standing::Ready,
+                () if node == this => Reachability::Steady,
+                () if contacts.is_silent(node) => Reachability::Silent,
+                () if !answers(node, status) || !votes && !is_close(*id, metrics) => Reachability::Away,
+                () if contacts.is_steady(node) => Reachability::Steady,
+                () => Reachability::Ready,
             },
         }
     };

@@ -24,8 +24,8 @@ use crate::host::fatal::stop_process;
 use crate::host::{durable, files};
 use crate::identity::Identity;
 use crate::log_clock::boot_ms;
-use crate::peers::hosts::{Hosts, RecordedHost};
-use crate::peers::rpc::{Answer, Caller};
+use crate::peers::hosts::{HostsReply, RecordedHost};
+use crate::peers::rpc::{CallResult, Caller};
 use crate::peers::{connect, context, within};
 use crate::state_machine::Raft;
 use crate::types::node_id;
@@ -48,7 +48,7 @@ const ROUND: Duration = Duration::from_millis(800);
 
 /// Result of a search for another host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Finding {
+pub(crate) enum SearchResult {
     /// No other host was alive as this node at this revision.
     Alone(Revision),
     /// Another host is alive as this node, at this address.
@@ -88,12 +88,12 @@ impl Search {
 
     /// Asks until there is a finding, or `longest` has passed. `addrs`: possible addresses of each member, including
     /// this node.
-    async fn run(&mut self, addrs: &BTreeSet<(NodeId, String)>, longest: Duration) -> Finding {
+    async fn run(&mut self, addrs: &BTreeSet<(NodeId, String)>, longest: Duration) -> SearchResult {
         let deadline = Instant::now() + longest;
         loop {
             match self.ask_all(addrs).await {
-                Err(addr) => return Finding::Another(addr),
-                Ok(None) => return Finding::Unknown,
+                Err(addr) => return SearchResult::Another(addr),
+                Ok(None) => return SearchResult::Unknown,
                 Ok(Some(host)) => {
                     if let Some(finding) = self.judge(&host, Instant::now()) {
                         return finding;
@@ -101,24 +101,24 @@ impl Search {
                 }
             }
             if Instant::now() >= deadline {
-                return Finding::Unknown;
+                return SearchResult::Unknown;
             }
             sleep(PAUSE).await;
         }
     }
 
     /// The finding that follows from the leader's reply; none while the other host may just have gone down.
-    fn judge(&mut self, host: &RecordedHost, now: Instant) -> Option<Finding> {
+    fn judge(&mut self, host: &RecordedHost, now: Instant) -> Option<SearchResult> {
         if host.boot_id.is_none_or(|boot| boot == self.boot) {
-            return Some(Finding::Alone(host.revision));
+            return Some(SearchResult::Alone(host.revision));
         }
         let first_answer = *self.first_answer.get_or_insert(now);
         let heard = host.heard_ms.map(Duration::from_millis);
         if heard.is_some_and(|heard| heard + AFTER <= now - first_answer) {
-            return Some(Finding::Another(host.peer_addr.clone()));
+            return Some(SearchResult::Another(host.peer_addr.clone()));
         }
         let silent = heard.unwrap_or(Duration::from_millis(host.listened_ms));
-        (silent >= SILENCE).then_some(Finding::Alone(host.revision))
+        (silent >= SILENCE).then_some(SearchResult::Alone(host.revision))
     }
 
     /// The leader's reply, if there is a leader.
@@ -149,7 +149,7 @@ impl Search {
         Ok(recorded)
     }
 
-    async fn ask(&self, node: NodeId, addr: &str) -> Option<Hosts> {
+    async fn ask(&self, node: NodeId, addr: &str) -> Option<HostsReply> {
         let client = connect(&self.trust, node, addr, WAIT).await.ok()?;
         let caller = Caller::new(self.cluster, self.node, node);
         match within(WAIT, client.hosts(context(WAIT), caller)).await {
@@ -160,7 +160,7 @@ impl Search {
             Err(_) if node == self.node && !self.is_serving => {
                 let client = connect(&self.trust, node, addr, WAIT).await.ok()?;
                 let standing = within(WAIT, client.standing(context(WAIT), caller)).await.ok()?;
-                standing.ok().map(|_| Hosts { answering: Incarnation::default(), recorded: None })
+                standing.ok().map(|_| HostsReply { answering: Incarnation::default(), recorded: None })
             }
             Err(_) => {
                 self.silent.lock().insert(node);
@@ -189,7 +189,7 @@ pub(crate) async fn search_before_start(
     raft: &Raft,
     state: &State,
     advertise: &str,
-) -> Finding {
+) -> SearchResult {
     let mut addrs = addresses(raft, state).await;
     addrs.insert((search.node, advertise.to_owned()));
     let recorded = state.nodes.get(&search.node).and_then(|node| node.report.as_ref());
@@ -202,8 +202,8 @@ pub(crate) async fn search_before_start(
 
 impl Core {
     /// Describes the host that is `node`, as far as this member knows.
-    pub(crate) async fn hosts(&self, node: NodeId) -> Answer<Hosts> {
-        Ok(Hosts { answering: self.incarnation, recorded: self.recorded_host(node).await })
+    pub(crate) async fn hosts(&self, node: NodeId) -> CallResult<HostsReply> {
+        Ok(HostsReply { answering: self.incarnation, recorded: self.recorded_host(node).await })
     }
 
     /// The recorded host of `node`. Only a leader that a quorum still follows is sure to have heard it.
@@ -245,11 +245,13 @@ impl Core {
         }
         let mut search = Search::new(&self.identity, self.incarnation, boot, true, Arc::clone(&self.trust));
         match search.run(&addrs, SEARCH).await {
-            Finding::Alone(revision) => Some(revision),
+            SearchResult::Alone(revision) => Some(revision),
             // A leader of an earlier version cannot detect copies.
-            Finding::Unknown => search.silent.lock().contains(&leader).then(|| self.state().state.revision),
-            Finding::Another(addr) => {
-                let copy = Copy::new(&self.data_dir, &self.identity.name, addr);
+            SearchResult::Unknown => {
+                search.silent.lock().contains(&leader).then(|| self.state().state.revision)
+            }
+            SearchResult::Another(addr) => {
+                let copy = DuplicateDataDir::new(&self.data_dir, &self.identity.name, addr);
                 if let Err(error) = copy.remember() {
                     tracing::error!(%error, "cannot write down that this data directory is a copy");
                 }
@@ -269,13 +271,13 @@ impl Core {
      give this one its own /etc/machine-id first. To have it take the other one's place, switch that one off for good and start \
      this one once with `holmd run --moved`", dir.display(), dir.display()
 )]
-pub struct Copy {
+pub struct DuplicateDataDir {
     dir: PathBuf,
     name: String,
     addr: String,
 }
 
-impl Copy {
+impl DuplicateDataDir {
     pub(crate) fn new(data_dir: &Path, name: &str, addr: String) -> Self {
         Self { dir: data_dir.to_owned(), name: name.to_owned(), addr }
     }
@@ -333,12 +335,12 @@ mod tests {
 
     #[test]
     fn a_host_is_alive_while_its_heartbeats_continue() {
-        let (alone, begun) = (Some(Finding::Alone(Revision(7))), Instant::now());
+        let (alone, begun) = (Some(SearchResult::Alone(Revision(7))), Instant::now());
         // After so many milliseconds, the leader's answer, and what follows from it.
-        type Answers = Vec<(u64, RecordedHost, Option<Finding>)>;
+        type HostReplies = Vec<(u64, RecordedHost, Option<SearchResult>)>;
         let other = |heard_ms, listened_ms| recorded(Some(boot(2)), heard_ms, listened_ms);
-        let another = Some(Finding::Another("10.0.0.2:7461".to_owned()));
-        let table: [(&str, Answers); 6] = [
+        let another = Some(SearchResult::Another("10.0.0.2:7461".to_owned()));
+        let table: [(&str, HostReplies); 6] = [
             ("no host has reported yet", vec![(0, recorded(None, None, 0), alone.clone())]),
             ("this host is recorded", vec![(0, recorded(Some(boot(1)), Some(10), 900), alone.clone())]),
             ("the other one is long silent", vec![(0, other(Some(40_000), 90_000), alone.clone())]),
@@ -379,12 +381,12 @@ mod tests {
     #[test]
     fn a_copy_stays_refused_until_the_operator_declares_it_moved() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(Copy::remembered(dir.path(), "b").unwrap(), None);
-        let copy = Copy::new(dir.path(), "b", "10.0.0.2:7461".to_owned());
+        assert_eq!(DuplicateDataDir::remembered(dir.path(), "b").unwrap(), None);
+        let copy = DuplicateDataDir::new(dir.path(), "b", "10.0.0.2:7461".to_owned());
         copy.remember().unwrap();
-        assert_eq!(Copy::remembered(dir.path(), "b").unwrap(), Some(copy));
-        Copy::forget(dir.path()).unwrap();
-        Copy::forget(dir.path()).unwrap();
-        assert_eq!(Copy::remembered(dir.path(), "b").unwrap(), None);
+        assert_eq!(DuplicateDataDir::remembered(dir.path(), "b").unwrap(), Some(copy));
+        DuplicateDataDir::forget(dir.path()).unwrap();
+        DuplicateDataDir::forget(dir.path()).unwrap();
+        assert_eq!(DuplicateDataDir::remembered(dir.path(), "b").unwrap(), None);
     }
 }

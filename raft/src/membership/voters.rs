@@ -14,12 +14,12 @@ pub(super) struct Candidate<'a> {
     pub(super) votes: bool,
     /// Whether the node was removed from the cluster.
     pub(super) is_removed: bool,
-    pub(super) standing: Standing,
+    pub(super) standing: Reachability,
 }
 
 /// How a member stands with the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Standing {
+pub(super) enum Reachability {
     /// It answers, and its log is complete but for the latest entries.
     Ready,
     /// It answers, as the leader itself does, for so long that a change for the sake of zones lasts.
@@ -32,7 +32,7 @@ pub(super) enum Standing {
 
 impl Candidate<'_> {
     pub(super) fn is_ready(&self) -> bool {
-        matches!(self.standing, Standing::Ready | Standing::Steady)
+        matches!(self.standing, Reachability::Ready | Reachability::Steady)
     }
 }
 
@@ -46,11 +46,11 @@ pub(super) fn choose(this: u64, candidates: &[Candidate<'_>]) -> BTreeSet<u64> {
     };
     let members = || candidates.iter().filter(|one| !one.is_removed);
     let mut chosen: Vec<&Candidate<'_>> =
-        members().filter(|one| one.votes && one.standing != Standing::Silent).collect();
+        members().filter(|one| one.votes && one.standing != Reachability::Silent).collect();
     let silent: Vec<&Candidate<'_>> =
-        members().filter(|one| one.votes && one.standing == Standing::Silent).collect();
+        members().filter(|one| one.votes && one.standing == Reachability::Silent).collect();
     let mut learners: Vec<&Candidate<'_>> = members().filter(|one| !one.votes && one.is_ready()).collect();
-    let able = members().filter(|one| one.standing != Standing::Silent).count();
+    let able = members().filter(|one| one.standing != Reachability::Silent).count();
     let wanted = match able {
         0..=2 => able,
         3 | 4 => 3,
@@ -64,7 +64,7 @@ pub(super) fn choose(this: u64, candidates: &[Candidate<'_>]) -> BTreeSet<u64> {
     while chosen.len() > wanted {
         let leaving = chosen.iter().enumerate().filter(|(_, one)| one.id != this);
         let leaving = leaving.max_by_key(|(_, one)| {
-            (one.standing == Standing::Away, one.is_witness, crowd(&chosen, one.zone), one.id)
+            (one.standing == Reachability::Away, one.is_witness, crowd(&chosen, one.zone), one.id)
         });
         let Some((at, _)) = leaving else { break };
         chosen.remove(at);
@@ -91,7 +91,7 @@ fn spread<'a, 'b>(this: u64, chosen: &mut [&'a Candidate<'b>], learners: &[&'a C
     if !chosen.iter().all(|one| one.is_ready()) {
         return;
     }
-    let steady = learners.iter().filter(|one| one.standing == Standing::Steady && !one.is_witness);
+    let steady = learners.iter().filter(|one| one.standing == Reachability::Steady && !one.is_witness);
     let Some(next) = steady.min_by_key(|one| (crowd(chosen, one.zone), one.id)) else { return };
     let leaving = chosen.iter().enumerate().filter(|(_, one)| one.id != this);
     let Some((at, leaving)) = leaving.max_by_key(|(_, one)| (crowd(chosen, one.zone), one.id)) else {
@@ -125,10 +125,10 @@ mod tests {
                     votes: !word.starts_with(['L', 'w']),
                     is_removed: word.starts_with('R'),
                     standing: match word.chars().last() {
-                        Some('?') => Standing::Away,
-                        Some('x') => Standing::Silent,
-                        Some('*') => Standing::Steady,
-                        _ => Standing::Ready,
+                        Some('?') => Reachability::Away,
+                        Some('x') => Reachability::Silent,
+                        Some('*') => Reachability::Steady,
+                        _ => Reachability::Ready,
                     },
                 }
             })

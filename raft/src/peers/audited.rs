@@ -23,15 +23,15 @@ pub struct AuditedCall {
 
 /// Reports audited calls to all readers, and drops them while there is none.
 #[derive(Clone, Debug)]
-pub(crate) struct Audited(broadcast::Sender<AuditedCall>);
+pub(crate) struct AuditSender(broadcast::Sender<AuditedCall>);
 
-impl Default for Audited {
+impl Default for AuditSender {
     fn default() -> Self {
         Self(broadcast::Sender::new(WAITING))
     }
 }
 
-impl Audited {
+impl AuditSender {
     pub(crate) fn report(&self, call: AuditedCall) {
         let _ = self.0.send(call);
     }

@@ -33,11 +33,11 @@ impl RequestName for Call {
     }
 }
 
-type Answer = Response<PeerResponse>;
+type RpcResponse = Response<PeerResponse>;
 
 /// A connection from a peer, as the server uses it.
 pub(crate) type Transport<S> =
-    tokio_serde::Framed<Framed<S, LengthDelimitedCodec>, ClientMessage<Call>, Answer, Codec>;
+    tokio_serde::Framed<Framed<S, LengthDelimitedCodec>, ClientMessage<Call>, RpcResponse, Codec>;
 
 /// Frames and decodes the messages on `stream`.
 pub(crate) fn transport<S: AsyncRead + AsyncWrite>(stream: S) -> Transport<S> {
@@ -62,10 +62,10 @@ impl Deserializer<ClientMessage<Call>> for Codec {
     }
 }
 
-impl Serializer<Answer> for Codec {
+impl Serializer<RpcResponse> for Codec {
     type Error = io::Error;
 
-    fn serialize(self: Pin<&mut Self>, answer: &Answer) -> io::Result<Bytes> {
+    fn serialize(self: Pin<&mut Self>, answer: &RpcResponse) -> io::Result<Bytes> {
         let bytes =
             rmp_serde::to_vec(answer).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error));
         Ok(bytes?.into())
@@ -87,9 +87,9 @@ fn with<T>(message: ClientMessage<T>, call: impl FnOnce(T) -> Call) -> io::Resul
 
 /// Passes known calls to the service `S`, and answers others with an error.
 #[derive(Clone)]
-pub(crate) struct Known<S>(pub(crate) S);
+pub(crate) struct KnownCallFilter<S>(pub(crate) S);
 
-impl<S: Serve<Req = PeerRequest, Resp = PeerResponse>> Serve for Known<S> {
+impl<S: Serve<Req = PeerRequest, Resp = PeerResponse>> Serve for KnownCallFilter<S> {
     type Req = Call;
     type Resp = PeerResponse;
 
@@ -113,22 +113,22 @@ mod tests {
     use tokio_serde::formats::MessagePack;
 
     use super::*;
-    use crate::peers::rpc::{Caller, Standing};
+    use crate::peers::rpc::{Caller, LeaderInfo};
 
     /// The peer service, as a later version may extend it.
     #[derive(Debug, Serialize, Deserialize)]
-    enum Later {
+    enum FutureRequest {
         Standing { caller: Caller },
         Ponder { caller: Caller, about: Vec<String> },
     }
 
-    impl RequestName for Later {
+    impl RequestName for FutureRequest {
         fn name(&self) -> &str {
             "later"
         }
     }
 
-    fn later(stream: DuplexStream) -> client::Channel<Later, PeerResponse> {
+    fn later(stream: DuplexStream) -> client::Channel<FutureRequest, PeerResponse> {
         let framed = LengthDelimitedCodec::builder().new_framed(stream);
         let transport = tarpc::serde_transport::new(framed, MessagePack::default());
         client::new(client::Config::default(), transport).spawn()
@@ -138,18 +138,18 @@ mod tests {
     async fn an_unknown_call_gets_an_error_and_the_connection_goes_on() {
         let (here, there) = tokio::io::duplex(1 << 16);
         let standing = serve(|_, _: PeerRequest| async {
-            Ok(PeerResponse::Standing(Ok(Standing { leader: Some(NodeId(3)), leader_addr: None })))
+            Ok(PeerResponse::Standing(Ok(LeaderInfo { leader: Some(NodeId(3)), leader_addr: None })))
         });
-        let channel = BaseChannel::with_defaults(transport(there)).execute(Known(standing));
+        let channel = BaseChannel::with_defaults(transport(there)).execute(KnownCallFilter(standing));
         tokio::spawn(channel.for_each(|request| async { drop(tokio::spawn(request)) }));
         let client = later(here);
         let caller = Caller::new(ClusterId::default(), NodeId(1), NodeId(2));
         for _ in 0..2 {
             let about = vec!["life".to_owned()];
-            let refused = client.call(context::current(), Later::Ponder { caller, about }).await;
+            let refused = client.call(context::current(), FutureRequest::Ponder { caller, about }).await;
             let Err(RpcError::Server(error)) = refused else { panic!("{refused:?}") };
             assert_eq!(error.detail, "this version does not know the call");
-            let answer = client.call(context::current(), Later::Standing { caller }).await;
+            let answer = client.call(context::current(), FutureRequest::Standing { caller }).await;
             let Ok(PeerResponse::Standing(Ok(standing))) = answer else { panic!("{answer:?}") };
             assert_eq!(standing.leader, Some(NodeId(3)));
         }

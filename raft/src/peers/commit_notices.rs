@@ -20,9 +20,9 @@ const WAIT: Duration = Duration::from_millis(1);
 
 /// Until when no notice waits. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct Urgency(Arc<Mutex<Option<Instant>>>);
+pub(crate) struct UrgentUntil(Arc<Mutex<Option<Instant>>>);
 
-impl Urgency {
+impl UrgentUntil {
     /// Notes a command that may be committed until `deadline`. It is urgent if nodes act on it from their own state, without a read:
     /// they refuse callers, send VMs to cells, and notice their own removal, after which they get no further append.
     pub(crate) fn note(&self, command: &Command, deadline: Instant) {
@@ -50,7 +50,7 @@ impl Urgency {
 /// every append is sent after all that it replaces were made.
 pub(super) fn merged(
     appends: impl Stream<Item = Append> + Unpin,
-    urgency: Urgency,
+    urgency: UrgentUntil,
 ) -> impl Stream<Item = Append> {
     stream::unfold((appends.fuse(), urgency), |(mut appends, urgency)| async {
         let mut append = appends.next().await?;
@@ -90,7 +90,7 @@ mod tests {
     async fn next_append_replaces_a_notice_and_never_an_entry() {
         let appends = stream::iter([(1, 1), (2, 0), (2, 3), (5, 1), (6, 0)].map(append));
         assert_eq!(
-            merged(appends, Urgency::default()).map(content).collect::<Vec<_>>().await,
+            merged(appends, UrgentUntil::default()).map(content).collect::<Vec<_>>().await,
             [(1, 1), (2, 3), (5, 1), (6, 0)]
         );
     }
@@ -98,12 +98,12 @@ mod tests {
     #[tokio::test]
     async fn notice_is_sent_alone_when_no_entry_follows() {
         let appends = stream::iter([append((2, 0))]).chain(stream::pending());
-        assert_eq!(merged(appends, Urgency::default()).map(content).boxed().next().await, Some((2, 0)));
+        assert_eq!(merged(appends, UrgentUntil::default()).map(content).boxed().next().await, Some((2, 0)));
     }
 
     #[tokio::test]
     async fn notice_of_a_change_of_access_waits_for_no_entry() {
-        let urgency = Urgency::default();
+        let urgency = UrgentUntil::default();
         let close = Command::SetAccessMode(SetAccessMode { mode: AccessMode::Closed });
         urgency.note(&close, Instant::now() + Duration::from_secs(3_600));
         let appends = stream::iter([(2, 0), (2, 1)].map(append));

@@ -19,8 +19,8 @@ use tokio::sync::{self, Semaphore};
 
 use crate::host::runtime::Runtime;
 use crate::host::wire::{Stream, tcp};
-use crate::peers::commit_notices::Urgency;
-use crate::peers::rpc::{Caller, PeerClient, REQUESTS, Refused, transport};
+use crate::peers::commit_notices::UrgentUntil;
+use crate::peers::rpc::{CallRefusal, Caller, PeerClient, REQUESTS, transport};
 
 /// Longest wait for a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -54,7 +54,7 @@ pub(crate) enum CallError {
     NoAddress(NodeId),
     /// The peer read only the call's envelope.
     #[error("node {0} refused: {1}")]
-    Refused(NodeId, Refused),
+    Refused(NodeId, CallRefusal),
     /// This node has another key, by which the peer may know it. The next call shows that one.
     #[error("node {0} does not know the key that this node has shown")]
     OtherKey(NodeId),
@@ -81,7 +81,7 @@ pub(crate) struct Peers {
     peers: Mutex<BTreeMap<NodeId, Arc<Peer>>>,
     removed: Mutex<bool>,
     pub(crate) snapshots: Semaphore,
-    pub(crate) urgency: Urgency,
+    pub(crate) urgency: UrgentUntil,
 }
 
 #[derive(Default)]
@@ -167,7 +167,7 @@ impl Peers {
             peers: Mutex::default(),
             removed: Mutex::default(),
             snapshots,
-            urgency: Urgency::default(),
+            urgency: UrgentUntil::default(),
         }
     }
 
@@ -246,7 +246,7 @@ impl Peers {
         call: impl FnOnce(PeerClient, Context, Caller) -> F,
     ) -> Result<T, CallError>
     where
-        F: Future<Output = Result<Result<T, Refused>, RpcError>>,
+        F: Future<Output = Result<Result<T, CallRefusal>, RpcError>>,
     {
         let begun = Instant::now();
         let peer = self.peer(node);
@@ -271,10 +271,10 @@ impl Peers {
                 Ok(value)
             }
             Ok(Err(refused)) => {
-                if refused == Refused::Removed {
+                if refused == CallRefusal::Removed {
                     self.note_removed();
                 }
-                if matches!(refused, Refused::WrongNode(_) | Refused::WrongCluster(_)) {
+                if matches!(refused, CallRefusal::WrongNode(_) | CallRefusal::WrongCluster(_)) {
                     peer.addrs.lock().note(&addr, false);
                 }
                 if refused.is_no_certificate()
@@ -289,7 +289,7 @@ impl Peers {
                 Err(CallError::Refused(node, refused))
             }
             // The peer did not act on the call: its version does not know it, or there were too many calls at once.
-            Err(RpcError::Server(error)) => Err(CallError::Refused(node, Refused::Failed(error.detail))),
+            Err(RpcError::Server(error)) => Err(CallError::Refused(node, CallRefusal::Failed(error.detail))),
             Err(RpcError::DeadlineExceeded) => {
                 // Raft's own calls have short deadlines and are repeated: a fresh connection finds the way back after a
                 // partition sooner. Other calls may simply be slow, and share their connection.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// A member's reply to a host that asks whether it is the only one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Hosts {
+pub(crate) struct HostsReply {
     /// The process that replies.
     pub(crate) answering: Incarnation,
     /// The recorded host of the caller's node, if the leader replies.

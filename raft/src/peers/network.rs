@@ -20,7 +20,7 @@ use crate::peers::{CallError, Lane, Peers, commit_notices};
 use crate::types::{Node, TypeConfig, Vote, node_id};
 
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, Bytes>;
-type Answers<'a> = BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
+type AppendResults<'a> = BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
 /// Longest transfer and installation of one snapshot.
 pub(crate) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -127,7 +127,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         &'s mut self,
         appends: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<Answers<'s>, RPCError<TypeConfig>>>
+    ) -> BoxFuture<'s, Result<AppendResults<'s>, RPCError<TypeConfig>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {

@@ -23,9 +23,9 @@ use tokio_serde::formats::MessagePack;
 use uuid::Uuid;
 
 use crate::host::wire;
-use crate::leadership::leases::heartbeat::{Heartbeat, HeartbeatAnswer};
+use crate::leadership::leases::heartbeat::{Heartbeat, HeartbeatReply};
 use crate::leadership::loads::Load;
-use crate::peers::hosts::Hosts;
+use crate::peers::hosts::HostsReply;
 use crate::planted;
 use crate::types::{LogId, TypeConfig, Vote};
 
@@ -57,7 +57,7 @@ pub(crate) struct Caller {
 
 /// Why a receiver did not process a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub(crate) enum Refused {
+pub(crate) enum CallRefusal {
     /// The highest cluster version that the receiver knows.
     #[error("it runs an older release: upgrade it, then try again")]
     Protocol(u32),
@@ -75,7 +75,7 @@ pub(crate) enum Refused {
 const NO_CERTIFICATE: &str =
     "this cluster is closed, and the caller does not show the certificate of its node";
 
-impl Refused {
+impl CallRefusal {
     pub(crate) fn no_certificate() -> Self {
         Self::Failed(NO_CERTIFICATE.to_owned())
     }
@@ -85,7 +85,7 @@ impl Refused {
     }
 }
 
-pub(crate) type Answer<T> = Result<T, Refused>;
+pub(crate) type CallResult<T> = Result<T, CallRefusal>;
 
 impl Caller {
     pub(crate) fn new(cluster: ClusterId, from: NodeId, to: NodeId) -> Self {
@@ -97,7 +97,7 @@ impl Caller {
         Self { needs: version.max(FIRST), ..self }
     }
 
-    /// The envelope for a call that only asks for the refusal: [`Refused::Protocol`] names the version that the
+    /// The envelope for a call that only asks for the refusal: [`CallRefusal::Protocol`] names the version that the
     /// receiver knows.
     pub(crate) fn asking_for_version(self) -> Self {
         Self { needs: BEYOND, ..self }
@@ -109,16 +109,16 @@ impl Caller {
     }
 
     /// Checks that the call is meant for `node` of `cluster`.
-    pub(crate) fn check(&self, cluster: ClusterId, node: NodeId) -> Answer<()> {
+    pub(crate) fn check(&self, cluster: ClusterId, node: NodeId) -> CallResult<()> {
         let known = planted::known_version(cluster, node);
         if self.needs > known {
-            return Err(Refused::Protocol(known));
+            return Err(CallRefusal::Protocol(known));
         }
         if self.cluster != cluster {
-            return Err(Refused::WrongCluster(cluster));
+            return Err(CallRefusal::WrongCluster(cluster));
         }
         if self.to != node {
-            return Err(Refused::WrongNode(node));
+            return Err(CallRefusal::WrongNode(node));
         }
         Ok(())
     }
@@ -136,7 +136,7 @@ pub(crate) struct Chunk {
 
 /// Result of a forwarded proposal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Proposed {
+pub(crate) enum ProposalResult {
     Committed {
         log_index: u64,
         reply: Reply,
@@ -153,8 +153,8 @@ pub(crate) enum Proposed {
 
 /// Results of proposals that were forwarded together, in their order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct ProposedMany {
-    pub(crate) outcomes: Vec<Proposed>,
+pub(crate) struct ProposalResults {
+    pub(crate) outcomes: Vec<ProposalResult>,
     /// None if the receiver does not lead.
     pub(crate) commit: Option<Commit>,
 }
@@ -168,7 +168,7 @@ pub(crate) struct Commit {
 
 /// A member's view of Raft, for a member that lost contact.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Standing {
+pub(crate) struct LeaderInfo {
     pub(crate) leader: Option<NodeId>,
     pub(crate) leader_addr: Option<String>,
 }
@@ -185,15 +185,15 @@ pub(crate) struct JoinRequest {
 
 /// The cluster that admitted a node, and the node's id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Joined {
+pub(crate) struct JoinedCluster {
     pub(crate) cluster: ClusterId,
     pub(crate) node: NodeId,
 }
 
 /// The admission of a node to a cluster that has `version` or a later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Admitted {
-    pub(crate) joined: Joined,
+pub(crate) struct JoinAccepted {
+    pub(crate) joined: JoinedCluster,
     pub(crate) version: u32,
 }
 
@@ -215,8 +215,8 @@ impl fmt::Debug for InvitedRequest {
 
 /// The admission of a node that had a join token.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Welcome {
-    pub(crate) admitted: Admitted,
+pub(crate) struct TokenJoinAccepted {
+    pub(crate) admitted: JoinAccepted,
     /// [`Members`](holm_trust::Members) as MessagePack with named fields. They hold the key of the cluster's authority.
     pub(crate) members: Bytes,
 }
@@ -224,7 +224,7 @@ pub(crate) struct Welcome {
 /// What a joining node asks for beside its place. Sent as MessagePack with named fields, so that fields can be added.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Wishes {
+pub struct JoinOptions {
     /// The node votes and holds no VMs.
     pub witness: bool,
     /// The node takes the place of the one with its name, in an open cluster; a join token tells it by itself.
@@ -233,7 +233,7 @@ pub struct Wishes {
     pub confirm_node_off: bool,
 }
 
-impl Wishes {
+impl JoinOptions {
     pub(crate) fn encode(self) -> Bytes {
         rmp_serde::to_vec_named(&self).expect("plain data always encodes into memory").into()
     }
@@ -258,46 +258,59 @@ pub(crate) trait Peer {
     async fn append(
         caller: Caller,
         request: AppendEntriesRequest<TypeConfig>,
-    ) -> Answer<AppendEntriesResponse<TypeConfig>>;
-    async fn vote(caller: Caller, request: VoteRequest<TypeConfig>) -> Answer<VoteResponse<TypeConfig>>;
-    async fn pre_vote(caller: Caller, request: VoteRequest<TypeConfig>) -> Answer<VoteResponse<TypeConfig>>;
+    ) -> CallResult<AppendEntriesResponse<TypeConfig>>;
+    async fn vote(caller: Caller, request: VoteRequest<TypeConfig>) -> CallResult<VoteResponse<TypeConfig>>;
+    async fn pre_vote(
+        caller: Caller,
+        request: VoteRequest<TypeConfig>,
+    ) -> CallResult<VoteResponse<TypeConfig>>;
     async fn transfer_leader(
         caller: Caller,
         request: TransferLeaderRequest<TypeConfig>,
-    ) -> Answer<TransferLeaderResponse<TypeConfig>>;
+    ) -> CallResult<TransferLeaderResponse<TypeConfig>>;
     /// Sends a chunk of a snapshot. After the last chunk, returns the receiver's vote when the snapshot is installed or
     /// outvoted.
-    async fn snapshot(caller: Caller, chunk: Chunk) -> Answer<Option<Vote>>;
+    async fn snapshot(caller: Caller, chunk: Chunk) -> CallResult<Option<Vote>>;
     /// Forwards a proposal to the leader; `proposal` is MessagePack with named fields.
-    async fn propose(caller: Caller, proposal: Bytes, timeout_ms: u64) -> Answer<Proposed>;
+    async fn propose(caller: Caller, proposal: Bytes, timeout_ms: u64) -> CallResult<ProposalResult>;
     /// The log index that a replica must have applied to serve a read that begins now.
-    async fn read_index(caller: Caller) -> Answer<u64>;
-    async fn standing(caller: Caller) -> Answer<Standing>;
-    async fn join(request: JoinRequest) -> Result<Joined, JoinRefused>;
-    async fn heartbeat(caller: Caller, beat: Heartbeat) -> Answer<HeartbeatAnswer>;
+    async fn read_index(caller: Caller) -> CallResult<u64>;
+    async fn standing(caller: Caller) -> CallResult<LeaderInfo>;
+    async fn join(request: JoinRequest) -> Result<JoinedCluster, JoinRefused>;
+    async fn heartbeat(caller: Caller, beat: Heartbeat) -> CallResult<HeartbeatReply>;
     /// [`join`](Self::join) for a binary that knows cluster `version`.
-    async fn join_knowing(request: JoinRequest, version: u32) -> Result<Admitted, JoinRefused>;
+    async fn join_knowing(request: JoinRequest, version: u32) -> Result<JoinAccepted, JoinRefused>;
     /// The recorded host of the caller's node, as far as the receiver knows.
-    async fn hosts(caller: Caller) -> Answer<Hosts>;
+    async fn hosts(caller: Caller) -> CallResult<HostsReply>;
     /// Reports that the caller's node hears no leader, and listens at this address.
-    async fn moved(caller: Caller, addr: String) -> Answer<()>;
+    async fn moved(caller: Caller, addr: String) -> CallResult<()>;
     /// The receiver's wall clock, in milliseconds since 1970. Known since cluster version 2.
-    async fn wall_clock(caller: Caller) -> Answer<u64>;
+    async fn wall_clock(caller: Caller) -> CallResult<u64>;
     /// Reports the load of the caller's host, in thousandths per CPU, and returns the loads of all hosts. Known since
     /// cluster version 2.
-    async fn loads(caller: Caller, thousandths: u32) -> Answer<BTreeMap<NodeId, Load>>;
+    async fn loads(caller: Caller, thousandths: u32) -> CallResult<BTreeMap<NodeId, Load>>;
     /// [`join`](Self::join) with a join token, over an encrypted connection. Known since cluster version 3.
-    async fn join_invited(invited: InvitedRequest) -> Result<Welcome, JoinRefused>;
+    async fn join_invited(invited: InvitedRequest) -> Result<TokenJoinAccepted, JoinRefused>;
     /// What the receiver has of its cluster, a [`Survey`](crate::generation::survey::Survey) in MessagePack with named fields;
     /// of whichever generation the caller is. Known since cluster version 4.
-    async fn survey(caller: Caller) -> Answer<Bytes>;
-    /// [`join_knowing`](Self::join_knowing) with encoded [`Wishes`]. Known since cluster version 4.
-    async fn join_wishing(request: JoinRequest, version: u32, wishes: Bytes)
-    -> Result<Admitted, JoinRefused>;
-    /// [`join_invited`](Self::join_invited) with encoded [`Wishes`]. Known since cluster version 4.
-    async fn join_invited_wishing(invited: InvitedRequest, wishes: Bytes) -> Result<Welcome, JoinRefused>;
+    async fn survey(caller: Caller) -> CallResult<Bytes>;
+    /// [`join_knowing`](Self::join_knowing) with encoded [`JoinOptions`]. Known since cluster version 4.
+    async fn join_wishing(
+        request: JoinRequest,
+        version: u32,
+        wishes: Bytes,
+    ) -> Result<JoinAccepted, JoinRefused>;
+    /// [`join_invited`](Self::join_invited) with encoded [`JoinOptions`]. Known since cluster version 4.
+    async fn join_invited_wishing(
+        invited: InvitedRequest,
+        wishes: Bytes,
+    ) -> Result<TokenJoinAccepted, JoinRefused>;
     /// [`propose`](Self::propose) for several proposals. Unknown to some binaries of cluster version 5, and to all before.
-    async fn propose_many(caller: Caller, proposals: Vec<Bytes>, timeout_ms: u64) -> Answer<ProposedMany>;
+    async fn propose_many(
+        caller: Caller,
+        proposals: Vec<Bytes>,
+        timeout_ms: u64,
+    ) -> CallResult<ProposalResults>;
 }
 
 /// A connection to a peer, as tarpc's client uses it.

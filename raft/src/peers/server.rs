@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::join_all;
 use holm_model::{NodeId, Proposal, limits};
-use holm_trust::{Peer, Place, Places, Standing};
+use holm_trust::{ConnectionSlot, ConnectionSlots, Peer, PeerRelation};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
@@ -25,18 +25,18 @@ use tokio::time::timeout;
 use crate::core::{Core, deadline_after};
 use crate::host::blocking;
 use crate::host::wire::{Listener, Stream};
-use crate::leadership::leases::heartbeat::{Heartbeat, HeartbeatAnswer};
+use crate::leadership::leases::heartbeat::{Heartbeat, HeartbeatReply};
 use crate::leadership::loads::Load;
 use crate::log_clock::{boot_ms, wall};
 use crate::peers::audited::AuditedCall;
-use crate::peers::calls::{self, Known};
-use crate::peers::hosts::Hosts;
+use crate::peers::calls::{self, KnownCallFilter};
+use crate::peers::hosts::HostsReply;
 use crate::peers::incoming::receive;
 use crate::peers::prepare;
 use crate::peers::rpc::Peer as _;
 use crate::peers::rpc::{
-    self, Admitted, Answer, Caller, Chunk, Commit, InvitedRequest, JoinRefused, JoinRequest, Joined,
-    Proposed, ProposedMany, REQUESTS, Refused, Welcome, Wishes,
+    self, CallRefusal, CallResult, Caller, Chunk, Commit, InvitedRequest, JoinAccepted, JoinOptions,
+    JoinRefused, JoinRequest, JoinedCluster, ProposalResult, ProposalResults, REQUESTS, TokenJoinAccepted,
 };
 use crate::snapshot;
 use crate::types::{TypeConfig, Vote};
@@ -60,7 +60,7 @@ type Snapshot = openraft::alias::SnapshotOf<TypeConfig, Bytes>;
 /// Accepts and serves connections until the task is aborted.
 pub(crate) async fn run(core: Arc<Core>, listener: Listener) {
     let mut connections = JoinSet::new();
-    let places = Places::new(STRANGERS);
+    let places = ConnectionSlots::new(STRANGERS);
     loop {
         while connections.try_join_next().is_some() {}
         match listener.accept().await {
@@ -77,7 +77,7 @@ pub(crate) async fn run(core: Arc<Core>, listener: Listener) {
     }
 }
 
-async fn serve(core: Arc<Core>, stream: Stream, from: SocketAddr, place: Place) {
+async fn serve(core: Arc<Core>, stream: Stream, from: SocketAddr, place: ConnectionSlot) {
     let accepted = async {
         prepare(&stream)?;
         timeout(FIRST_WORD, core.trust.accept(stream))
@@ -101,9 +101,9 @@ async fn serve(core: Arc<Core>, stream: Stream, from: SocketAddr, place: Place) 
         }
     };
     let server = Server { core, peer: stream.peer(), from };
-    let is_stranger = server.who() == Standing::Stranger;
+    let is_stranger = server.who() == PeerRelation::NonMember;
     let channel = BaseChannel::with_defaults(calls::transport(stream)).max_concurrent_requests(REQUESTS);
-    let answers = channel.execute(Known(server.serve())).for_each(|request| {
+    let answers = channel.execute(KnownCallFilter(server.serve())).for_each(|request| {
         tokio::spawn(Box::pin(request));
         std::future::ready(())
     });
@@ -127,35 +127,35 @@ struct Server {
 
 impl Server {
     /// The present standing of the node that makes the calls of this connection.
-    fn who(&self) -> Standing {
+    fn who(&self) -> PeerRelation {
         self.core.trust.standing(&self.peer)
     }
 
     /// The core, if the call is meant for it, and made by the node that it names.
-    fn admit(&self, caller: Caller) -> Answer<&Arc<Core>> {
+    fn admit(&self, caller: Caller) -> CallResult<&Arc<Core>> {
         let core = &self.core;
         caller.check(core.identity.group(), core.node())?;
         match self.who() {
-            Standing::Anybody => Ok(core),
-            Standing::Member(node) if node == caller.from => Ok(core),
+            PeerRelation::Unchecked => Ok(core),
+            PeerRelation::Member(node) if node == caller.from => Ok(core),
             // Raft takes whoever leads a later term for the leader: a removed node may only finish what it leads.
-            Standing::Removed(node) if node == caller.from => {
+            PeerRelation::Removed(node) if node == caller.from => {
                 if core.leader() == Some(node) {
                     Ok(core)
                 } else {
-                    Err(self.refuse(caller, Refused::Removed))
+                    Err(self.refuse(caller, CallRefusal::Removed))
                 }
             }
             // It was off while the cluster was closed, and has no certificate to show. It must not start its VMs again.
-            _ if self.was_removed(caller.from) => Err(self.refuse(caller, Refused::Removed)),
-            _ => Err(self.refuse(caller, Refused::no_certificate())),
+            _ if self.was_removed(caller.from) => Err(self.refuse(caller, CallRefusal::Removed)),
+            _ => Err(self.refuse(caller, CallRefusal::no_certificate())),
         }
     }
 
     /// Reports the refusal for the audit log.
-    fn refuse(&self, caller: Caller, refused: Refused) -> Refused {
+    fn refuse(&self, caller: Caller, refused: CallRefusal) -> CallRefusal {
         let why = match &refused {
-            Refused::Removed => "the node was removed from the cluster".to_owned(),
+            CallRefusal::Removed => "the node was removed from the cluster".to_owned(),
             refused => refused.to_string(),
         };
         self.report(Some(format!("node/{}", caller.from)), "call".to_owned(), Some(why));
@@ -177,9 +177,9 @@ impl Server {
 
     /// The core, if the call is meant for it and the caller is a member as far as this node knows. A removed leader still
     /// hands over leadership; every other call of a removed node is refused, which tells the node that it was removed.
-    fn admit_member(&self, caller: Caller) -> Answer<&Arc<Core>> {
+    fn admit_member(&self, caller: Caller) -> CallResult<&Arc<Core>> {
         let core = self.admit(caller)?;
-        if self.was_removed(caller.from) { Err(self.refuse(caller, Refused::Removed)) } else { Ok(core) }
+        if self.was_removed(caller.from) { Err(self.refuse(caller, CallRefusal::Removed)) } else { Ok(core) }
     }
 
     /// Whether the node was a member once, as far as this node knows.
@@ -199,8 +199,8 @@ fn commit(core: &Core) -> Option<Commit> {
         .then_some(Commit { vote, log_id })
 }
 
-fn failed(error: impl std::fmt::Display) -> Refused {
-    Refused::Failed(error.to_string())
+fn failed(error: impl std::fmt::Display) -> CallRefusal {
+    CallRefusal::Failed(error.to_string())
 }
 
 // The future of every call is as large as that of the largest, so rare calls box their work.
@@ -210,7 +210,7 @@ impl rpc::Peer for Server {
         _: Context,
         caller: Caller,
         request: AppendEntriesRequest<TypeConfig>,
-    ) -> Answer<AppendEntriesResponse<TypeConfig>> {
+    ) -> CallResult<AppendEntriesResponse<TypeConfig>> {
         let core = self.admit(caller)?;
         let answer = core.raft.append_entries(request).await.map_err(failed)?;
         core.leader_heard_ms.store(boot_ms(), Ordering::Relaxed);
@@ -222,7 +222,7 @@ impl rpc::Peer for Server {
         _: Context,
         caller: Caller,
         request: VoteRequest<TypeConfig>,
-    ) -> Answer<VoteResponse<TypeConfig>> {
+    ) -> CallResult<VoteResponse<TypeConfig>> {
         self.admit_member(caller)?.raft.vote(request).await.map_err(failed)
     }
 
@@ -231,7 +231,7 @@ impl rpc::Peer for Server {
         _: Context,
         caller: Caller,
         request: VoteRequest<TypeConfig>,
-    ) -> Answer<VoteResponse<TypeConfig>> {
+    ) -> CallResult<VoteResponse<TypeConfig>> {
         self.admit_member(caller)?.raft.pre_vote(request).await.map_err(failed)
     }
 
@@ -240,11 +240,11 @@ impl rpc::Peer for Server {
         _: Context,
         caller: Caller,
         request: TransferLeaderRequest<TypeConfig>,
-    ) -> Answer<TransferLeaderResponse<TypeConfig>> {
+    ) -> CallResult<TransferLeaderResponse<TypeConfig>> {
         Box::pin(self.admit(caller)?.raft.handle_transfer_leader(request)).await.map_err(failed)
     }
 
-    async fn snapshot(self, _: Context, caller: Caller, chunk: Chunk) -> Answer<Option<Vote>> {
+    async fn snapshot(self, _: Context, caller: Caller, chunk: Chunk) -> CallResult<Option<Vote>> {
         let core = self.admit(caller)?;
         let vote = chunk.vote;
         let Some(bytes) = receive(&mut core.incoming.lock(), chunk)? else { return Ok(None) };
@@ -266,7 +266,7 @@ impl rpc::Peer for Server {
         caller: Caller,
         proposal: Bytes,
         timeout_ms: u64,
-    ) -> Answer<Proposed> {
+    ) -> CallResult<ProposalResult> {
         let mut proposed = self.propose_many(context, caller, vec![proposal], timeout_ms).await?;
         Ok(proposed.outcomes.pop().expect("each proposal has an outcome"))
     }
@@ -277,58 +277,59 @@ impl rpc::Peer for Server {
         caller: Caller,
         proposals: Vec<Bytes>,
         timeout_ms: u64,
-    ) -> Answer<ProposedMany> {
+    ) -> CallResult<ProposalResults> {
         let core = Arc::clone(self.admit_member(caller)?);
         // All are decoded first: a refusal means that none was proposed.
         let decoded = proposals.iter().map(|proposal| rmp_serde::from_slice(proposal).map_err(failed));
-        let decoded: Vec<Proposal> = decoded.collect::<Answer<_>>()?;
+        let decoded: Vec<Proposal> = decoded.collect::<CallResult<_>>()?;
         let deadline = deadline_after(Duration::from_millis(timeout_ms).min(PROPOSAL));
         // In a task of its own, since tarpc drops this call at its deadline.
         let task = tokio::spawn(async move {
             join_all(decoded.iter().map(|proposal| Box::pin(core.propose_as_leader(proposal, deadline))))
                 .await
         });
-        let outcomes =
-            task.await.unwrap_or_else(|error| vec![Proposed::Unknown(error.to_string()); proposals.len()]);
-        Ok(ProposedMany { outcomes, commit: commit(&self.core) })
+        let outcomes = task
+            .await
+            .unwrap_or_else(|error| vec![ProposalResult::Unknown(error.to_string()); proposals.len()]);
+        Ok(ProposalResults { outcomes, commit: commit(&self.core) })
     }
 
-    async fn read_index(self, _: Context, caller: Caller) -> Answer<u64> {
+    async fn read_index(self, _: Context, caller: Caller) -> CallResult<u64> {
         self.admit_member(caller)?.read_barrier.read_index().await.map_err(failed)
     }
 
-    async fn standing(self, _: Context, caller: Caller) -> Answer<rpc::Standing> {
+    async fn standing(self, _: Context, caller: Caller) -> CallResult<rpc::LeaderInfo> {
         let core = self.admit_member(caller)?;
         let leader = core.leader();
         let leader_addr = leader.and_then(|leader| core.addr_of(leader));
-        Ok(rpc::Standing { leader, leader_addr })
+        Ok(rpc::LeaderInfo { leader, leader_addr })
     }
 
-    async fn heartbeat(self, _: Context, caller: Caller, beat: Heartbeat) -> Answer<HeartbeatAnswer> {
+    async fn heartbeat(self, _: Context, caller: Caller, beat: Heartbeat) -> CallResult<HeartbeatReply> {
         Box::pin(self.admit_member(caller)?.grant(caller.from, beat)).await
     }
 
-    async fn hosts(self, _: Context, caller: Caller) -> Answer<Hosts> {
+    async fn hosts(self, _: Context, caller: Caller) -> CallResult<HostsReply> {
         Box::pin(self.admit_member(caller)?.hosts(caller.from)).await
     }
 
-    async fn moved(self, _: Context, caller: Caller, addr: String) -> Answer<()> {
+    async fn moved(self, _: Context, caller: Caller, addr: String) -> CallResult<()> {
         self.admit_member(caller)?.peers.learn_from_member(caller.from, &addr);
         Ok(())
     }
 
-    async fn wall_clock(self, _: Context, caller: Caller) -> Answer<u64> {
+    async fn wall_clock(self, _: Context, caller: Caller) -> CallResult<u64> {
         self.admit_member(caller)?;
         Ok(wall().0)
     }
 
-    async fn loads(self, _: Context, caller: Caller, thousandths: u32) -> Answer<BTreeMap<NodeId, Load>> {
+    async fn loads(self, _: Context, caller: Caller, thousandths: u32) -> CallResult<BTreeMap<NodeId, Load>> {
         let core = self.admit_member(caller)?;
         core.loads.report(caller.from, thousandths, boot_ms());
         Ok(core.loads.of_members(&core.state().state, boot_ms()))
     }
 
-    async fn join(self, context: Context, request: JoinRequest) -> Result<Joined, JoinRefused> {
+    async fn join(self, context: Context, request: JoinRequest) -> Result<JoinedCluster, JoinRefused> {
         Box::pin(self.join_knowing(context, request, 1)).await.map(|admitted| admitted.joined)
     }
 
@@ -337,12 +338,16 @@ impl rpc::Peer for Server {
         context: Context,
         request: JoinRequest,
         version: u32,
-    ) -> Result<Admitted, JoinRefused> {
-        Box::pin(self.join_wishing(context, request, version, Wishes::default().encode())).await
+    ) -> Result<JoinAccepted, JoinRefused> {
+        Box::pin(self.join_wishing(context, request, version, JoinOptions::default().encode())).await
     }
 
-    async fn join_invited(self, context: Context, invited: InvitedRequest) -> Result<Welcome, JoinRefused> {
-        Box::pin(self.join_invited_wishing(context, invited, Wishes::default().encode())).await
+    async fn join_invited(
+        self,
+        context: Context,
+        invited: InvitedRequest,
+    ) -> Result<TokenJoinAccepted, JoinRefused> {
+        Box::pin(self.join_invited_wishing(context, invited, JoinOptions::default().encode())).await
     }
 
     async fn join_wishing(
@@ -351,13 +356,13 @@ impl rpc::Peer for Server {
         request: JoinRequest,
         version: u32,
         wishes: Bytes,
-    ) -> Result<Admitted, JoinRefused> {
+    ) -> Result<JoinAccepted, JoinRefused> {
         let what = format!("join {}", limits::clip(&request.name));
-        if self.who() == Standing::Stranger {
+        if self.who() == PeerRelation::NonMember {
             self.report(None, what, Some(CLOSED.to_owned()));
             return Err(JoinRefused::Rejected(CLOSED.to_owned()));
         }
-        let (core, wishes) = (Arc::clone(&self.core), Wishes::decode(&wishes)?);
+        let (core, wishes) = (Arc::clone(&self.core), JoinOptions::decode(&wishes)?);
         let task = tokio::spawn(async move { core.admit_joining(request, version, wishes).await });
         let answer = task.await.unwrap_or_else(|error| Err(JoinRefused::Unavailable(error.to_string())));
         self.report_join(None, what, &answer);
@@ -369,7 +374,7 @@ impl rpc::Peer for Server {
         _: Context,
         invited: InvitedRequest,
         wishes: Bytes,
-    ) -> Result<Welcome, JoinRefused> {
+    ) -> Result<TokenJoinAccepted, JoinRefused> {
         let Some(key) = self.peer.key() else {
             return Err(JoinRefused::Rejected(
                 "a join token is used over TLS, with a certificate".to_owned(),
@@ -377,16 +382,16 @@ impl rpc::Peer for Server {
         };
         let what = format!("join {}", limits::clip(&invited.request.name));
         let token = format!("join-token/{}", invited.token);
-        let (core, wishes) = (Arc::clone(&self.core), Wishes::decode(&wishes)?);
+        let (core, wishes) = (Arc::clone(&self.core), JoinOptions::decode(&wishes)?);
         let task = tokio::spawn(async move { core.admit_invited(invited, key, wishes).await });
         let answer = task.await.unwrap_or_else(|error| Err(JoinRefused::Unavailable(error.to_string())));
         self.report_join(Some(token), what, &answer);
         answer
     }
 
-    async fn survey(self, _: Context, _: Caller) -> Answer<Bytes> {
+    async fn survey(self, _: Context, _: Caller) -> CallResult<Bytes> {
         let survey = self.core.survey();
-        let survey = if self.who() == Standing::Stranger { survey.for_stranger() } else { survey };
+        let survey = if self.who() == PeerRelation::NonMember { survey.for_stranger() } else { survey };
         Ok(rmp_serde::to_vec_named(&survey).expect("plain data always encodes into memory").into())
     }
 }

@@ -38,7 +38,7 @@ pub enum Error {
     #[error("the store {} has lost its end: it knows {found}, but {promised} was durable; {REJOIN}", dir.display())]
     Regressed { dir: PathBuf, found: String, promised: String },
     #[error("the store {} belongs to node {node} of cluster {cluster}, not to the node in node.json; {REJOIN}", dir.display())]
-    Stranger { dir: PathBuf, node: NodeId, cluster: ClusterId },
+    WrongOwner { dir: PathBuf, node: NodeId, cluster: ClusterId },
     #[error("another process uses the store {}: stop it first", .0.display())]
     Locked(PathBuf),
     #[error("{} has a store but no node.json: {HELD_A_NODE}", .0.display())]
@@ -176,7 +176,7 @@ fn open_first(dir: &Path, owner: &Owner) -> Result<(Database, Marks), Error> {
     let database = patiently(|| Database::open(dir))?;
     let found = database.owner().map_err(corrupt)?.ok_or_else(|| Error::Empty(dir.to_owned()))?;
     if found != *owner {
-        return Err(Error::Stranger { dir: dir.to_owned(), node: found.node, cluster: found.cluster });
+        return Err(Error::WrongOwner { dir: dir.to_owned(), node: found.node, cluster: found.cluster });
     }
     let marks = database.marks().map_err(corrupt)?;
     Ok((database, marks))

@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 
 use super::cache::Cache;
 use super::marks::Marks;
-use super::stall::Busy;
+use super::stall::BusySince;
 use crate::types::{LogId, Vote};
 
 /// State shared by the log, its readers and the storage thread.
@@ -17,7 +17,7 @@ pub(super) struct Shared {
     /// Last entry of the log as written, durable or not.
     pub(super) last: Mutex<Option<LogId>>,
     pub(super) committed: Mutex<Option<LogId>>,
-    pub(super) busy: Busy,
+    pub(super) busy: BusySince,
 }
 
 impl Shared {
@@ -28,7 +28,7 @@ impl Shared {
             purged: Mutex::new(marks.purged),
             last: Mutex::new(marks.last),
             committed: Mutex::new(marks.committed),
-            busy: Busy::default(),
+            busy: BusySince::default(),
         }
     }
 }

@@ -19,9 +19,9 @@ const PROBE_BYTES: [u8; 4096] = [0; 4096];
 
 /// The time at which the thread began its current operation, if it is busy.
 #[derive(Default)]
-pub(super) struct Busy(Mutex<Option<Instant>>);
+pub(super) struct BusySince(Mutex<Option<Instant>>);
 
-impl Busy {
+impl BusySince {
     pub(super) fn begin(&self) {
         *self.0.lock() = Some(Instant::now());
     }
@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn busy_time_counts_from_the_beginning_of_an_operation_to_its_end() {
-        let busy = Busy::default();
+        let busy = BusySince::default();
         assert_eq!(busy.elapsed(), Duration::ZERO);
         busy.begin();
         std::thread::sleep(Duration::from_millis(5));

@@ -61,7 +61,7 @@ pub(super) enum Command {
 }
 
 /// Commands that wait for the next fsync.
-enum Waiting {
+enum PendingSync {
     Append { end: Option<u64>, done: IOFlushed<TypeConfig>, _backlog: OwnedSemaphorePermit },
     Vote(Vote, Reply<()>),
     Purge(Reply<()>),
@@ -72,7 +72,7 @@ pub(super) struct Thread {
     shared: Arc<Shared>,
     identity: Identity,
     data_dir: PathBuf,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingSync>,
     waiting_bytes: usize,
     /// Purged entries up to this index are still to be deleted.
     purging: Option<u64>,
@@ -187,17 +187,17 @@ impl Thread {
         match command {
             Command::Append { entries, done, _backlog } => {
                 let end = self.append(&entries).unwrap_or_else(|error| self.fail(&error));
-                self.waiting.push(Waiting::Append { end, done, _backlog });
+                self.waiting.push(PendingSync::Append { end, done, _backlog });
             }
             Command::Vote(vote, reply) => {
                 self.storage.put_vote(vote).unwrap_or_else(|error| self.fail(&error));
-                self.waiting.push(Waiting::Vote(vote, reply));
+                self.waiting.push(PendingSync::Vote(vote, reply));
             }
             Command::Purge(log_id, reply) => {
                 self.storage.purge(log_id).unwrap_or_else(|error| self.fail(&error));
                 self.purging = self.purging.max(Some(log_id.index));
                 self.written = self.written.max(Some(log_id));
-                self.waiting.push(Waiting::Purge(reply));
+                self.waiting.push(PendingSync::Purge(reply));
             }
             // A truncation need not be durable: entries that come back after a crash conflict again.
             Command::Truncate(last, reply) => {
@@ -281,17 +281,17 @@ impl Thread {
         self.waiting_bytes = 0;
         for waiting in std::mem::take(&mut self.waiting) {
             match waiting {
-                Waiting::Append { end, done, _backlog } => {
+                PendingSync::Append { end, done, _backlog } => {
                     if let Some(end) = end {
                         self.shared.cache.lock().set_durable(end);
                     }
                     done.io_completed(Ok(()));
                 }
-                Waiting::Vote(vote, reply) => {
+                PendingSync::Vote(vote, reply) => {
                     self.raise_vote_bound(&vote);
                     answer(reply, Ok(()));
                 }
-                Waiting::Purge(reply) => answer(reply, Ok(())),
+                PendingSync::Purge(reply) => answer(reply, Ok(())),
             }
         }
         if self.bounds_raised.is_none_or(|at| at.elapsed() >= BOUNDS_PERIOD) {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use holm_model::cluster_policy::{LEASE_TTL_MS_MIN, MARGIN_MS_MIN};
 use holm_model::command::{FenceNode, SetClusterPolicy};
 use holm_model::{BootId, Command};
-use holm_raft::leases::{Grant, Heartbeat, HeartbeatAnswer};
+use holm_raft::leases::{Grant, Heartbeat, HeartbeatReply};
 use holm_raft::{Handle, faults};
 use uuid::Uuid;
 
@@ -24,7 +24,7 @@ async fn granted(node: &Handle) -> Grant {
     let begun = Instant::now();
     loop {
         match node.heartbeat(heartbeat(node, true), TIMEOUT).await {
-            Ok(HeartbeatAnswer::Granted(grant)) => return grant,
+            Ok(HeartbeatReply::Granted(grant)) => return grant,
             // The first heartbeat to a new leader may arrive before its leadership has begun.
             other => assert!(begun.elapsed() < PATIENCE, "{other:?}"),
         }
@@ -61,7 +61,7 @@ async fn another_host_under_the_same_identity_gets_no_lease() {
     granted(node).await;
     let stranger = Heartbeat { boot_id: BootId(Uuid::new_v4()), holds: true };
     match node.heartbeat(stranger, TIMEOUT).await {
-        Ok(HeartbeatAnswer::Refused(why)) => assert!(why.contains("another host"), "{why}"),
+        Ok(HeartbeatReply::Refused(why)) => assert!(why.contains("another host"), "{why}"),
         other => panic!("{other:?}"),
     }
     cluster.stop_all().await;
@@ -107,7 +107,7 @@ async fn a_silent_node_may_be_fenced_when_its_lease_has_ended_and_is_granted_non
     let fenced = node.propose_fence(fence, "test").await.unwrap();
     assert!(done(&fenced.reply), "{:?}", fenced.reply);
     match silent.heartbeat(heartbeat(silent, false), TIMEOUT).await {
-        Ok(HeartbeatAnswer::Refused(why)) => assert!(why.contains("fenced"), "{why}"),
+        Ok(HeartbeatReply::Refused(why)) => assert!(why.contains("fenced"), "{why}"),
         other => panic!("{other:?}"),
     }
     cluster.stop_all().await;
@@ -135,7 +135,7 @@ async fn a_grant_delayed_past_a_fence_is_void() {
     assert!(done(&committed.reply), "{:?}", committed.reply);
     go_on.send(()).unwrap();
     match asked.await.unwrap() {
-        Ok(HeartbeatAnswer::Refused(why)) => assert!(why.contains("fenced"), "{why}"),
+        Ok(HeartbeatReply::Refused(why)) => assert!(why.contains("fenced"), "{why}"),
         other => panic!("{other:?}"),
     }
     cluster.stop_all().await;

@@ -8,7 +8,7 @@ use holm_model::secret::Digest;
 use holm_model::{ClusterId, NodeId, Revision, State};
 use serde::{Deserialize, Serialize};
 
-use crate::peer::{Peer, Standing};
+use crate::peer::{Peer, PeerRelation};
 
 /// The members of a cluster with their keys, as of one revision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,19 +76,19 @@ impl Members {
     }
 
     /// Finds the member that holds the key of `peer`, or says that there is none.
-    pub(crate) fn standing(&self, peer: &Peer) -> Standing {
+    pub(crate) fn standing(&self, peer: &Peer) -> PeerRelation {
         let is_closed = self.mode == AccessMode::Closed;
-        let stranger = if is_closed { Standing::Stranger } else { Standing::Anybody };
+        let stranger = if is_closed { PeerRelation::NonMember } else { PeerRelation::Unchecked };
         let Peer::Encrypted(Some(shown)) = peer else { return stranger };
         let Some(node) = shown.node.filter(|_| shown.cluster == Some(self.cluster)) else { return stranger };
         match self.keys.get(&node) {
-            Some(Some(key)) if *key == shown.key => Standing::Member(node),
+            Some(Some(key)) if *key == shown.key => PeerRelation::Member(node),
             Some(Some(_)) => stranger,
             // Until the cluster is closed a name is believed, as it is on a plain connection.
-            Some(None) if !is_closed || shown.is_signed => Standing::Member(node),
+            Some(None) if !is_closed || shown.is_signed => PeerRelation::Member(node),
             // It was admitted by entries that this replica has yet to apply.
-            None if node > self.last_node_id && (!is_closed || shown.is_signed) => Standing::Member(node),
-            None if node <= self.last_node_id && shown.is_signed => Standing::Removed(node),
+            None if node > self.last_node_id && (!is_closed || shown.is_signed) => PeerRelation::Member(node),
+            None if node <= self.last_node_id && shown.is_signed => PeerRelation::Removed(node),
             _ => stranger,
         }
     }

@@ -15,7 +15,7 @@ pub enum Peer {
     /// Nothing: the connection is plain text.
     Plain,
     /// The certificate of an encrypted connection, if it has one.
-    Encrypted(Option<Shown>),
+    Encrypted(Option<PeerCertificate>),
 }
 
 impl Peer {
@@ -30,7 +30,7 @@ impl Peer {
 
 /// A certificate whose key the other end holds. Its names are true only if its `key` is known, or it `is_signed`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shown {
+pub struct PeerCertificate {
     pub(crate) key: Digest,
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) node: Option<NodeId>,
@@ -38,7 +38,7 @@ pub struct Shown {
     pub(crate) is_signed: bool,
 }
 
-impl Shown {
+impl PeerCertificate {
     /// The first certificate of `chain`; none of bytes that are no certificate. The others lead from `authority` to it where
     /// the other end has a later authority.
     pub(crate) fn read(chain: &[CertificateDer<'_>], authority: Option<&Authority>) -> Option<Self> {
@@ -61,13 +61,13 @@ fn read_node_uri(uri: &str) -> Option<(ClusterId, NodeId)> {
 
 /// The relation of the other end of a connection to this cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
-    /// The cluster is not closed, and asks nobody who they are.
-    Anybody,
+pub enum PeerRelation {
+    /// The cluster is not closed, so identities are not checked.
+    Unchecked,
     /// This member, by the key that the cluster knows of it.
     Member(NodeId),
     /// A node that was a member once.
     Removed(NodeId),
-    /// The cluster is closed, and the certificate, if there is one, is none of its members'.
-    Stranger,
+    /// The cluster is closed, and the certificate, if there is one, does not belong to a member.
+    NonMember,
 }

@@ -81,7 +81,7 @@ pub(crate) fn server(identities: &[Identity<'_>]) -> Arc<ServerConfig> {
         .with_protocol_versions(&[&TLS13])
         .expect("the provider has TLS 1.3")
         .with_client_cert_verifier(Arc::new(verifier))
-        .with_cert_resolver(Arc::new(AskedKey(identities.iter().map(certified).collect())));
+        .with_cert_resolver(Arc::new(KeyResolver(identities.iter().map(certified).collect())));
     // A resumed session would not show the certificate again, and connections of nodes last.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -95,9 +95,9 @@ fn certified(Identity { key, chain }: &Identity<'_>) -> (String, Arc<CertifiedKe
 
 /// The certificates of this node's keys, by their names.
 #[derive(Debug)]
-struct AskedKey(Vec<(String, Arc<CertifiedKey>)>);
+struct KeyResolver(Vec<(String, Arc<CertifiedKey>)>);
 
-impl ResolvesServerCert for AskedKey {
+impl ResolvesServerCert for KeyResolver {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let asked = hello.server_name().and_then(|asked| self.0.iter().find(|(name, _)| name == asked));
         asked.or(self.0.first()).map(|(_, certified)| Arc::clone(certified))
@@ -116,7 +116,7 @@ pub(crate) fn client_pinned(
     key: &NodeKey,
     chain: Vec<CertificateDer<'static>>,
 ) -> Arc<ClientConfig> {
-    client_trusting(Arc::new(Pinned { fingerprint }), key, chain)
+    client_trusting(Arc::new(PinnedAuthority { fingerprint }), key, chain)
 }
 
 fn client_trusting(
@@ -143,11 +143,11 @@ struct AnyCertificate {
 
 /// Trusts an authority of which it knows the fingerprint.
 #[derive(Debug)]
-struct Pinned {
+struct PinnedAuthority {
     fingerprint: Digest,
 }
 
-impl Pinned {
+impl PinnedAuthority {
     fn check(&self, certificate: &CertificateDer<'_>, others: &[CertificateDer<'_>]) -> Result<(), Error> {
         let authority = others.iter().find(|other| Digest::of(other) == self.fingerprint);
         let authority = authority.ok_or(CertificateError::UnknownIssuer)?;
@@ -228,7 +228,7 @@ impl ServerCertVerifier for AnyCertificate {
     only_tls13!();
 }
 
-impl ServerCertVerifier for Pinned {
+impl ServerCertVerifier for PinnedAuthority {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -260,7 +260,7 @@ mod tests {
         let subject = Subject { cluster, node: Some(NodeId(1)), hosts: &[] };
         let certificate = CertificateDer::from(subject.certificate(&key, Some(&authority)).der().to_vec());
         let issuer = CertificateDer::from(authority.certificate.der().to_vec());
-        let pinned = Pinned { fingerprint: authority.certificate.fingerprint() };
+        let pinned = PinnedAuthority { fingerprint: authority.certificate.fingerprint() };
         let parsed = EndEntityCert::try_from(&certificate).unwrap();
         let anchors = [anchor_from_trusted_cert(&issuer).unwrap()];
         let algorithms = PROVIDER.signature_verification_algorithms.all;

@@ -53,7 +53,7 @@ pub struct CellInvitation {
 
 /// Why a text is no join token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Invalid {
+pub enum InvalidToken {
     #[error(
         "it is no join token: those begin with `holm-join-`, and `holm node token create` on a member makes them"
     )]
@@ -93,30 +93,30 @@ fn encode(prefix: &str, content: &impl Serialize) -> String {
     format!("{prefix}{FORM}{}", BASE64_URL_SAFE_NO_PAD.encode(json))
 }
 
-fn decode<T: DeserializeOwned>(prefix: &str, text: &str) -> Result<T, Invalid> {
+fn decode<T: DeserializeOwned>(prefix: &str, text: &str) -> Result<T, InvalidToken> {
     // A terminal or a mail may have broken the line.
     let text: String = text.split_whitespace().collect();
-    let rest = text.strip_prefix(prefix).ok_or(Invalid::Other)?;
-    let rest = rest.strip_prefix(FORM).ok_or(Invalid::Later)?;
-    let json = BASE64_URL_SAFE_NO_PAD.decode(rest).map_err(|_| Invalid::Damaged)?;
-    serde_json::from_slice(&json).map_err(|_| Invalid::Damaged)
+    let rest = text.strip_prefix(prefix).ok_or(InvalidToken::Other)?;
+    let rest = rest.strip_prefix(FORM).ok_or(InvalidToken::Later)?;
+    let json = BASE64_URL_SAFE_NO_PAD.decode(rest).map_err(|_| InvalidToken::Damaged)?;
+    serde_json::from_slice(&json).map_err(|_| InvalidToken::Damaged)
 }
 
 impl FromStr for CellInvitation {
-    type Err = Invalid;
+    type Err = InvalidToken;
 
-    fn from_str(text: &str) -> Result<Self, Invalid> {
+    fn from_str(text: &str) -> Result<Self, InvalidToken> {
         let invitation: Self = decode(CELL_PREFIX, text)?;
-        if invitation.addresses.is_empty() { Err(Invalid::Damaged) } else { Ok(invitation) }
+        if invitation.addresses.is_empty() { Err(InvalidToken::Damaged) } else { Ok(invitation) }
     }
 }
 
 impl FromStr for Invitation {
-    type Err = Invalid;
+    type Err = InvalidToken;
 
-    fn from_str(text: &str) -> Result<Self, Invalid> {
+    fn from_str(text: &str) -> Result<Self, InvalidToken> {
         let invitation: Self = decode(PREFIX, text)?;
-        if invitation.addresses.is_empty() { Err(Invalid::Damaged) } else { Ok(invitation) }
+        if invitation.addresses.is_empty() { Err(InvalidToken::Damaged) } else { Ok(invitation) }
     }
 }
 
@@ -161,21 +161,21 @@ mod tests {
             let addresses = vec!["10.0.0.1:7460".to_owned()];
             let invitation = CellInvitation { addresses, fingerprint, secret: new_secret() };
             let token = invitation.to_string();
-            assert_eq!(token.parse::<Invitation>(), Err(Invalid::Other));
+            assert_eq!(token.parse::<Invitation>(), Err(InvalidToken::Other));
             assert_eq!(token.parse(), Ok(invitation));
         }
-        assert_eq!(invitation().to_string().parse::<CellInvitation>(), Err(Invalid::Other));
+        assert_eq!(invitation().to_string().parse::<CellInvitation>(), Err(InvalidToken::Other));
     }
 
     #[test]
     fn text_that_is_no_join_token_is_refused_with_its_reason() {
         let token = invitation().to_string();
         for (text, why) in [
-            ("", Invalid::Other),
-            ("holm-login-1.e30", Invalid::Other),
-            ("holm-join-2.e30", Invalid::Later),
-            ("holm-join-1.e30", Invalid::Damaged),
-            (&token[..token.len() - 9], Invalid::Damaged),
+            ("", InvalidToken::Other),
+            ("holm-login-1.e30", InvalidToken::Other),
+            ("holm-join-2.e30", InvalidToken::Later),
+            ("holm-join-1.e30", InvalidToken::Damaged),
+            (&token[..token.len() - 9], InvalidToken::Damaged),
         ] {
             assert_eq!(text.parse::<Invitation>(), Err(why), "{text}");
         }

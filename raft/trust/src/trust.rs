@@ -17,7 +17,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::certificate::{NodeKey, Subject};
 use crate::members::Members;
-use crate::peer::{Peer, Shown, Standing};
+use crate::peer::{Peer, PeerCertificate, PeerRelation};
 use crate::read_ahead::ReadAhead;
 use crate::stream::{Socket, Stream};
 use crate::tls;
@@ -29,15 +29,15 @@ const HANDSHAKE: u8 = 0x16;
 #[derive(Debug)]
 pub struct Trust {
     node: NodeId,
-    current: watch::Sender<Arc<Current>>,
+    current: watch::Sender<Arc<TrustState>>,
     /// Keys of this node that other nodes refused: they do not know them yet, or no longer.
     refused: Mutex<BTreeMap<NodeId, BTreeSet<Digest>>>,
-    /// See [`Current::encrypts`]; asked for every call to a peer.
+    /// See [`TrustState::encrypts`]; asked for every call to a peer.
     encrypts: AtomicBool,
 }
 
 #[derive(Debug)]
-struct Current {
+struct TrustState {
     members: Arc<Members>,
     hosts: Vec<String>,
     /// Keys of this node, the oldest first; none where nothing is ever encrypted, as in a simulation. Nodes that were away
@@ -58,16 +58,16 @@ impl Trust {
     pub fn new(node: NodeId, key: Arc<NodeKey>, hosts: &[&str], members: Members) -> Self {
         let (hosts, keys) = (owned(hosts), vec![key]);
         let tls = Some(Tls::new(&keys, node, &hosts, &members));
-        Self::of(node, Current { members: Arc::new(members), hosts, keys, tls })
+        Self::of(node, TrustState { members: Arc::new(members), hosts, keys, tls })
     }
 
     /// Trust of a node that speaks plain text only, to every other.
     pub fn plain(cluster: ClusterId, node: NodeId) -> Self {
         let members = Arc::new(Members::unknown(cluster));
-        Self::of(node, Current { members, hosts: Vec::new(), keys: Vec::new(), tls: None })
+        Self::of(node, TrustState { members, hosts: Vec::new(), keys: Vec::new(), tls: None })
     }
 
-    fn of(node: NodeId, current: Current) -> Self {
+    fn of(node: NodeId, current: TrustState) -> Self {
         let encrypts = AtomicBool::new(current.encrypts());
         Self { node, current: watch::Sender::new(Arc::new(current)), refused: Mutex::default(), encrypts }
     }
@@ -78,11 +78,11 @@ impl Trust {
             let keys: Vec<_> = current.keys.iter().cloned().chain([key]).collect();
             let (members, hosts) = (Arc::clone(&current.members), current.hosts.clone());
             let tls = Some(Tls::new(&keys, self.node, &hosts, &members));
-            *current = Arc::new(Current { members, hosts, keys, tls });
+            *current = Arc::new(TrustState { members, hosts, keys, tls });
         });
     }
 
-    fn current(&self) -> Arc<Current> {
+    fn current(&self) -> Arc<TrustState> {
         Arc::clone(&self.current.borrow())
     }
 
@@ -138,8 +138,8 @@ impl Trust {
     }
 
     /// Reports every change of the members.
-    pub fn watch(&self) -> Changes {
-        Changes(self.current.subscribe())
+    pub fn watch(&self) -> MemberWatcher {
+        MemberWatcher(self.current.subscribe())
     }
 
     /// Trusts the members of `state` from now on, if it is not older than what is known, and answers to `hosts`: names or
@@ -162,16 +162,16 @@ impl Trust {
             let tls = current.tls.clone().filter(|_| is_good);
             let (hosts, keys) = (owned(hosts), current.keys.clone());
             let tls = Some(tls.unwrap_or_else(|| Tls::new(&keys, self.node, &hosts, &members)));
-            *current = Arc::new(Current { members, hosts, keys, tls });
+            *current = Arc::new(TrustState { members, hosts, keys, tls });
             self.encrypts.store(current.encrypts(), Ordering::Relaxed);
             true
         });
     }
 
     /// Finds the present relation of `peer` to the cluster.
-    pub fn standing(&self, peer: &Peer) -> Standing {
+    pub fn standing(&self, peer: &Peer) -> PeerRelation {
         if *peer == Peer::Plain && !self.encrypts() {
-            return Standing::Anybody;
+            return PeerRelation::Unchecked;
         }
         self.current.borrow().members.standing(peer)
     }
@@ -225,12 +225,12 @@ impl Trust {
         let peer = current.shown(stream.get_ref().1);
         match current.members.standing(&peer) {
             // The state forgets a node before Raft's membership does: until then Raft may need its vote, or its log.
-            Standing::Member(found) | Standing::Removed(found) if Some(found) == node => {
+            PeerRelation::Member(found) | PeerRelation::Removed(found) if Some(found) == node => {
                 Ok(Stream::encrypted(stream, peer))
             }
-            Standing::Member(_) if node.is_none() => Ok(Stream::encrypted(stream, peer)),
-            Standing::Member(found) => Err(io::Error::other(format!("node {found} is there"))),
-            Standing::Anybody | Standing::Removed(_) | Standing::Stranger => {
+            PeerRelation::Member(_) if node.is_none() => Ok(Stream::encrypted(stream, peer)),
+            PeerRelation::Member(found) => Err(io::Error::other(format!("node {found} is there"))),
+            PeerRelation::Unchecked | PeerRelation::Removed(_) | PeerRelation::NonMember => {
                 Err(io::Error::other("its certificate is not that of a member of this cluster"))
             }
         }
@@ -239,9 +239,9 @@ impl Trust {
 
 /// Tells when the members have changed, or what is known of them.
 #[derive(Debug)]
-pub struct Changes(watch::Receiver<Arc<Current>>);
+pub struct MemberWatcher(watch::Receiver<Arc<TrustState>>);
 
-impl Changes {
+impl MemberWatcher {
     /// Waits for a change since the last call; the first call waits for one since [`Trust::watch`].
     pub async fn next(&mut self) {
         if self.0.changed().await.is_err() {
@@ -312,7 +312,7 @@ impl Tls {
     }
 }
 
-impl Current {
+impl TrustState {
     fn differs_from(&self, state: &State, hosts: &[&str]) -> bool {
         self.members.differ_from(state) || self.hosts != hosts
     }
@@ -326,6 +326,6 @@ impl Current {
     /// The other end of a connection after its handshake, in which it proved to hold its key.
     fn shown(&self, connection: &CommonState) -> Peer {
         let chain = connection.peer_certificates().unwrap_or_default();
-        Peer::Encrypted(Shown::read(chain, self.members.authority.as_ref()))
+        Peer::Encrypted(PeerCertificate::read(chain, self.members.authority.as_ref()))
     }
 }

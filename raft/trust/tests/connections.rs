@@ -8,7 +8,9 @@ use holm_model::access::{AccessMode, Authority};
 use holm_model::command::{AddNode, BeginLeadership, InitCluster, SetAccessMode, SetAuthority, SetNodeKey};
 use holm_model::secret::{Digest, Secret};
 use holm_model::{Actor, ClusterId, Command, Entry, Incarnation, NodeId, Proposal, Reply, State, Timestamp};
-use holm_trust::{Members, NodeKey, Standing, Stream, Trust, connect_pinned, new_authority, next_authority};
+use holm_trust::{
+    Members, NodeKey, PeerRelation, Stream, Trust, connect_pinned, new_authority, next_authority,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -47,7 +49,7 @@ async fn sockets() -> (TcpStream, TcpStream) {
 }
 
 /// Connects `client` to `server` as to `node`. Returns the result there, and the standing of `client` at `server`.
-async fn meet(client: &Trust, server: &Trust, node: u64) -> (io::Result<()>, Option<Standing>) {
+async fn meet(client: &Trust, server: &Trust, node: u64) -> (io::Result<()>, Option<PeerRelation>) {
     let (near, far) = sockets().await;
     let connected = async {
         let mut stream = client.connect(near, NodeId(node)).await?;
@@ -71,7 +73,7 @@ async fn members_of_a_closed_cluster_know_each_other_by_their_keys() {
     let (one, two) = (keys.trust(1, &members), keys.trust(2, &members));
     let (connected, standing) = meet(&one, &two, 2).await;
     connected.unwrap();
-    assert_eq!(standing, Some(Standing::Member(NodeId(1))));
+    assert_eq!(standing, Some(PeerRelation::Member(NodeId(1))));
     let refusal = meet(&one, &two, 3).await.0.unwrap_err().to_string();
     assert_eq!(refusal, "node 2 is there");
 }
@@ -88,7 +90,7 @@ async fn certificate_of_another_authority_is_refused_at_both_ends() {
     assert_eq!(refusal, "its certificate is not that of a member of this cluster");
     let (near, far) = sockets().await;
     let (_, accepted) = tokio::join!(stranger.connect(near, NodeId(1)), member.accept(far));
-    assert_eq!(member.standing(&accepted.unwrap().peer()), Standing::Stranger);
+    assert_eq!(member.standing(&accepted.unwrap().peer()), PeerRelation::NonMember);
 }
 
 #[tokio::test]
@@ -99,14 +101,14 @@ async fn removed_node_is_known_as_removed_and_a_replaced_key_as_a_stranger() {
     let mut without = members.clone();
     without.keys.remove(&NodeId(3));
     let one = keys.trust(1, &without);
-    assert_eq!(meet(&three, &one, 1).await.1, Some(Standing::Removed(NodeId(3))));
+    assert_eq!(meet(&three, &one, 1).await.1, Some(PeerRelation::Removed(NodeId(3))));
     // Raft may need its vote until the membership has changed too.
     meet(&one, &three, 3).await.0.unwrap();
 
     let mut replaced = members.clone();
     replaced.keys.insert(NodeId(3), Some(NodeKey::generate().digest()));
     let one = keys.trust(1, &replaced);
-    assert_eq!(meet(&three, &one, 1).await.1, Some(Standing::Stranger));
+    assert_eq!(meet(&three, &one, 1).await.1, Some(PeerRelation::NonMember));
     assert!(meet(&one, &three, 3).await.0.is_err());
 }
 
@@ -119,11 +121,11 @@ async fn replica_that_lags_accepts_a_new_node_by_the_signature_of_the_authority(
     lagging.keys.remove(&NodeId(3));
     lagging.last_node_id = NodeId(2);
     let (one, three) = (keys.trust(1, &lagging), keys.trust(3, &members));
-    assert_eq!(meet(&three, &one, 1).await.1, Some(Standing::Member(NodeId(3))));
+    assert_eq!(meet(&three, &one, 1).await.1, Some(PeerRelation::Member(NodeId(3))));
     meet(&one, &three, 3).await.0.unwrap();
 
     let impostor = keys.trust(3, &keys.members(&new_authority(cluster())));
-    assert_eq!(meet(&impostor, &one, 1).await.1, Some(Standing::Stranger));
+    assert_eq!(meet(&impostor, &one, 1).await.1, Some(PeerRelation::NonMember));
 }
 
 #[tokio::test]
@@ -133,11 +135,11 @@ async fn closed_cluster_accepts_no_plain_text_and_an_open_one_does() {
     let open = keys.trust(2, &Members::unknown(cluster()));
     let (connected, standing) = meet(&open, &open, 2).await;
     connected.unwrap();
-    assert_eq!(standing, Some(Standing::Anybody));
+    assert_eq!(standing, Some(PeerRelation::Unchecked));
 
     let (connected, standing) = meet(&open, &closed, 1).await;
     connected.unwrap();
-    assert_eq!(standing, Some(Standing::Stranger), "it is heard, and can be told why it is refused");
+    assert_eq!(standing, Some(PeerRelation::NonMember), "it is heard, and can be told why it is refused");
 }
 
 #[tokio::test]
@@ -150,8 +152,8 @@ async fn nodes_encrypt_from_the_beginning_of_the_switch_and_know_each_other_befo
     assert!(one.encrypts() && !two.encrypts());
     let (connected, standing) = meet(&one, &two, 2).await;
     connected.unwrap();
-    assert_eq!(standing, Some(Standing::Member(NodeId(1))));
-    assert_eq!(meet(&two, &one, 1).await.1, Some(Standing::Anybody));
+    assert_eq!(standing, Some(PeerRelation::Member(NodeId(1))));
+    assert_eq!(meet(&two, &one, 1).await.1, Some(PeerRelation::Unchecked));
 
     // Once keys are known, no other will do.
     let known = Members { keys: keys.digests(), last_node_id: NodeId(3), ..switching };
@@ -176,7 +178,7 @@ async fn joining_host_finds_the_cluster_by_the_fingerprint_of_its_authority() {
     };
     let accepted: Stream<TcpStream> = join(fingerprint).await.unwrap();
     assert_eq!(accepted.peer().key(), Some(joining.digest()));
-    assert_eq!(member.standing(&accepted.peer()), Standing::Stranger);
+    assert_eq!(member.standing(&accepted.peer()), PeerRelation::NonMember);
     assert!(join(Digest::of(b"another authority")).await.is_err());
 }
 
@@ -234,16 +236,16 @@ async fn connection_of_a_node_counts_for_nothing_once_its_key_is_replaced() {
     let (near, far) = sockets().await;
     let (_client, accepted) = tokio::join!(two.connect(near, NodeId(1)), one.accept(far));
     let peer = accepted.unwrap().peer();
-    assert_eq!(one.standing(&peer), Standing::Member(NodeId(2)));
+    assert_eq!(one.standing(&peer), PeerRelation::Member(NodeId(2)));
 
     let before = state.clone();
     let key = NodeKey::generate().digest();
     apply(&mut state, Command::SetNodeKey(SetNodeKey { node: NodeId(2), key }));
     one.follow(&state, &[]);
-    assert_eq!(one.standing(&peer), Standing::Stranger);
+    assert_eq!(one.standing(&peer), PeerRelation::NonMember);
     // A replica that starts again replays the past.
     one.follow(&before, &[]);
-    assert_eq!(one.standing(&peer), Standing::Stranger);
+    assert_eq!(one.standing(&peer), PeerRelation::NonMember);
 }
 
 /// Node 2 was away while node 1 made a new key.
@@ -259,12 +261,12 @@ async fn nodes_show_each_other_the_key_that_the_other_knows() {
     for knows in [&two, &three] {
         meet(knows, &one, 1).await.0.unwrap();
     }
-    assert_eq!(meet(&one, &three, 3).await.1, Some(Standing::Member(NodeId(1))));
+    assert_eq!(meet(&one, &three, 3).await.1, Some(PeerRelation::Member(NodeId(1))));
 
-    assert_eq!(meet(&one, &two, 2).await.1, Some(Standing::Stranger));
+    assert_eq!(meet(&one, &two, 2).await.1, Some(PeerRelation::NonMember));
     let shown = one.key_for(NodeId(2)).unwrap();
     assert!(one.note_refused(NodeId(2), shown), "it has another");
-    assert_eq!(meet(&one, &two, 2).await.1, Some(Standing::Member(NodeId(1))));
+    assert_eq!(meet(&one, &two, 2).await.1, Some(PeerRelation::Member(NodeId(1))));
     // Node 2 has caught up.
     let shown = one.key_for(NodeId(2)).unwrap();
     assert!(one.note_refused(NodeId(2), shown));
@@ -283,11 +285,11 @@ async fn replaced_authority_vouches_for_the_next_one_and_admits_nobody() {
     };
     // Node 1 was away, and has heard neither of the next authority nor of node 3.
     let (one, three) = (keys.trust(1, &without_three(&before)), keys.trust(3, &now));
-    assert_eq!(meet(&three, &one, 1).await.1, Some(Standing::Member(NodeId(3))));
+    assert_eq!(meet(&three, &one, 1).await.1, Some(PeerRelation::Member(NodeId(3))));
     meet(&one, &three, 3).await.0.unwrap();
 
     // Somebody stole the key of the former authority.
     let (two, thief) = (keys.trust(2, &without_three(&now)), keys.trust(3, &before));
-    assert_eq!(meet(&thief, &two, 2).await.1, Some(Standing::Stranger));
+    assert_eq!(meet(&thief, &two, 2).await.1, Some(PeerRelation::NonMember));
     assert!(meet(&two, &thief, 3).await.0.is_err());
 }

@@ -8,7 +8,7 @@ use holm_model::{
     Actor, Command, Epoch, Inventory, NodeId, ResourceClass, Resources, Revision, State, Timestamp, VmId,
 };
 use holm_sched::admission::{admitted_at, objections};
-use holm_sched::{Judge, n_plus_one_by_placing};
+use holm_sched::{NPlusOneChecker, n_plus_one_by_placing};
 use uuid::Uuid;
 
 use crate::cluster::Cluster;
@@ -66,14 +66,14 @@ pub fn measure() {
     let create: CreateVm = serde_json::from_value(request).expect("the rest has defaults");
     let command = admitted_at(Command::CreateVm(create), state.revision);
     let actor = Actor { name: "bench".into(), project: "default".into() };
-    let judged = |judge: &mut Judge| {
+    let judged = |judge: &mut NPlusOneChecker| {
         let start = processor_time_us();
         let said = objections(judge, &state, Timestamp(0), &actor, &command).expect("apply takes it");
         assert_eq!(said, [""; 0], "any one node may go");
         processor_time_us() - start
     };
-    let mut first: Vec<f64> = (0..10).map(|_| judged(&mut Judge::default())).collect();
-    let mut judge = Judge::default();
+    let mut first: Vec<f64> = (0..10).map(|_| judged(&mut NPlusOneChecker::default())).collect();
+    let mut judge = NPlusOneChecker::default();
     judged(&mut judge);
     let mut next: Vec<f64> = (0..100).map(|_| judged(&mut judge)).collect();
     let start = processor_time_us();

@@ -29,7 +29,7 @@ pub struct Facts {
 /// A decision to change nothing, and the inputs it was made on. The driver keeps it, so that a controller is not asked
 /// again before something that it reads has changed.
 #[derive(Clone, Debug)]
-pub struct Rest {
+pub struct IdleDecision {
     /// The latest state in which the controller would have decided the same.
     pub state: State,
     pub facts: Facts,
@@ -55,7 +55,7 @@ pub trait Controller: Send + Sync {
     }
 
     /// Whether everything that the controller reads is as it was when it came to rest.
-    fn sees_the_same(&self, _rest: &Rest, _state: &State, _facts: &Facts) -> bool {
+    fn sees_the_same(&self, _rest: &IdleDecision, _state: &State, _facts: &Facts) -> bool {
         false
     }
 
@@ -64,7 +64,12 @@ pub trait Controller: Send + Sync {
 
     /// [`Controller::decide`], but without asking a controller at rest: that gives no commands, and updates `rest` to
     /// this state.
-    fn decide_unless_at_rest(&self, rest: &mut Option<Rest>, state: &State, facts: &Facts) -> Vec<Command> {
+    fn decide_unless_at_rest(
+        &self,
+        rest: &mut Option<IdleDecision>,
+        state: &State,
+        facts: &Facts,
+    ) -> Vec<Command> {
         if let Some(rest) = rest
             && facts.now < rest.until
             && self.sees_the_same(rest, state, facts)
@@ -74,7 +79,7 @@ pub trait Controller: Send + Sync {
         }
         let commands = self.decide(state, facts);
         let until = if commands.is_empty() { self.rests_until(state, facts) } else { None };
-        *rest = until.map(|until| Rest { state: state.clone(), facts: facts.clone(), until });
+        *rest = until.map(|until| IdleDecision { state: state.clone(), facts: facts.clone(), until });
         commands
     }
 }

@@ -11,7 +11,7 @@ use holm_model::{State, VmId};
 
 use crate::controllers::controller::{Controller, Facts};
 use crate::controllers::node_health::doubtful;
-use crate::decide::drain_outlook::{Left, Next, Outlook, draining, is_done};
+use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm, draining, is_done};
 use crate::rules::policy::Policy;
 
 /// Most VMs of one node that leave at the same time: each writes its disk anew on another node.
@@ -36,7 +36,7 @@ impl Controller for Drain {
             return Vec::new();
         }
         let policy = Policy::of(&state.scheduler);
-        let outlook = Outlook::new(state, &policy, &doubtful(facts));
+        let outlook = DrainOutlook::new(state, &policy, &doubtful(facts));
         let mut commands = Vec::new();
         for (node, request) in draining {
             let of_node: Vec<_> = outlook.left.iter().filter(|left| left.node == node.id).collect();
@@ -60,9 +60,10 @@ impl Controller for Drain {
 }
 
 /// The VMs that may leave now, at most [`MOVES_AT_ONCE`], and with each the rest of its group.
-fn due_to_move(state: &State, of_node: &[&Left<'_>]) -> Vec<VmId> {
-    let moving = of_node.iter().filter(|left| left.next == Next::Leaving).count();
-    let moves: Vec<_> = of_node.iter().filter(|left| matches!(left.next, Next::Moves { .. })).collect();
+fn due_to_move(state: &State, of_node: &[&RemainingVm<'_>]) -> Vec<VmId> {
+    let moving = of_node.iter().filter(|left| left.next == DrainAction::Leaving).count();
+    let moves: Vec<_> =
+        of_node.iter().filter(|left| matches!(left.next, DrainAction::Moves { .. })).collect();
     let together = |one: &Vm, other: &Vm| {
         let group = one.spec.scheduling.group.filter(|group| other.spec.scheduling.group == Some(*group));
         let group = group.and_then(|group| state.groups.get(&group));
@@ -83,10 +84,10 @@ fn due_to_move(state: &State, of_node: &[&Left<'_>]) -> Vec<VmId> {
 
 /// The VMs to stop now, in the reverse of the order in which a host starts them: VMs that start last stop first, VMs of
 /// equal order together, and the next only when these are off.
-fn due_to_stop<'a>(of_node: &[&Left<'a>]) -> Vec<&'a Vm> {
-    let order = |left: &&&Left<'a>| left.vm.spec.policies.start_order;
-    let stopping = of_node.iter().filter(|left| left.next == Next::Stopping);
-    let stops = of_node.iter().filter(|left| left.next == Next::Stops);
+fn due_to_stop<'a>(of_node: &[&RemainingVm<'a>]) -> Vec<&'a Vm> {
+    let order = |left: &&&RemainingVm<'a>| left.vm.spec.policies.start_order;
+    let stopping = of_node.iter().filter(|left| left.next == DrainAction::Stopping);
+    let stops = of_node.iter().filter(|left| left.next == DrainAction::Stops);
     let Some(last) = stopping.clone().chain(stops.clone()).map(|left| order(&left)).max() else {
         return Vec::new();
     };

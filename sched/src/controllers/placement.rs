@@ -15,7 +15,7 @@ use holm_model::{NodeId, State, Timestamp, VmId};
 
 use self::retry::retry_pause_ms;
 pub use self::retry::{RETRY_DOUBLINGS, RETRY_PAUSE_MS};
-use crate::controllers::controller::{Controller, Facts, Rest};
+use crate::controllers::controller::{Controller, Facts, IdleDecision};
 use crate::controllers::node_health::doubtful;
 use crate::decide::preempt::Eviction;
 use crate::decide::reasons::Reasons;
@@ -76,7 +76,7 @@ impl Controller for Placement {
         let preempting = eviction.as_ref().map(|(vm, _)| *vm);
         let reservations = batch.reservations(&unplaced, facts.now);
         let build_timeout_ms = state.scheduler.build_timeout_ms();
-        let mut said = Said::of(&batch, queue::no_choice(state, &withheld), build_timeout_ms, &short);
+        let mut said = ReasonCache::of(&batch, queue::no_choice(state, &withheld), build_timeout_ms, &short);
         // The first VM of a batch stands for the whole batch.
         let first = turns(&unplaced).map(|turn| turn[0]);
         let no_hosts = first.enumerate().filter_map(|(place, vm)| {
@@ -102,13 +102,13 @@ impl Controller for Placement {
         Some(rest::until(state, facts.now))
     }
 
-    fn sees_the_same(&self, rest: &Rest, state: &State, facts: &Facts) -> bool {
+    fn sees_the_same(&self, rest: &IdleDecision, state: &State, facts: &Facts) -> bool {
         doubtful(&rest.facts) == doubtful(facts) && rest::is_same(&rest.state, state)
     }
 }
 
 /// Reasons, worked out once for all VMs of a shape: thousands may wait for the same.
-struct Said<'b, 'a> {
+struct ReasonCache<'b, 'a> {
     batch: &'b Batch<'a>,
     /// The choice that is recorded for each VM.
     choice: Choice,
@@ -122,7 +122,7 @@ struct Said<'b, 'a> {
     by_shape: VecDeque<(&'a Vm, Rc<Reasons>)>,
 }
 
-impl<'b, 'a> Said<'b, 'a> {
+impl<'b, 'a> ReasonCache<'b, 'a> {
     fn of(
         batch: &'b Batch<'a>,
         choice: Choice,
@@ -195,7 +195,7 @@ fn says_the_same(a: &NoHost, b: &NoHost) -> bool {
     how(a) == how(b) && a.counts == b.counts && a.refusals == b.refusals
 }
 
-impl Said<'_, '_> {
+impl ReasonCache<'_, '_> {
     fn entry(&self, leadership: Revision, vm: &Vm, reasons: Reasons) -> NoHost {
         let Reasons { counts, refusals, batch } = reasons;
         let (give_up, reserve, retry, choice) = (false, None, false, Some(self.choice.clone()));

@@ -5,11 +5,11 @@ use holm_model::command::CreateVms;
 use holm_model::{Actor, Command, Revision, State, Timestamp};
 
 use crate::decide::admission::objections;
-use crate::decide::n_plus_one::Judge;
+use crate::decide::n_plus_one::NPlusOneChecker;
 
 /// A batch that is admitted in part.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Prefix {
+pub struct AdmittedPrefix {
     /// The batch as [`crate::decide::admission::admitted_at`] has it, with the VMs that are not admitted marked as not
     /// judged.
     pub command: Command,
@@ -22,13 +22,13 @@ pub struct Prefix {
 /// The part of a batch that is admitted, given the objections `said` to the whole. `None` if the batch is atomic, or if
 /// no VM of it is admitted.
 pub fn admissible_prefix(
-    judge: &mut Judge,
+    judge: &mut NPlusOneChecker,
     state: &State,
     at: Timestamp,
     actor: &Actor,
     command: &Command,
     said: Vec<String>,
-) -> Option<Prefix> {
+) -> Option<AdmittedPrefix> {
     let Command::CreateVms(batch) = command else { return None };
     if batch.atomic {
         return None;
@@ -47,5 +47,9 @@ pub fn admissible_prefix(
     }
     let mut part = batch.clone();
     part.items.iter_mut().skip(vms).for_each(|vm| vm.admitted = Some(Revision::default()));
-    (vms > 0).then_some(Prefix { command: Command::CreateVms(part), vms, objections: objections_to_more })
+    (vms > 0).then_some(AdmittedPrefix {
+        command: Command::CreateVms(part),
+        vms,
+        objections: objections_to_more,
+    })
 }

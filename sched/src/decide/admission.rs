@@ -8,7 +8,7 @@ use holm_model::policy::NPlusOne;
 use holm_model::vm::{Availability, Vm, VmStatus, WantPower};
 use holm_model::{Actor, Command, Reason, Revision, State, Timestamp, VmId};
 
-use crate::decide::n_plus_one::Judge;
+use crate::decide::n_plus_one::NPlusOneChecker;
 
 /// Whether this policy has the command judged. A policy that only warns asks about failover VMs alone.
 pub fn is_judged(state: &State, policy: NPlusOne, command: &Command) -> bool {
@@ -25,7 +25,7 @@ pub fn is_judged(state: &State, policy: NPlusOne, command: &Command) -> bool {
 /// # Errors
 /// The reason for which apply would refuse the command, which was then not judged.
 pub fn objections(
-    judge: &mut Judge,
+    judge: &mut NPlusOneChecker,
     state: &State,
     at: Timestamp,
     actor: &Actor,

@@ -23,19 +23,19 @@ pub struct Refusal {
 }
 
 /// What a VM wants of its next cell, and which cells have refused it.
-struct Wish<'a> {
+struct CellDemands<'a> {
     demands: &'a Demands,
     refusals: &'a [CellRefusal],
 }
 
-impl<'a> Wish<'a> {
+impl<'a> CellDemands<'a> {
     fn of(request: &'a CellRequest) -> Self {
         Self { demands: &request.demands, refusals: &request.refusals }
     }
 }
 
 /// What cells have promised to VMs that they have not reported yet.
-type Promised = BTreeMap<ClusterId, Amounts>;
+type PromisedCapacity = BTreeMap<ClusterId, Amounts>;
 
 /// Chooses cells for the waiting VMs, in the order in which they were created. None if there is nothing to decide.
 pub fn choose(state: &State, now: Timestamp) -> Option<ChooseCells> {
@@ -58,7 +58,7 @@ pub fn choose(state: &State, now: Timestamp) -> Option<ChooseCells> {
             refused.extend(held(vm, &unheard));
             continue;
         }
-        match best(state, vm, &Wish::of(request), &promised, now) {
+        match best(state, vm, &CellDemands::of(request), &promised, now) {
             Some(cell) => {
                 promise(&mut promised, cell, vm);
                 chosen.push(ChosenCell { vm: vm.id, cell });
@@ -95,12 +95,12 @@ pub fn judge<'a>(
     let promised = promised(state);
     let request = vm.request.as_deref();
     state.cells.cells.values().filter_map(move |cell| {
-        Some((cell, verdict(cell, &vm.size, &Wish::of(request?), promised.get(&cell.id), now)))
+        Some((cell, verdict(cell, &vm.size, &CellDemands::of(request?), promised.get(&cell.id), now)))
     })
 }
 
-fn promised(state: &State) -> Promised {
-    let mut promised = Promised::new();
+fn promised(state: &State) -> PromisedCapacity {
+    let mut promised = PromisedCapacity::new();
     for vm in state.cells.pending() {
         let coming = vm.cell.filter(|_| vm.reported.0 == 0);
         let moving = vm.move_under_way().map(|moving| moving.to);
@@ -111,7 +111,7 @@ fn promised(state: &State) -> Promised {
     promised
 }
 
-fn promise(promised: &mut Promised, cell: ClusterId, vm: &CellVm) {
+fn promise(promised: &mut PromisedCapacity, cell: ClusterId, vm: &CellVm) {
     let of_cell = promised.entry(cell).or_default();
     of_cell.vcpus += u64::from(vm.size.vcpus);
     of_cell.memory_mib += vm.size.memory_mib;
@@ -121,8 +121,8 @@ fn promise(promised: &mut Promised, cell: ClusterId, vm: &CellVm) {
 fn best(
     state: &State,
     vm: &CellVm,
-    wish: &Wish<'_>,
-    promised: &Promised,
+    wish: &CellDemands<'_>,
+    promised: &PromisedCapacity,
     now: Timestamp,
 ) -> Option<ClusterId> {
     let scored = state.cells.cells.values().filter(|cell| vm.cell != Some(cell.id)).filter_map(|cell| {
@@ -137,7 +137,7 @@ fn best(
 fn verdict(
     cell: &Cell,
     size: &Size,
-    wish: &Wish<'_>,
+    wish: &CellDemands<'_>,
     promised: Option<&Amounts>,
     now: Timestamp,
 ) -> Result<u64, Refusal> {
@@ -198,7 +198,7 @@ fn no_cell(
     state: &State,
     vm: &CellVm,
     request: &CellRequest,
-    promised: &Promised,
+    promised: &PromisedCapacity,
     now: Timestamp,
 ) -> Option<NoCell> {
     let waited = now.since_ms(request.waiting_since);
@@ -207,7 +207,8 @@ fn no_cell(
         state.cells.cells.values().filter(|cell| request.demands.cell.is_none_or(|one| one == cell.id));
     let mut reasons: Vec<String> = cells
         .filter_map(|cell| {
-            let refusal = verdict(cell, &vm.size, &Wish::of(request), promised.get(&cell.id), now).err()?;
+            let refusal =
+                verdict(cell, &vm.size, &CellDemands::of(request), promised.get(&cell.id), now).err()?;
             Some(format!("{}: {}", cell.name, refusal.message))
         })
         .collect();
@@ -247,7 +248,7 @@ pub fn drains(state: &State, now: Timestamp) -> Vec<MoveCellVm> {
         let candidates = state.cells.vms_in(cell.id).filter(waits_to_leave).filter(may_leave);
         let chosen = candidates.filter_map(|vm| {
             let refusals = vm.moving.as_ref().map_or(&[][..], |moving| &moving.refusals);
-            let to = best(state, vm, &Wish { demands: &nothing, refusals }, &promised, now)?;
+            let to = best(state, vm, &CellDemands { demands: &nothing, refusals }, &promised, now)?;
             promise(&mut promised, to, vm);
             Some(MoveCellVm { vm: vm.id, to, expected: Some(vm.revision) })
         });
@@ -271,14 +272,14 @@ pub fn drain_waits_for(state: &State, cell: &Cell, now: Timestamp) -> Option<Str
     }
     // The copy of a moving VM counts both as promised and as used in its new cell, so sums are exact only between moves.
     let is_exact = state.cells.pending().all(|vm| vm.move_under_way().is_none());
-    let mut promised = if is_exact { promised(state) } else { Promised::new() };
+    let mut promised = if is_exact { promised(state) } else { PromisedCapacity::new() };
     let nothing = Demands::default();
     let mut obstacles = state.cells.vms_in(cell.id).filter(waits_to_leave).filter_map(|vm| {
         if let Some(why) = state.share_prevents_move(vm, &cell.name) {
             return Some(why);
         }
         let refusals = vm.moving.as_ref().map_or(&[][..], |moving| &moving.refusals);
-        let wish = Wish { demands: &nothing, refusals };
+        let wish = CellDemands { demands: &nothing, refusals };
         let Some(to) = best(state, vm, &wish, &promised, now) else {
             return Some(why_no_other_cell(state, vm, &wish, &promised, now));
         };
@@ -298,8 +299,8 @@ pub fn drain_waits_for(state: &State, cell: &Cell, now: Timestamp) -> Option<Str
 fn why_no_other_cell(
     state: &State,
     vm: &CellVm,
-    wish: &Wish<'_>,
-    promised: &Promised,
+    wish: &CellDemands<'_>,
+    promised: &PromisedCapacity,
     now: Timestamp,
 ) -> String {
     let others = state.cells.cells.values().filter(|other| Some(other.id) != vm.cell);
@@ -314,7 +315,7 @@ fn why_no_other_cell(
 
 /// Something that the top has to do in a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Errand {
+pub enum CellTask {
     /// Have the cell copy what the top writes for all its cells.
     Share,
     /// Have the cell create the VM, under its id.
@@ -327,7 +328,7 @@ pub enum Errand {
     Move(VmId),
 }
 
-impl Errand {
+impl CellTask {
     /// The VM that it is about.
     pub fn vm(self) -> Option<VmId> {
         match self {
@@ -338,23 +339,23 @@ impl Errand {
 }
 
 /// What the top has to do in `cell` now. Each may be done again, by this leader or the next.
-pub fn errands(state: &State, cell: ClusterId) -> impl Iterator<Item = Errand> {
+pub fn errands(state: &State, cell: ClusterId) -> impl Iterator<Item = CellTask> {
     let common = state.cells.cells.get(&cell).map(|cell| cell.common).unwrap_or_default();
     let is_current = common >= state.common_as_of();
     let of_vms = state.cells.pending_in(Some(cell)).filter_map(move |vm| {
         if vm.move_under_way().is_some() {
-            return Some(Errand::Move(vm.id));
+            return Some(CellTask::Move(vm.id));
         }
         if vm.delete_asked {
-            return Some(if vm.is_built() { Errand::Delete(vm.id) } else { Errand::TakeBack(vm.id) });
+            return Some(if vm.is_built() { CellTask::Delete(vm.id) } else { CellTask::TakeBack(vm.id) });
         }
         match vm.status {
             // The request names flavor and project.
-            _ if vm.reported.0 == 0 => is_current.then_some(Errand::HandOver(vm.id)),
+            _ if vm.reported.0 == 0 => is_current.then_some(CellTask::HandOver(vm.id)),
             // The cell found no host, or could not build it on any.
-            VmStatus::Error => Some(Errand::TakeBack(vm.id)),
+            VmStatus::Error => Some(CellTask::TakeBack(vm.id)),
             _ => None,
         }
     });
-    (!is_current).then_some(Errand::Share).into_iter().chain(of_vms)
+    (!is_current).then_some(CellTask::Share).into_iter().chain(of_vms)
 }

@@ -12,20 +12,20 @@ use holm_model::{GroupId, NodeId, State, VmId};
 use crate::decide::queue::run;
 use crate::decide::reasons::{REASONS_MAX, Reasons};
 use crate::decide::select::Batch;
-use crate::decide::shape::Chosen;
+use crate::decide::shape::ChosenHost;
 use crate::rules::policy::Policy;
 
 /// A VM that still runs, or may run, on a node that is being drained.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Left<'a> {
+pub struct RemainingVm<'a> {
     pub vm: &'a Vm,
     pub node: NodeId,
-    pub next: Next,
+    pub next: DrainAction,
 }
 
 /// The next step of a VM that is left.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum DrainAction {
     /// The VM is being moved, or deleted.
     Leaving,
     /// The VM leaves when those before it have; `to` has room for it now.
@@ -41,15 +41,15 @@ pub enum Next {
 }
 
 /// The VMs left on all nodes that are being drained, and the hosts they may go to.
-pub struct Outlook<'a> {
+pub struct DrainOutlook<'a> {
     /// The VMs that are left, in the order in which they go.
-    pub left: Vec<Left<'a>>,
+    pub left: Vec<RemainingVm<'a>>,
     /// The hosts as they will be once all VMs have left that find room.
     pub batch: Batch<'a>,
     state: &'a State,
 }
 
-impl<'a> Outlook<'a> {
+impl<'a> DrainOutlook<'a> {
     /// Works out the outlook. VMs that wait for a host, and VMs that leave one already, get their room first.
     pub fn new(state: &'a State, policy: &'a Policy, withheld: &BTreeSet<NodeId>) -> Self {
         let mut batch = run(state, policy, withheld).batch;
@@ -74,22 +74,22 @@ impl<'a> Outlook<'a> {
                 None if group.is_some() && vm.recovery.vacate.is_none() => {
                     let group = group.into_iter().flatten().copied();
                     known.extend(move_together(&mut batch, group.filter(|vm| vm.recovery.vacate.is_none())));
-                    known.remove(&vm.id).unwrap_or(Next::Stuck)
+                    known.remove(&vm.id).unwrap_or(DrainAction::Stuck)
                 }
                 None => next(&mut batch, vm, request),
             };
-            Left { vm, node, next }
+            RemainingVm { vm, node, next }
         });
         Self { left: left.collect(), state, batch }
     }
 
     /// Why hosts refuse a VM that is stuck, with the messages of some hosts.
-    pub fn reasons(&self, left: &Left<'a>) -> Reasons {
+    pub fn reasons(&self, left: &RemainingVm<'a>) -> Reasons {
         self.reasons_of(left, REASONS_MAX)
     }
 
-    /// [`Outlook::reasons`] with the messages of about `worded` hosts.
-    pub(crate) fn reasons_of(&self, left: &Left<'a>, worded: usize) -> Reasons {
+    /// [`DrainOutlook::reasons`] with the messages of about `worded` hosts.
+    pub(crate) fn reasons_of(&self, left: &RemainingVm<'a>, worded: usize) -> Reasons {
         let mut reasons = self.batch.reasons_of(left.vm, worded);
         if let Some(message) = held_back(self.state, left) {
             let held = HostReason { node: left.node, by: "ServerGroup".to_owned(), message };
@@ -101,13 +101,16 @@ impl<'a> Outlook<'a> {
 
 /// The next step of each member of `group` that has not left: with its host if there is room for all, one after
 /// another.
-fn move_together<'a>(batch: &mut Batch<'a>, group: impl Iterator<Item = &'a Vm>) -> BTreeMap<VmId, Next> {
+fn move_together<'a>(
+    batch: &mut Batch<'a>,
+    group: impl Iterator<Item = &'a Vm>,
+) -> BTreeMap<VmId, DrainAction> {
     let placed: Vec<_> = group.map(|vm| (vm.id, batch.place(vm))).collect();
     // If not all fit, the room that some took is not given back: this is rare, and the next look begins anew.
     let all = placed.iter().all(|(_, chosen)| chosen.is_some());
-    let next = |chosen: Option<Chosen>| match chosen.filter(|_| all) {
-        Some(chosen) => Next::Moves { to: chosen.node },
-        None => Next::Stuck,
+    let next = |chosen: Option<ChosenHost>| match chosen.filter(|_| all) {
+        Some(chosen) => DrainAction::Moves { to: chosen.node },
+        None => DrainAction::Stuck,
     };
     placed.into_iter().map(|(vm, chosen)| (vm, next(chosen))).collect()
 }
@@ -135,7 +138,7 @@ fn goes(state: &State, vm: &Vm) -> bool {
 }
 
 /// Says which members of its group keep a VM that could leave.
-fn held_back(state: &State, left: &Left<'_>) -> Option<String> {
+fn held_back(state: &State, left: &RemainingVm<'_>) -> Option<String> {
     let group = state.groups.get(&left.vm.spec.scheduling.group?)?;
     let stay: Vec<&str> = with_host(state, group)
         .filter(|member| member.id != left.vm.id && !goes(state, member))
@@ -180,16 +183,16 @@ fn leaves(vm: &Vm) -> bool {
     vm.spec.availability == Availability::Failover && vm.spec.is_movable()
 }
 
-fn next<'a>(batch: &mut Batch<'a>, vm: &'a Vm, request: Request) -> Next {
+fn next<'a>(batch: &mut Batch<'a>, vm: &'a Vm, request: Request) -> DrainAction {
     if is_kept(vm, request) {
-        Next::Kept
+        DrainAction::Kept
     } else if vm.recovery.vacate.is_some() || vm.status == VmStatus::Deleting {
-        Next::Leaving
+        DrainAction::Leaving
     } else if vm.power.want == WantPower::Off {
-        Next::Stopping
+        DrainAction::Stopping
     } else if leaves(vm) {
-        batch.place(vm).map_or(Next::Stuck, |chosen| Next::Moves { to: chosen.node })
+        batch.place(vm).map_or(DrainAction::Stuck, |chosen| DrainAction::Moves { to: chosen.node })
     } else {
-        Next::Stops
+        DrainAction::Stops
     }
 }

@@ -13,7 +13,7 @@ use holm_model::vm::{HostReason, Vm, WantPower};
 use holm_model::{NodeId, State, VmId};
 
 use crate::decide::hypothetical_state::{displace, place};
-use crate::decide::n_plus_one::{Judge, NPlusOne};
+use crate::decide::n_plus_one::{NPlusOne, NPlusOneChecker};
 use crate::decide::preempt::Eviction;
 use crate::decide::queue;
 use crate::rules::policy::Policy;
@@ -25,17 +25,17 @@ const LOOKS_MAX: usize = 100;
 
 /// A state with its N+1 verdict, which takes only changes that cost no failover VM its place. A change that takes none
 /// of their room is not refused for room that is missing already.
-pub struct Steady {
+pub struct GuardedState {
     state: State,
     /// The verdict, worked out when it is first needed: usually every failover VM has a place, and then it makes no
     /// difference.
     verdict: Option<NPlusOne>,
-    judge: Judge,
+    judge: NPlusOneChecker,
 }
 
-impl Steady {
+impl GuardedState {
     pub fn of(state: State) -> Self {
-        Self { state, verdict: None, judge: Judge::default() }
+        Self { state, verdict: None, judge: NPlusOneChecker::default() }
     }
 
     /// Puts the VMs on these nodes, from the queue or from their present hosts.
@@ -102,8 +102,11 @@ pub fn held_back(state: &State, policy: &Policy, withheld: &BTreeSet<NodeId>) ->
         }
         let batch = |(vm, _): &(VmId, NodeId)| offered.vms.get(vm).and_then(|vm| vm.batch);
         let turns = others.chunk_by(|a, b| batch(a).is_some() && batch(a) == batch(b));
-        let mut sieve =
-            Sieve { steady: Steady::of(among_failover(&offered, &free)), looks: 0, held: Vec::new() };
+        let mut sieve = AdmissionFilter {
+            steady: GuardedState::of(among_failover(&offered, &free)),
+            looks: 0,
+            held: Vec::new(),
+        };
         sieve.sift(&turns.collect::<Vec<_>>());
         if sieve.held.is_empty() {
             return held;
@@ -122,7 +125,7 @@ pub fn entries_max(state: &State) -> usize {
 /// Whether `vm` may have other VMs evicted: a pinned VM only if no failover VM loses its place by it.
 pub fn may_evict(state: &State, vm: VmId, eviction: &Eviction) -> bool {
     let judged = state.scheduler.n_plus_one == Rule::Refuse && state.vms.get(&vm).is_some_and(is_other);
-    !judged || Steady::of(among_failover(state, &[])).evict(vm, eviction).is_ok()
+    !judged || GuardedState::of(among_failover(state, &[])).evict(vm, eviction).is_ok()
 }
 
 /// The state as if only failover VMs waited, with some placed.
@@ -134,13 +137,13 @@ fn among_failover(state: &State, placed: &[(VmId, NodeId)]) -> State {
 }
 
 /// Admits VMs in order, if they cost no failover VM its place. VMs of an atomic batch have one turn.
-struct Sieve {
-    steady: Steady,
+struct AdmissionFilter {
+    steady: GuardedState,
     looks: usize,
     held: Vec<(VmId, HostReason)>,
 }
 
-impl Sieve {
+impl AdmissionFilter {
     fn sift(&mut self, turns: &[&[(VmId, NodeId)]]) {
         let mut left = Vec::new();
         for turn in turns {

@@ -103,11 +103,11 @@ fn some_names(state: &State, vms: &[VmId]) -> String {
 /// Judges one state after another, and keeps counts in between: a judgement then costs only the VMs that have changed,
 /// and a count of the room on each node.
 #[derive(Default)]
-pub struct Judge {
+pub struct NPlusOneChecker {
     demands: Demands,
 }
 
-impl Judge {
+impl NPlusOneChecker {
     /// The verdict about `state`.
     pub fn judge(&mut self, state: &State) -> NPlusOne {
         self.judge_with(state, |proof, node| proof.all_fit_without(node))
@@ -145,25 +145,27 @@ impl Judge {
         at: Timestamp,
         actor: &Actor,
         command: &Command,
-    ) -> Result<After, Reason> {
+    ) -> Result<CheckedState, Reason> {
         let mut after = state.clone();
         let proposal =
             Proposal { key: None, seen: state.revision, actor: actor.clone(), command: command.clone() };
         match apply_hypothetically(&mut after, at, proposal) {
             Reply::Rejected(reason) => Err(reason),
-            Reply::Done(_) | Reply::Duplicate(_) => Ok(After { verdict: self.judge(&after), state: after }),
+            Reply::Done(_) | Reply::Duplicate(_) => {
+                Ok(CheckedState { verdict: self.judge(&after), state: after })
+            }
         }
     }
 }
 
 /// The verdict about `state`.
 pub fn n_plus_one(state: &State) -> NPlusOne {
-    Judge::default().judge(state)
+    NPlusOneChecker::default().judge(state)
 }
 
 /// The same verdict by placing the VMs of every node, to check the quick way against.
 pub fn n_plus_one_by_placing(state: &State) -> NPlusOne {
-    Judge::default().judge_with(state, |_, _| false)
+    NPlusOneChecker::default().judge_with(state, |_, _| false)
 }
 
 fn loss(state: &State, policy: &Policy, node: NodeId) -> Option<Loss> {
@@ -187,13 +189,13 @@ fn loss(state: &State, policy: &Policy, node: NodeId) -> Option<Loss> {
 }
 
 /// The verdict and the state after a change.
-pub struct After {
+pub struct CheckedState {
     pub verdict: NPlusOne,
     /// The state with the change applied.
     pub state: State,
 }
 
-/// [`Judge::judge_after`] once.
+/// [`NPlusOneChecker::judge_after`] once.
 ///
 /// # Errors
 /// The reason for which the command would be refused.
@@ -202,6 +204,6 @@ pub fn n_plus_one_after(
     at: Timestamp,
     actor: &Actor,
     command: &Command,
-) -> Result<After, Reason> {
-    Judge::default().judge_after(state, at, actor, command)
+) -> Result<CheckedState, Reason> {
+    NPlusOneChecker::default().judge_after(state, at, actor, command)
 }

@@ -48,7 +48,7 @@ pub fn choose<'a>(
     if !state.scheduler.preemption {
         return None;
     }
-    let mut without = Without::of(state, offered, withheld);
+    let mut without = EvictionCache::of(state, offered, withheld);
     // Few hopeless shapes are remembered: comparing thousands of VMs would cost more than asking again.
     let mut hopeless: VecDeque<&Vm> = VecDeque::new();
     for vm in waiting.iter().copied() {
@@ -66,7 +66,7 @@ pub fn choose<'a>(
     None
 }
 
-fn best(without: &mut Without<'_, '_>, policy: &Policy, request: &Request<'_>) -> Option<Eviction> {
+fn best(without: &mut EvictionCache<'_, '_>, policy: &Policy, request: &Request<'_>) -> Option<Eviction> {
     let filters = policy.applying(request);
     let passes = |host: &Host<'_>| filters.iter().all(|filter| filter.passes(request, host));
     // If the VM fits once VMs have gone that leave anyway, it only has to wait.
@@ -90,7 +90,7 @@ fn best(without: &mut Without<'_, '_>, policy: &Policy, request: &Request<'_>) -
 
 /// Hosts as they would be without some of their VMs: worked out once for all waiting VMs, since thousands of shapes may
 /// ask about each host.
-struct Without<'h, 'a> {
+struct EvictionCache<'h, 'a> {
     state: &'h State,
     offered: &'h [&'h Host<'a>],
     withheld: &'h [&'h Host<'a>],
@@ -103,7 +103,7 @@ struct Without<'h, 'a> {
     emptied: Option<(Option<i32>, Vec<Option<Host<'a>>>)>,
 }
 
-impl<'h, 'a> Without<'h, 'a> {
+impl<'h, 'a> EvictionCache<'h, 'a> {
     fn of(state: &'h State, offered: &'h [&'h Host<'a>], withheld: &'h [&'h Host<'a>]) -> Self {
         let left = |host: &&Host<'a>| {
             let mut leaving =

@@ -15,7 +15,7 @@ use holm_model::{NodeId, State, VmId};
 
 use crate::decide::reasons::Reasons;
 use crate::decide::select::Batch;
-use crate::decide::shape::Chosen;
+use crate::decide::shape::ChosenHost;
 use crate::rules::policy::Policy;
 use crate::rules::queue_order::{sort, turns};
 
@@ -63,7 +63,7 @@ fn in_order(state: &State) -> Vec<&Vm> {
     waiting
 }
 
-fn placement(state: &State, withheld: &BTreeSet<NodeId>, vm: VmId, chosen: Chosen) -> Placement {
+fn placement(state: &State, withheld: &BTreeSet<NodeId>, vm: VmId, chosen: ChosenHost) -> Placement {
     let none = no_choice(state, withheld);
     let choice = Choice { candidates: chosen.candidates, scores: chosen.scores, ..none };
     Placement { vm, node: chosen.node, choice: Some(choice) }

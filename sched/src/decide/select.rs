@@ -17,12 +17,12 @@ use holm_model::{NodeId, State, Timestamp, VmId};
 use crate::decide::preempt::{self, Eviction};
 use crate::decide::reasons::{REASONS_MAX, Reasons};
 use crate::decide::reserve;
-use crate::decide::shape::{Chosen, Shape};
+use crate::decide::shape::{ChosenHost, Shape};
 use crate::decide::weight_columns::Column;
 use crate::rules::filter::Filter;
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
-use crate::rules::request::{Placed, Request};
+use crate::rules::request::{BatchPlacements, Request};
 
 /// Shapes whose verdicts are kept; the longest unused gives way.
 const SHAPES_MAX: usize = 8;
@@ -36,7 +36,7 @@ pub struct Batch<'a> {
     /// Indices of the hosts to choose from: all but the withheld.
     offered: Vec<usize>,
     withheld: Vec<usize>,
-    placed: Placed,
+    placed: BatchPlacements,
     /// Indices of the hosts that took a claim, in order: a shape must ask these again.
     changes: Vec<usize>,
     /// Most recently used first.
@@ -54,7 +54,7 @@ impl<'a> Batch<'a> {
             offered: (0..hosts.len()).collect(),
             hosts,
             withheld: Vec::new(),
-            placed: Placed::new(),
+            placed: BatchPlacements::new(),
             changes: Vec::new(),
             shapes: VecDeque::new(),
         }
@@ -80,7 +80,7 @@ impl<'a> Batch<'a> {
     }
 
     /// Chooses a host for `vm` and claims it, or finds that none fits.
-    pub fn place(&mut self, vm: &'a Vm) -> Option<Chosen> {
+    pub fn place(&mut self, vm: &'a Vm) -> Option<ChosenHost> {
         self.bring_to_front(vm);
         let (host, chosen) = self.shapes[0].best(&self.columns, &self.hosts, vm)?;
         self.claim(host, vm);
@@ -92,7 +92,7 @@ impl<'a> Batch<'a> {
     /// # Errors
     /// When not all of them fit. Several VMs get the reasons with it; those of a single VM are known at the end of the
     /// run only.
-    pub fn place_turn(&mut self, turn: &[&'a Vm]) -> Result<Vec<Chosen>, Option<Reasons>> {
+    pub fn place_turn(&mut self, turn: &[&'a Vm]) -> Result<Vec<ChosenHost>, Option<Reasons>> {
         match turn {
             [vm] => self.place(vm).map(|chosen| vec![chosen]).ok_or_else(|| {
                 self.keep_host_of(vm);
@@ -102,7 +102,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    fn place_all(&mut self, all: &[&'a Vm]) -> Result<Vec<Chosen>, Reasons> {
+    fn place_all(&mut self, all: &[&'a Vm]) -> Result<Vec<ChosenHost>, Reasons> {
         let (mut chosen, mut before) = (Vec::new(), Vec::new());
         for vm in all {
             self.bring_to_front(vm);

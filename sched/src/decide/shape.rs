@@ -15,7 +15,7 @@ const BLOCK: usize = 128;
 
 /// The host chosen for a VM, with the scores.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Chosen {
+pub struct ChosenHost {
     pub node: NodeId,
     /// Hosts that passed the filters.
     pub candidates: u32,
@@ -92,7 +92,12 @@ impl<'a> Shape<'a> {
 
     /// The host with the greatest score; among equals, the one the VM's id draws. A host that the VM was moved to goes
     /// before all.
-    pub fn best(&mut self, columns: &[Column<'_>], hosts: &[Host<'_>], vm: &Vm) -> Option<(usize, Chosen)> {
+    pub fn best(
+        &mut self,
+        columns: &[Column<'_>],
+        hosts: &[Host<'_>],
+        vm: &Vm,
+    ) -> Option<(usize, ChosenHost)> {
         self.score(columns);
         let move_to = vm.recovery.move_to;
         let mut best: Vec<Candidate> = Vec::with_capacity(RUNNERS_UP_MAX + 2);
@@ -113,7 +118,7 @@ impl<'a> Shape<'a> {
             .map(|(_, score, _, at)| Score { node: hosts[*at].id(), score_millionths: *score })
             .collect();
         let candidates = u32::try_from(self.passing.len()).unwrap_or(u32::MAX);
-        Some((at, Chosen { node: hosts[at].id(), candidates, scores }))
+        Some((at, ChosenHost { node: hosts[at].id(), candidates, scores }))
     }
 
     fn score(&mut self, columns: &[Column<'_>]) {

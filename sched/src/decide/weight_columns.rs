@@ -9,7 +9,7 @@ use holm_model::State;
 
 pub use self::weights::Weights;
 use crate::rules::host::Host;
-use crate::rules::policy::{Policy, Weighing};
+use crate::rules::policy::{Policy, ScaledWeigher};
 use crate::rules::weigher::{Weigher, weighted};
 
 /// A weigher that counts somewhere.
@@ -31,7 +31,7 @@ enum Multipliers {
 impl<'p> Column<'p> {
     /// The columns of `policy` over `hosts`.
     pub fn all(policy: &'p Policy, state: &State, hosts: &[Host<'_>]) -> Vec<Self> {
-        let column = |weighing: &'p Weighing| {
+        let column = |weighing: &'p ScaledWeigher| {
             let overridden = state.aggregates.values().any(|aggregate| weighing.is_overridden_by(aggregate));
             let multipliers = if overridden {
                 Multipliers::PerHost(hosts.iter().map(|host| weighing.multiplier_thousandths(host)).collect())

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::decide::select::Batch;
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
-use crate::rules::request::{Placed, Request};
+use crate::rules::request::{BatchPlacements, Request};
 
 /// Placeholder for the host's name in a filter's advice.
 const NODE: &str = "NODE";
@@ -29,9 +29,9 @@ pub struct Advice {
 /// Advice about the hosts that refused `vm` by its record: few, however large the cluster is.
 /// [`crate::questions::explain`] gives advice about all hosts, which costs too much each time a record is only shown.
 pub fn advise(state: &State, policy: &Policy, vm: &Vm) -> Vec<Advice> {
-    let request = Request::new(state, &Placed::new(), vm);
+    let request = Request::new(state, &BatchPlacements::new(), vm);
     let mut hosts = Host::all(state);
-    let mut gathered = Gathered::default();
+    let mut gathered = AdviceCollector::default();
     for refusal in &vm.refusals {
         let Ok(at) = hosts.binary_search_by_key(&refusal.node, Host::id) else { continue };
         hosts[at].enforce_reservation();
@@ -42,11 +42,11 @@ pub fn advise(state: &State, policy: &Policy, vm: &Vm) -> Vec<Advice> {
 
 /// Advice about many hosts and VMs, as it is gathered.
 #[derive(Debug, Default)]
-pub struct Gathered {
+pub struct AdviceCollector {
     advice: Vec<Advice>,
 }
 
-impl Gathered {
+impl AdviceCollector {
     /// Adds the advice about `host`, if it refuses `request`.
     pub fn add(&mut self, policy: &Policy, request: &Request<'_>, host: &Host<'_>) {
         let Some(filter) = policy.refusing(request, host) else { return };

@@ -18,10 +18,10 @@ use crate::decide::queue;
 use crate::decide::select::Batch;
 use crate::decide::shape::draw;
 use crate::decide::weight_columns::Column;
-use crate::questions::advice::{Advice, Gathered};
+use crate::questions::advice::{Advice, AdviceCollector};
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
-use crate::rules::request::{Placed, Request};
+use crate::rules::request::{BatchPlacements, Request};
 use crate::rules::weigher::{Range, weighted};
 
 /// Every host's answer for one VM.
@@ -79,7 +79,7 @@ pub enum Verdict {
         /// Filters that would refuse the host next, in the order they are asked: an operator should see them before
         /// mending the first.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        also: Vec<Further>,
+        also: Vec<FurtherRefusal>,
     },
     Fits {
         /// Sum of the weighted weights, in millionths.
@@ -90,7 +90,7 @@ pub enum Verdict {
 
 /// A filter that refuses a host which another one refuses before it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Further {
+pub struct FurtherRefusal {
     pub by: String,
     pub message: String,
 }
@@ -110,7 +110,7 @@ pub struct Weight {
 /// Explains `vm` over all hosts of `state`, by `policy` (the one in force is
 /// `Policy::of(&state.scheduler)`).
 pub fn explain(state: &State, policy: &Policy, vm: &Vm) -> Explanation {
-    let request = Request::new(state, &Placed::new(), vm);
+    let request = Request::new(state, &BatchPlacements::new(), vm);
     let mut hosts = Host::all(state);
     hosts.iter_mut().for_each(|host| {
         host.without(vm);
@@ -123,7 +123,7 @@ pub fn explain(state: &State, policy: &Policy, vm: &Vm) -> Explanation {
         .filter(|column| column.weigher.applies(&request))
         .collect();
     let mut ranges = vec![Range::EMPTY; columns.len()];
-    let mut advice = Gathered::default();
+    let mut advice = AdviceCollector::default();
     let answers: Vec<_> = hosts
         .iter()
         .map(|host| {
@@ -206,7 +206,7 @@ fn best(hosts: &[HostVerdict], vm: &Vm) -> Option<NodeId> {
 /// The verdict of a host that this filter refuses, and further ones.
 fn refused<'f>(first: (&str, Refusal), further: impl Iterator<Item = (&'f str, Refusal)>) -> Verdict {
     let (by, message) = first;
-    let also = further.map(|(by, message)| Further { by: by.to_owned(), message }).collect();
+    let also = further.map(|(by, message)| FurtherRefusal { by: by.to_owned(), message }).collect();
     Verdict::Refused { by: by.to_owned(), message, also }
 }
 

@@ -18,11 +18,11 @@ use serde::{Deserialize, Serialize};
 
 pub use self::hindrance::{Voters, hindrances_of_any_loss};
 use self::hindrance::{without_fence, without_majority};
-use crate::decide::drain_outlook::{Left, Next, Outlook};
+use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm};
 use crate::decide::hypothetical_state::{change, displace, place};
 use crate::decide::reasons::{REASONS_MAX, Reasons};
 use crate::decide::relocate::{Relocation, displace_all, moves_by_itself, without_nodes};
-use crate::questions::advice::{Advice, Gathered};
+use crate::questions::advice::{Advice, AdviceCollector};
 use crate::rules::policy::Policy;
 use crate::rules::queue_order::sort;
 
@@ -32,12 +32,12 @@ pub struct WhatIf {
     /// VMs that fit elsewhere, in the order they would be placed.
     pub moves: Vec<Move>,
     /// VMs that fit nowhere.
-    pub stuck: Vec<Stuck>,
+    pub stuck: Vec<StuckVm>,
     /// VMs that a drain does not move, in the order in which they go.
     #[serde(default)]
-    pub stays: Vec<Stays>,
+    pub stays: Vec<StayingVm>,
     /// VMs that wait already, in the order of the queue.
-    pub waiting: Vec<Waiting>,
+    pub waiting: Vec<WaitingVm>,
     /// Next steps about the other nodes that refuse VMs of `stuck`, gathered for the first [`ADVISED_MAX`] of these.
     #[serde(default)]
     pub advice: Vec<Advice>,
@@ -64,7 +64,7 @@ pub struct Move {
 
 /// A VM without a next host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stuck {
+pub struct StuckVm {
     pub vm: VmId,
     pub name: String,
     pub from: NodeId,
@@ -79,16 +79,16 @@ pub struct Stuck {
 
 /// A VM that stays with its node when that is drained.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stays {
+pub struct StayingVm {
     pub vm: VmId,
     pub name: String,
     pub from: NodeId,
-    pub how: Stay,
+    pub how: StayReason,
 }
 
 /// How a VM stays on a drained node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Stay {
+pub enum StayReason {
     /// The VM is off.
     Off,
     /// The VM is shut down, or runs on, as the drain will say for pinned VMs.
@@ -103,7 +103,7 @@ pub enum Stay {
 
 /// A VM that waits for a host, and the one it would get.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Waiting {
+pub struct WaitingVm {
     pub vm: VmId,
     pub name: String,
     pub to: Option<NodeId>,
@@ -111,7 +111,7 @@ pub struct Waiting {
 
 /// Predicts the VMs on the nodes of `lose` and `drain`; `voters` tells whether a majority is left.
 pub fn what_if(state: &State, lose: &[NodeId], drain: &[NodeId], voters: &Voters) -> WhatIf {
-    let mut foreseen = Foreseen::without(state, lose, drain);
+    let mut foreseen = Simulation::without(state, lose, drain);
     foreseen.hinder(state, lose, drain, voters);
     let lost: BTreeSet<NodeId> = lose.iter().copied().collect();
     let displaced = || lost.iter().flat_map(|node| state.vms_on(*node));
@@ -129,10 +129,10 @@ pub fn what_if(state: &State, lose: &[NodeId], drain: &[NodeId], voters: &Voters
 }
 
 /// A copy of the state that is changed step by step, and the answer so far.
-struct Foreseen {
+struct Simulation {
     after: State,
     answer: WhatIf,
-    advice: Gathered,
+    advice: AdviceCollector,
     /// The nodes that are lost or drained.
     nodes: BTreeSet<NodeId>,
     /// Nodes of `nodes` that keep their VMs, since they are not fenced, or not emptied.
@@ -141,13 +141,13 @@ struct Foreseen {
     is_undecided: bool,
 }
 
-impl Foreseen {
+impl Simulation {
     fn without(state: &State, lose: &[NodeId], drain: &[NodeId]) -> Self {
         let mut after = without_nodes(state, lose);
         change(&mut after, drain, begin_drain);
         let nodes = lose.iter().chain(drain).copied().collect();
         let (answer, held) = (WhatIf::default(), BTreeSet::new());
-        Self { after, answer, advice: Gathered::default(), nodes, held, is_undecided: false }
+        Self { after, answer, advice: AdviceCollector::default(), nodes, held, is_undecided: false }
     }
 
     /// Finds the hindrances that keep VMs where they are.
@@ -180,7 +180,7 @@ impl Foreseen {
     /// Lets VMs wait on, since no majority can give them a host.
     fn still_wait(&mut self, mut waiting: Vec<&Vm>) {
         sort(&mut waiting);
-        let still = |vm: &Vm| Waiting { vm: vm.id, name: vm.name.clone(), to: None };
+        let still = |vm: &Vm| WaitingVm { vm: vm.id, name: vm.name.clone(), to: None };
         self.answer.waiting.extend(waiting.into_iter().map(still));
     }
 
@@ -193,7 +193,7 @@ impl Foreseen {
         for (vm, record, to) in &relocation.vms {
             let (id, name, by_itself) = (vm.id, vm.name.clone(), self.moves_by_itself(vm));
             match (vm.claim.as_ref().map(|claim| claim.node), *to) {
-                (None, to) => self.answer.waiting.push(Waiting { vm: id, name, to }),
+                (None, to) => self.answer.waiting.push(WaitingVm { vm: id, name, to }),
                 (Some(from), Some(to)) => self.answer.moves.push(Move { vm: id, name, from, to, by_itself }),
                 (Some(from), None) => unplaced.push((*record, from, by_itself)),
             }
@@ -214,9 +214,9 @@ impl Foreseen {
     fn empty(&mut self, state: &State, drain: &[NodeId]) {
         let drained: BTreeSet<NodeId> = drain.iter().copied().collect();
         let (imagined, policy) = (self.after.clone(), Policy::of(&self.after.scheduler));
-        let outlook = Outlook::new(&imagined, &policy, &BTreeSet::new());
+        let outlook = DrainOutlook::new(&imagined, &policy, &BTreeSet::new());
         let is_asked =
-            |left: &&Left<'_>| drained.contains(&left.node) && left.vm.status != VmStatus::Deleting;
+            |left: &&RemainingVm<'_>| drained.contains(&left.node) && left.vm.status != VmStatus::Deleting;
         let mut seen = BTreeSet::new();
         for left in outlook.left.iter().filter(is_asked) {
             seen.insert(left.vm.id);
@@ -224,13 +224,13 @@ impl Foreseen {
             let (vm, name, from) = (left.vm.id, left.vm.name.clone(), left.node);
             let said = state.nodes.get(&from).is_some_and(|node| node.drain.is_some());
             let how = match left.next {
-                Next::Moves { to } => {
+                DrainAction::Moves { to } => {
                     displace(&mut self.after, left.vm);
                     place(&mut self.after, vm, to);
                     self.answer.moves.push(Move { vm, name, from, to, by_itself });
                     continue;
                 }
-                Next::Stuck => {
+                DrainAction::Stuck => {
                     if self.answer.stuck.len() < ADVISED_MAX {
                         self.advice.add_batch(&outlook.batch, left.vm, &self.nodes);
                     }
@@ -238,18 +238,18 @@ impl Foreseen {
                     self.answer.strand(left.vm, from, by_itself, reasons);
                     continue;
                 }
-                Next::Stops | Next::Kept if !said => Stay::StopsOrKept,
-                Next::Stops | Next::Stopping => Stay::Stops,
-                Next::Kept => Stay::Kept,
-                Next::Leaving => Stay::Leaving,
+                DrainAction::Stops | DrainAction::Kept if !said => StayReason::StopsOrKept,
+                DrainAction::Stops | DrainAction::Stopping => StayReason::Stops,
+                DrainAction::Kept => StayReason::Kept,
+                DrainAction::Leaving => StayReason::Leaving,
             };
-            self.answer.stays.push(Stays { vm, name, from, how });
+            self.answer.stays.push(StayingVm { vm, name, from, how });
         }
         let off = drained.iter().flat_map(|node| state.vms_on(*node).map(move |vm| (vm, *node)));
         let off = off.filter(|(vm, _)| vm.status != VmStatus::Deleting && !seen.contains(&vm.id));
         self.answer.stays.extend(off.map(|(vm, from)| {
             let name = vm.name.clone();
-            Stays { vm: vm.id, name, from, how: Stay::Off }
+            StayingVm { vm: vm.id, name, from, how: StayReason::Off }
         }));
     }
 }
@@ -265,7 +265,7 @@ impl WhatIf {
         if self.stuck.len() >= ADVISED_MAX {
             refusals.clear();
         }
-        self.stuck.push(Stuck { vm: vm.id, name: vm.name.clone(), from, refusals, counts, by_itself });
+        self.stuck.push(StuckVm { vm: vm.id, name: vm.name.clone(), from, refusals, counts, by_itself });
     }
 }
 

@@ -12,7 +12,7 @@ use holm_model::resources::PCPU;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{NodeId, ResourceClass, Resources, State};
 
-use crate::rules::host_aggregates::{Place, Places};
+use crate::rules::host_aggregates::{AggregateSet, AggregateSets};
 use crate::rules::queue_order::rank;
 use crate::rules::reservation::Reservation;
 
@@ -29,15 +29,15 @@ pub struct Host<'a> {
     id: NodeId,
     summary: NodeSummary,
     /// `None` if the host is in no aggregate.
-    place: Option<Rc<Place<'a>>>,
+    place: Option<Rc<AggregateSet<'a>>>,
     /// VMs that are being built here: Nova's I/O operations.
     pub building: u32,
-    rare: Option<Box<Rare<'a>>>,
+    rare: Option<Box<HostExtras<'a>>>,
 }
 
 /// Data that only few hosts have.
 #[derive(Clone, Debug, Default)]
-struct Rare<'a> {
+struct HostExtras<'a> {
     /// Sum of the claims, if it differs from the record's.
     claimed: Option<Resources>,
     /// CPUs and devices of the host that VMs hold, if they differ from the record's.
@@ -48,7 +48,7 @@ struct Rare<'a> {
 
 /// A claim in a form that is quick to compare with a host's summary.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct ClaimSummary {
     usual: Free,
     /// Dedicated CPUs.
     pcpus: u32,
@@ -56,7 +56,7 @@ pub struct Wanted {
     is_told: bool,
 }
 
-impl Wanted {
+impl ClaimSummary {
     pub fn of(claim: &Resources) -> Self {
         let amount = |class| node_summary::clamp(claim.get(&class));
         let (vcpus, memory_mib) = (amount(ResourceClass::Vcpu), amount(ResourceClass::MemoryMb));
@@ -88,7 +88,7 @@ impl<'a> Host<'a> {
     pub fn all(state: &'a State) -> Vec<Self> {
         let mut hosts = Vec::with_capacity(state.nodes.len());
         let mut nodes = state.nodes.summaries();
-        let mut places = Places::of(state);
+        let mut places = AggregateSets::of(state);
         let mut building = state.building.iter().map(|(node, _)| *node).peekable();
         let (mut ids, mut block) = (Vec::with_capacity(BLOCK), Vec::with_capacity(BLOCK));
         loop {
@@ -205,7 +205,7 @@ impl<'a> Host<'a> {
         empty
     }
 
-    fn rare(&mut self) -> &mut Rare<'a> {
+    fn rare(&mut self) -> &mut HostExtras<'a> {
         self.rare.get_or_insert_default()
     }
 

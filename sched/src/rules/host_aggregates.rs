@@ -10,16 +10,16 @@ use holm_model::{NodeId, State};
 
 /// One combination of aggregates.
 #[derive(Clone, Debug)]
-pub struct Place<'a> {
+pub struct AggregateSet<'a> {
     zone: Option<&'a str>,
     /// The aggregates of the place, by id.
     aggregates: Vec<&'a Aggregate>,
 }
 
 /// All places of a state, found for one host after another.
-pub struct Places<'a> {
+pub struct AggregateSets<'a> {
     members: Vec<Members<'a>>,
-    known: Vec<Rc<Place<'a>>>,
+    known: Vec<Rc<AggregateSet<'a>>>,
 }
 
 /// An aggregate, and those of its nodes that were not asked for yet.
@@ -30,7 +30,7 @@ struct Members<'a> {
     onward: Vec<Option<usize>>,
 }
 
-impl<'a> Places<'a> {
+impl<'a> AggregateSets<'a> {
     pub fn of(state: &'a State) -> Self {
         let members = |aggregate: &'a Aggregate| {
             let nodes: Box<dyn Iterator<Item = NodeId>> = Box::new(aggregate.nodes.iter().copied());
@@ -41,7 +41,7 @@ impl<'a> Places<'a> {
 
     /// Calls `is_in` with index and place of each node of `ids` that is in an aggregate. `ids` ascend, and come after
     /// the ids of earlier calls.
-    pub fn tell(&mut self, ids: &[NodeId], mut is_in: impl FnMut(usize, &Rc<Place<'a>>)) {
+    pub fn tell(&mut self, ids: &[NodeId], mut is_in: impl FnMut(usize, &Rc<AggregateSet<'a>>)) {
         let Some(last) = ids.last() else { return };
         let mut places = vec![0; ids.len()];
         for Members { aggregate, nodes, onward } in &mut self.members {
@@ -56,7 +56,7 @@ impl<'a> Places<'a> {
                 onward.resize(onward.len().max(*place + 1), None);
                 *place = *onward[*place].get_or_insert_with(|| {
                     let before = place.checked_sub(1).map(|known| &*self.known[known]);
-                    self.known.push(Rc::new(Place::within(before, aggregate)));
+                    self.known.push(Rc::new(AggregateSet::within(before, aggregate)));
                     self.known.len()
                 });
             }
@@ -67,7 +67,7 @@ impl<'a> Places<'a> {
     }
 }
 
-impl<'a> Place<'a> {
+impl<'a> AggregateSet<'a> {
     /// The place of a host that is in `aggregate` and in the aggregates of `other`.
     fn within(other: Option<&Self>, aggregate: &'a Aggregate) -> Self {
         let before = other.map(|other| other.aggregates.as_slice()).unwrap_or_default();

@@ -15,13 +15,13 @@ use crate::rules::{filters, weighers};
 /// Filters in the order they are asked, and weighers.
 pub struct Policy {
     pub filters: Vec<Box<dyn Filter>>,
-    pub weighers: Vec<Weighing>,
+    pub weighers: Vec<ScaledWeigher>,
     /// A VM that has waited this long gets a host kept for it; 0 keeps none.
     pub reserve_after_ms: u64,
 }
 
 /// A weigher and how much it counts.
-pub struct Weighing {
+pub struct ScaledWeigher {
     pub weigher: Box<dyn Weigher>,
     /// The policy's multiplier, in thousandths.
     multiplier_thousandths: i64,
@@ -38,9 +38,9 @@ impl Default for Policy {
 impl Policy {
     pub fn of(policy: &SchedulerPolicy) -> Self {
         let filter = |name: &String| {
-            filters::by_name(name, policy).unwrap_or_else(|| Box::new(Unknown { filter: name.clone() }))
+            filters::by_name(name, policy).unwrap_or_else(|| Box::new(UnknownFilter { filter: name.clone() }))
         };
-        let weighing = |weigher: Box<dyn Weigher>| Weighing {
+        let weighing = |weigher: Box<dyn Weigher>| ScaledWeigher {
             multiplier_thousandths: policy.multiplier(weigher.name()).clamp(-MULTIPLIER_MAX, MULTIPLIER_MAX),
             key: multiplier_key(weigher.name()),
             weigher,
@@ -55,7 +55,7 @@ impl Policy {
     /// Multiplier of a weigher on hosts without an override, in thousandths.
     pub fn multiplier_thousandths(&self, weigher: &str) -> i64 {
         let named = self.weighers.iter().find(|weighing| weighing.weigher.name() == weigher);
-        named.map_or(0, Weighing::default_multiplier_thousandths)
+        named.map_or(0, ScaledWeigher::default_multiplier_thousandths)
     }
 
     /// The filters that could refuse a host to `request`, in order.
@@ -100,7 +100,7 @@ fn always() -> [Box<dyn Filter>; 3] {
     [Box::new(filters::DedicatedCpu), Box::new(filters::PciDevices), Box::new(filters::Reserved)]
 }
 
-impl Weighing {
+impl ScaledWeigher {
     /// Multiplier on `host`, in thousandths, negative if the weight counts against the host: the least
     /// override of the host's aggregates, else the policy's. As in Nova, one override that is no number makes
     /// all overrides of that host void.
@@ -128,11 +128,11 @@ impl Weighing {
 
 /// Stands for a filter that a newer version put into the policy: nothing is placed past a rule that this
 /// binary cannot judge.
-struct Unknown {
+struct UnknownFilter {
     filter: String,
 }
 
-impl Filter for Unknown {
+impl Filter for UnknownFilter {
     fn name(&self) -> &'static str {
         "Unknown"
     }

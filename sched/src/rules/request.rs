@@ -10,10 +10,10 @@ use holm_model::image::Image;
 use holm_model::vm::Vm;
 use holm_model::{NodeId, ProjectId, Resources, State, VmId};
 
-use crate::rules::host::Wanted;
+use crate::rules::host::ClaimSummary;
 
 /// Hosts given to VMs earlier in the same batch; `None` for VMs that are to leave theirs.
-pub type Placed = BTreeMap<VmId, Option<NodeId>>;
+pub type BatchPlacements = BTreeMap<VmId, Option<NodeId>>;
 
 /// The data that filters and weighers have of a VM. They may read the VM's `project`, `spec` and `excluded`,
 /// nothing else of its record: VMs equal in these share their verdicts within a batch (see
@@ -26,28 +26,28 @@ pub struct Request<'a> {
     /// Resources that the VM will claim.
     pub claim: Resources,
     /// The claim in a form that is quick to compare.
-    pub wanted: Wanted,
+    pub wanted: ClaimSummary,
     /// CPUs and devices that the VM asks for, or why its request cannot be read; `None` if it asks for none.
     pub parts: Option<Result<device_request::Wanted, Refusal>>,
     pub image: Option<&'a Image>,
     /// The image and the kernel that the VM boots from.
-    pub boots_from: Vec<Held>,
+    pub boots_from: Vec<StoredData>,
     pub group: Option<Group<'a>>,
     /// The VMs of `same_host`, each with its host if it has one.
-    pub same_host: Vec<Mate<'a>>,
+    pub same_host: Vec<NamedVm<'a>>,
     /// The VMs of `different_host`, each with its host if it has one.
-    pub different_host: Vec<Mate<'a>>,
+    pub different_host: Vec<NamedVm<'a>>,
 }
 
 /// Bytes that some hosts hold.
 #[derive(Clone, Debug)]
-pub struct Held {
+pub struct StoredData {
     pub size_bytes: u64,
     /// A bit a node, by id: ids are counted up from 1, and every host is looked up.
     holders: Vec<u64>,
 }
 
-impl Held {
+impl StoredData {
     fn of(image: &Image) -> Self {
         let mut holders = Vec::new();
         for holder in &image.holders {
@@ -72,13 +72,13 @@ impl Held {
 
 /// A VM that was named in a request.
 #[derive(Clone, Copy, Debug)]
-pub struct Mate<'a> {
+pub struct NamedVm<'a> {
     /// `None` if the VM was deleted.
     pub name: Option<&'a str>,
     pub node: Option<NodeId>,
 }
 
-impl Mate<'_> {
+impl NamedVm<'_> {
     /// The VM's name, quoted, or words that it was deleted.
     pub fn words(&self) -> String {
         self.name.map_or_else(|| "a VM that was deleted".to_owned(), |name| format!("`{name}`"))
@@ -94,7 +94,7 @@ pub struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    fn of(state: &'a State, placed: &Placed, vm: &Vm) -> Option<Self> {
+    fn of(state: &'a State, placed: &BatchPlacements, vm: &Vm) -> Option<Self> {
         let record = state.groups.get(&vm.spec.scheduling.group?)?;
         let mut group = Self { record, placed: 0, by_node: BTreeMap::new() };
         let members = state.group_members.get(&record.id).into_iter().flatten();
@@ -119,9 +119,9 @@ impl<'a> Group<'a> {
 
 impl<'a> Request<'a> {
     /// The request of `vm` in `state`, with the VMs of the batch on the hosts in `placed`.
-    pub fn new(state: &'a State, placed: &Placed, vm: &'a Vm) -> Self {
+    pub fn new(state: &'a State, placed: &BatchPlacements, vm: &'a Vm) -> Self {
         let mates = |ids: &'a std::collections::BTreeSet<VmId>| {
-            let mate = |id| Mate {
+            let mate = |id| NamedVm {
                 name: state.vms.get(id).map(|mate| mate.name.as_str()),
                 node: node_of(state, placed, id),
             };
@@ -133,14 +133,14 @@ impl<'a> Request<'a> {
             vm,
             // `default` needs no record.
             project: state.projects.get(&vm.project).map(|project| project.id).unwrap_or_default(),
-            wanted: Wanted::of(&claim),
+            wanted: ClaimSummary::of(&claim),
             claim,
             parts: device_request::asks(spec).then(|| device_request::Wanted::of(spec)),
             image: state.images.get(&spec.image),
             boots_from: std::iter::once(&spec.image)
                 .chain(&spec.kernel)
                 .filter_map(|image| state.images.get(image))
-                .map(Held::of)
+                .map(StoredData::of)
                 .collect(),
             group: Group::of(state, placed, vm),
             same_host: mates(&spec.scheduling.same_host),
@@ -176,7 +176,7 @@ pub fn same_shape(one: &Vm, other: &Vm) -> bool {
         && one.project == other.project
 }
 
-fn node_of(state: &State, placed: &Placed, vm: &VmId) -> Option<NodeId> {
+fn node_of(state: &State, placed: &BatchPlacements, vm: &VmId) -> Option<NodeId> {
     let recorded = || state.vms.get(vm)?.claim.as_ref().map(|claim| claim.node);
     placed.get(vm).copied().unwrap_or_else(recorded)
 }

@@ -10,7 +10,7 @@ use holm_model::{Actor, Command, NodeId, Outcome, Reason, Reply, Revision, Times
 use holm_sched::admission::{admitted_at, is_judged, objections};
 use holm_sched::controllers::Placement;
 use holm_sched::rebalance::{Bounds, due};
-use holm_sched::{Controller, Facts, Judge, Policy, n_plus_one, rebalance};
+use holm_sched::{Controller, Facts, NPlusOneChecker, Policy, n_plus_one, rebalance};
 use proptest::prelude::*;
 
 use crate::cluster::{Cluster, SMALL_VM};
@@ -30,7 +30,7 @@ fn judge(cluster: &Cluster, command: &Command) -> Result<Vec<String>, Reason> {
     let state = &cluster.state;
     match is_judged(state, state.scheduler.n_plus_one, command) {
         true => objections(
-            &mut Judge::default(),
+            &mut NPlusOneChecker::default(),
             state,
             cluster.now,
             &actor(),

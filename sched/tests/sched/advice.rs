@@ -15,7 +15,7 @@ use holm_model::vm::OnNoHost;
 use holm_model::{NodeId, ResourceClass, Revision, Timestamp, VmId};
 use holm_sched::candidates::{Demand, Members};
 use holm_sched::controllers::Placement;
-use holm_sched::request::Placed;
+use holm_sched::request::BatchPlacements;
 use holm_sched::{Controller, Facts, Filter, Host, Policy, Request, advise, explain, filters};
 
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
@@ -106,8 +106,10 @@ fn beside_another(placed: bool) -> Vec<String> {
 fn always_the_same() -> Vec<String> {
     let mut cluster = Cluster::of(&[MEDIUM]);
     let vm = cluster.vm(SMALL_VM);
-    let (request, hosts) =
-        (Request::new(&cluster.state, &Placed::new(), cluster.record(vm)), Host::all(&cluster.state));
+    let (request, hosts) = (
+        Request::new(&cluster.state, &BatchPlacements::new(), cluster.record(vm)),
+        Host::all(&cluster.state),
+    );
     let listed =
         FILTERS.iter().map(|(name, _)| filters::by_name(name, &cluster.state.scheduler).expect("it exists"));
     let others: [Box<dyn Filter>; 3] =

@@ -8,7 +8,7 @@ use holm_model::{Actor, Command, Outcome, Reason, Reply, VmId};
 use holm_sched::admissible_prefix::admissible_prefix;
 use holm_sched::admission::{admitted_at, objections};
 use holm_sched::controllers::Placement;
-use holm_sched::{Controller, Facts, Judge, decide_again, forecast, n_plus_one};
+use holm_sched::{Controller, Facts, NPlusOneChecker, decide_again, forecast, n_plus_one};
 
 use crate::cluster::{Cluster, HostSize, MEDIUM};
 
@@ -202,10 +202,10 @@ fn n_plus_one_admits_the_first_vms_of_a_divisible_batch() {
         admitted_at(Command::CreateVms(CreateVms { items: items.to_vec(), atomic }), cluster.state.revision)
     };
     let part = |command: &Command| {
-        let said = objections(&mut Judge::default(), &cluster.state, cluster.now, &actor, command)
+        let said = objections(&mut NPlusOneChecker::default(), &cluster.state, cluster.now, &actor, command)
             .expect("apply takes it");
         assert!(!said.is_empty());
-        admissible_prefix(&mut Judge::default(), &cluster.state, cluster.now, &actor, command, said)
+        admissible_prefix(&mut NPlusOneChecker::default(), &cluster.state, cluster.now, &actor, command, said)
     };
     assert_eq!(part(&of(true, &items)), None, "all or none");
     let part = part(&of(false, &items)).expect("some of it");
@@ -221,10 +221,17 @@ fn n_plus_one_admits_the_first_vms_of_a_divisible_batch() {
     let more: Vec<_> = (0..2).map(|_| cluster.request(flavor, failover)).collect();
     let command =
         admitted_at(Command::CreateVms(CreateVms { items: more, atomic: false }), cluster.state.revision);
-    let said = objections(&mut Judge::default(), &cluster.state, cluster.now, &actor, &command)
+    let said = objections(&mut NPlusOneChecker::default(), &cluster.state, cluster.now, &actor, &command)
         .expect("apply takes it");
     assert_eq!(
-        admissible_prefix(&mut Judge::default(), &cluster.state, cluster.now, &actor, &command, said),
+        admissible_prefix(
+            &mut NPlusOneChecker::default(),
+            &cluster.state,
+            cluster.now,
+            &actor,
+            &command,
+            said
+        ),
         None
     );
 }

@@ -10,7 +10,7 @@ use holm_model::vm::{Availability, DiskLoss, ObservedState, StopMode, VmStatus, 
 use holm_model::{NodeId, VmId};
 use holm_sched::controllers::Drain;
 use holm_sched::controllers::drain::{MOVES_AT_ONCE, STOPS_AT_ONCE};
-use holm_sched::drain_outlook::{Next, Outlook};
+use holm_sched::drain_outlook::{DrainAction, DrainOutlook};
 use holm_sched::reasons::REASONS_MAX;
 use holm_sched::{Controller, Facts, Policy};
 
@@ -39,9 +39,9 @@ fn stopping(commands: &[Command]) -> Vec<VmId> {
 }
 
 /// The next step of each VM that is left.
-fn next(cluster: &Cluster) -> Vec<(VmId, Next)> {
+fn next(cluster: &Cluster) -> Vec<(VmId, DrainAction)> {
     let policy = Policy::of(&cluster.state.scheduler);
-    let outlook = Outlook::new(&cluster.state, &policy, &Default::default());
+    let outlook = DrainOutlook::new(&cluster.state, &policy, &Default::default());
     outlook.left.iter().map(|left| (left.vm.id, left.next.clone())).collect()
 }
 
@@ -106,9 +106,9 @@ fn a_vm_that_fits_on_no_other_node_stays_with_the_reason() {
     let vms = on_first(&mut cluster, 2, Availability::Failover, 0);
     cluster.drain(1, DrainPinned::Stop);
     assert_eq!(decide(&cluster), []);
-    assert_eq!(next(&cluster), [(vms[0], Next::Stuck), (vms[1], Next::Stuck)]);
+    assert_eq!(next(&cluster), [(vms[0], DrainAction::Stuck), (vms[1], DrainAction::Stuck)]);
     let policy = Policy::of(&cluster.state.scheduler);
-    let outlook = Outlook::new(&cluster.state, &policy, &Default::default());
+    let outlook = DrainOutlook::new(&cluster.state, &policy, &Default::default());
     let refusals = outlook.reasons(&outlook.left[0]).refusals;
     let by: Vec<_> = refusals.iter().map(|refusal| (refusal.node.0, refusal.by.as_str())).collect();
     assert_eq!(by, [(1, "ComputeStatus"), (2, "Capacity"), (3, "Capacity")]);
@@ -124,7 +124,7 @@ fn a_drain_moves_no_more_vms_than_there_is_room_for() {
     assert_eq!(leaving(&commands), vms[..2]);
     cluster.carry_out(commands);
     assert_eq!(leaving(&decide(&cluster)), [], "their room is theirs before they have it");
-    assert_eq!(next(&cluster)[2], (vms[2], Next::Stuck));
+    assert_eq!(next(&cluster)[2], (vms[2], DrainAction::Stuck));
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn pinned_vms_stop_in_the_reverse_of_the_order_in_which_they_start() {
     let commands = decide(&cluster);
     assert_eq!(stopping(&commands), database);
     cluster.carry_out(commands);
-    assert_eq!(next(&cluster), [(database[0], Next::Stopping)]);
+    assert_eq!(next(&cluster), [(database[0], DrainAction::Stopping)]);
     cluster.tell(database[0], ObservedState::Stopped);
     assert_eq!((decide(&cluster), next(&cluster)), (vec![], vec![]));
 
@@ -178,7 +178,7 @@ fn pinned_vms_that_are_kept_run_on() {
     let commands = decide(&cluster);
     assert_eq!((leaving(&commands), stopping(&commands)), (failover.clone(), vec![]));
     cluster.carry_out(commands);
-    assert_eq!(next(&cluster), [(pinned[0], Next::Kept), (failover[0], Next::Leaving)]);
+    assert_eq!(next(&cluster), [(pinned[0], DrainAction::Kept), (failover[0], DrainAction::Leaving)]);
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn a_group_that_is_kept_on_one_host_leaves_it_as_a_whole_and_is_together_again_e
     let commands = decide(&cluster);
     assert_eq!(leaving(&commands), vms, "more than may else leave at once");
     cluster.carry_out(commands);
-    assert!(next(&cluster).iter().all(|(_, next)| *next == Next::Leaving), "{:?}", next(&cluster));
+    assert!(next(&cluster).iter().all(|(_, next)| *next == DrainAction::Leaving), "{:?}", next(&cluster));
     for vm in &vms {
         assert_eq!(cluster.record(*vm).claim.as_ref().map(|claim| claim.node), Some(NodeId(1)));
         cluster.release(*vm, ReleaseCause::Vacated);
@@ -264,9 +264,9 @@ fn a_group_stays_if_one_member_cannot_leave_and_the_reason_names_it() {
     cluster.done(Command::SetVmPolicies(pinned));
     cluster.drain(1, DrainPinned::Keep);
     assert_eq!(decide(&cluster), []);
-    assert_eq!(next(&cluster)[0], (vms[0], Next::Stuck));
+    assert_eq!(next(&cluster)[0], (vms[0], DrainAction::Stuck));
     let policy = Policy::of(&cluster.state.scheduler);
-    let outlook = Outlook::new(&cluster.state, &policy, &Default::default());
+    let outlook = DrainOutlook::new(&cluster.state, &policy, &Default::default());
     let refusals = outlook.reasons(&outlook.left[0]).refusals;
     let told = refusals.iter().find(|refusal| refusal.node == NodeId(1)).expect("the drained node tells");
     let name = &cluster.record(keeper).name;
@@ -290,7 +290,7 @@ fn reasons_count_all_hosts_and_name_the_drained_node() {
     }
     cluster.drain(40, DrainPinned::Keep);
     let policy = Policy::of(&cluster.state.scheduler);
-    let outlook = Outlook::new(&cluster.state, &policy, &Default::default());
+    let outlook = DrainOutlook::new(&cluster.state, &policy, &Default::default());
     let reasons = outlook.reasons(&outlook.left[0]);
     let counts: Vec<_> = reasons.counts.iter().map(|(by, count)| (by.as_str(), *count)).collect();
     assert_eq!(counts, [("ComputeStatus", 39), ("ServerGroup", 1)]);
@@ -306,5 +306,5 @@ fn a_group_for_which_no_host_has_room_stays_as_a_whole() {
     let vms = group_on_first(&mut cluster, 3);
     cluster.drain(1, DrainPinned::Keep);
     assert_eq!(decide(&cluster), []);
-    assert!(next(&cluster).iter().all(|(vm, next)| vms.contains(vm) && *next == Next::Stuck));
+    assert!(next(&cluster).iter().all(|(vm, next)| vms.contains(vm) && *next == DrainAction::Stuck));
 }

@@ -10,7 +10,7 @@ use holm_model::resources::InventoryOverride;
 use holm_model::scheduling::{Effect, Operator, Requirement, Scheduling, Taint, Toleration};
 use holm_model::vm::OnNoHost;
 use holm_model::{NodeId, ResourceClass, VmId};
-use holm_sched::request::Placed;
+use holm_sched::request::BatchPlacements;
 use holm_sched::{Controller, Facts, Host, Policy, Request, filters, ignored};
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
@@ -18,7 +18,7 @@ use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 /// The filter's verdict on every host, by node.
 pub fn verdicts(cluster: &Cluster, filter: &str, vm: VmId) -> Vec<Result<(), String>> {
     let filter = filters::by_name(filter, &cluster.state.scheduler).expect("it exists");
-    let request = Request::new(&cluster.state, &Placed::new(), cluster.record(vm));
+    let request = Request::new(&cluster.state, &BatchPlacements::new(), cluster.record(vm));
     let verdict = |host: &Host<'_>| {
         let verdict = filter.check(&request, host);
         assert_eq!(filter.passes(&request, host), verdict.is_ok(), "passes and check agree");
@@ -60,7 +60,7 @@ fn filters_are_asked_in_the_order_of_the_policy() {
     let vm = cluster.vm(Size { vcpus: 64, memory_mib: 1024, disk_gib: 0 });
     let by = |cluster: &Cluster| {
         let policy = Policy::of(&cluster.state.scheduler);
-        let request = Request::new(&cluster.state, &Placed::new(), cluster.record(vm));
+        let request = Request::new(&cluster.state, &BatchPlacements::new(), cluster.record(vm));
         policy.check(&request, &Host::all(&cluster.state)[0]).expect_err("it is refused").0
     };
     assert_eq!(by(&cluster), "ComputeStatus");
@@ -225,7 +225,7 @@ fn the_policy_names_the_same_rule_as_apply_would() {
     let huge = Size { vcpus: 64, memory_mib: 1024, disk_gib: 0 };
     let vm = cluster.vm_with(huge, Some(2), OnNoHost::Queue);
     let policy = Policy::default();
-    let request = Request::new(&cluster.state, &Placed::new(), cluster.record(vm));
+    let request = Request::new(&cluster.state, &BatchPlacements::new(), cluster.record(vm));
     for host in Host::all(&cluster.state) {
         let apply = holm_model::feasible::feasible(&cluster.state, host.node, cluster.record(vm));
         assert_eq!(policy.check(&request, &host), apply, "node {}", host.id());

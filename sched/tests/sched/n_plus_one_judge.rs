@@ -3,7 +3,7 @@
 
 use holm_model::group::GroupPolicy;
 use holm_model::vm::{Availability, DiskLoss};
-use holm_sched::{Judge, n_plus_one_by_placing};
+use holm_sched::{NPlusOneChecker, n_plus_one_by_placing};
 use proptest::prelude::*;
 
 use crate::admission::any_command;
@@ -38,7 +38,7 @@ proptest! {
     #[test]
     fn counting_the_room_of_many_hosts_agrees_with_placing_every_vm(seed: u64) {
         let mut cluster = many_hosts(seed);
-        let mut judge = Judge::default();
+        let mut judge = NPlusOneChecker::default();
         prop_assert_eq!(judge.judge(&cluster.state), n_plus_one_by_placing(&cluster.state));
         come_to_rest(&mut cluster);
         prop_assert_eq!(judge.judge(&cluster.state), n_plus_one_by_placing(&cluster.state));
@@ -47,7 +47,7 @@ proptest! {
     #[test]
     fn a_judge_that_follows_a_cluster_agrees_with_placing_every_vm(seed: u64) {
         let mut cluster = world(seed);
-        let (mut judge, mut dice) = (Judge::default(), Dice(seed ^ 21));
+        let (mut judge, mut dice) = (NPlusOneChecker::default(), Dice(seed ^ 21));
         for _ in 0..8 {
             prop_assert_eq!(judge.judge(&cluster.state), n_plus_one_by_placing(&cluster.state));
             if cluster.state.vms.is_empty() {

@@ -16,7 +16,7 @@ use holm_model::{
 };
 use holm_sched::controllers::Placement;
 use holm_sched::queue_order::rank;
-use holm_sched::request::Placed;
+use holm_sched::request::BatchPlacements;
 use holm_sched::{
     Batch, Controller, Facts, Host, Policy, Request, decide_again, explain, explain_request, forecast,
     n_plus_one, n_plus_one_after, replay,
@@ -217,7 +217,7 @@ proptest! {
                 // A single VM of a batch may fit; the reference checks that not all do.
                 continue;
             }
-            let request = Request::new(&cluster.state, &Placed::new(), vm);
+            let request = Request::new(&cluster.state, &BatchPlacements::new(), vm);
             for mut host in Host::all(&cluster.state) {
                 host.enforce_reservation();
                 prop_assert!(!policy.passes(&request, &host), "{} fits on {}", vm.name, host.node.name);

@@ -12,7 +12,7 @@ use holm_model::scheduling::Scheduling;
 use holm_model::vm::{DiskLoss, ObservedState, StopMode, WantPower};
 use holm_model::{NodeId, Timestamp, VmId};
 use holm_sched::controllers::{Placement, RETRY_PAUSE_MS};
-use holm_sched::{Controller, Facts, Rest};
+use holm_sched::{Controller, Facts, IdleDecision};
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 use crate::world::{Dice, unheard, world};
@@ -20,7 +20,7 @@ use crate::world::{Dice, unheard, world};
 const TINY: HostSize = HostSize { vcpus: 1, memory_mib: 8192, disk_gib: 100 };
 
 /// Decides until there is no more to do.
-fn come_to_rest(cluster: &mut Cluster, facts: &Facts) -> Option<Rest> {
+fn come_to_rest(cluster: &mut Cluster, facts: &Facts) -> Option<IdleDecision> {
     for _ in 0..200 {
         let mut rest = None;
         let commands = Placement.decide_unless_at_rest(&mut rest, &cluster.state, facts);

@@ -7,7 +7,7 @@ use holm_model::group::GroupPolicy;
 use holm_model::policy::WEIGHERS;
 use holm_model::scheduling::{Effect, Scheduling, Taint, Toleration};
 use holm_model::{NodeId, VmId};
-use holm_sched::request::Placed;
+use holm_sched::request::BatchPlacements;
 use holm_sched::{Batch, Host, Policy, Request, weighers};
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
@@ -15,7 +15,7 @@ use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 pub fn raw(cluster: &Cluster, name: &str, vm: VmId) -> Vec<i64> {
     let all = weighers::all();
     let weigher = all.iter().find(|weigher| weigher.name() == name).expect("it exists");
-    let request = Request::new(&cluster.state, &Placed::new(), cluster.record(vm));
+    let request = Request::new(&cluster.state, &BatchPlacements::new(), cluster.record(vm));
     let raw: Vec<i64> = Host::all(&cluster.state).iter().map(|host| weigher.weigh(&request, host)).collect();
     assert!(
         weigher.applies(&request) || raw.iter().all(|other| *other == raw[0]),

@@ -11,7 +11,7 @@ use holm_model::vm::{Availability, DiskLoss, ObservedState, VmStatus, WantPower}
 use holm_model::{Actor, Command, NodeId, ResourceClass, State, VmId};
 use holm_sched::controllers::Placement;
 use holm_sched::explain::Verdict;
-use holm_sched::what_if::{Stay, Voters, hindrances_of_any_loss};
+use holm_sched::what_if::{StayReason, Voters, hindrances_of_any_loss};
 use holm_sched::{Controller, Facts, explain_request, what_if};
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
@@ -162,11 +162,11 @@ fn a_drain_moves_failover_vms_stops_or_keeps_pinned_ones_and_leaves_stopped_ones
         assert_eq!((moves, answer.stuck), (vec![(web, true)], vec![]));
         answer.stays.iter().map(|stays| (stays.vm, stays.how)).collect::<Vec<_>>()
     };
-    assert_eq!(fates(&cluster.state), [(db, Stay::StopsOrKept), (off, Stay::Off)]);
-    for (pinned, how) in [(DrainPinned::Stop, Stay::Stops), (DrainPinned::Keep, Stay::Kept)] {
+    assert_eq!(fates(&cluster.state), [(db, StayReason::StopsOrKept), (off, StayReason::Off)]);
+    for (pinned, how) in [(DrainPinned::Stop, StayReason::Stops), (DrainPinned::Keep, StayReason::Kept)] {
         let drain = Some(DrainRequest { stop_timeout_s: 60, pinned });
         cluster.done(Command::SetNodeDrain(SetNodeDrain { node: NodeId(1), drain, expected: None }));
-        assert_eq!(fates(&cluster.state), [(db, how), (off, Stay::Off)]);
+        assert_eq!(fates(&cluster.state), [(db, how), (off, StayReason::Off)]);
     }
     cluster.set_up(1, false);
     let answer = what_if(&cluster.state, &[], &[NodeId(1)], &Voters::All);

@@ -151,12 +151,12 @@ pub(super) async fn lock_ends(dir: &VmDir) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shim::protocol::{Unanswered, VERSION};
+    use crate::shim::protocol::{PendingCall, VERSION};
 
     #[test]
     fn reason_of_a_hanging_vmm_stays_the_same_while_it_hangs() {
         let told = |for_ms| {
-            let unanswered = Some(Unanswered { call: "vm.info".to_owned(), for_ms });
+            let unanswered = Some(PendingCall { call: "vm.info".to_owned(), for_ms });
             running_state(&Status {
                 v: VERSION,
                 epoch: holm_model::Epoch(holm_model::Revision(1)),

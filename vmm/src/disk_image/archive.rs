@@ -14,7 +14,7 @@ const MIN_RAW_BYTES: u64 = 1 << 20;
 const MAX_DESCRIPTOR_BYTES: usize = 64 << 10;
 
 /// A disk in an archive.
-pub(super) struct Found {
+pub(super) struct ArchivedDisk {
     pub packing: Packing,
     pub disk: Member,
     pub warning: Option<String>,
@@ -33,7 +33,7 @@ pub(super) fn several(kind: &str, names: &[&str]) -> Refusal {
 }
 
 /// Finds the disk in the tar archive `part`. If `is_checked`, the archive must also be complete.
-pub(super) fn find(part: &Part, is_checked: bool) -> Result<Found, Refusal> {
+pub(super) fn find(part: &Part, is_checked: bool) -> Result<ArchivedDisk, Refusal> {
     let mut members = tar_member::list(part)?;
     let is_ova = members.iter().any(|member| member.has_ending(".ovf"));
     let (kind, packing) = if is_ova { ("ova", Packing::Ova) } else { ("tar", Packing::Tar) };
@@ -65,7 +65,7 @@ pub(super) fn find(part: &Part, is_checked: bool) -> Result<Found, Refusal> {
         }
         [at] => {
             let warning = if is_checked { ova::verify(&members, Some(&members[at]))? } else { None };
-            Ok(Found { packing, disk: members.swap_remove(at), warning })
+            Ok(ArchivedDisk { packing, disk: members.swap_remove(at), warning })
         }
         _ => Err(several(kind, &disks.iter().map(|at| members[*at].name.as_str()).collect::<Vec<_>>())),
     }

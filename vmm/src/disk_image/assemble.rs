@@ -31,7 +31,7 @@ const MAX_WORKERS: usize = 8;
 
 /// The raw disk that was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Written {
+pub(super) struct WrittenDisk {
     pub size_bytes: u64,
     /// The disk's digest, see the top of this file, in lower-case hex.
     pub digest: String,
@@ -55,7 +55,7 @@ pub(super) fn assemble(
     layout: Layout<'_>,
     target: &File,
     path: &Path,
-) -> Result<Written, Refusal> {
+) -> Result<WrittenDisk, Refusal> {
     check_size(layout.size_bytes)?;
     target.set_len(layout.size_bytes).map_err(Refusal::io("cannot size the disk"))?;
     let work = |block: u64, runs: Vec<Run>| {
@@ -90,7 +90,7 @@ pub(super) fn assemble(
         give(block);
         Ok(())
     })?;
-    Ok(Written { size_bytes: layout.size_bytes, digest: digest(layout.size_bytes, &digests) })
+    Ok(WrittenDisk { size_bytes: layout.size_bytes, digest: digest(layout.size_bytes, &digests) })
 }
 
 /// The first `room` bytes of a run, and the rest.
@@ -110,7 +110,7 @@ pub(super) fn write_stream(
     target: &File,
     path: &Path,
     failed: impl Fn(std::io::Error) -> Refusal,
-) -> Result<Written, Refusal> {
+) -> Result<WrittenDisk, Refusal> {
     let mut size_bytes = 0;
     let digests = on_all_processors(
         target,
@@ -134,7 +134,7 @@ pub(super) fn write_stream(
     )?;
     check_size(size_bytes)?;
     target.set_len(size_bytes).map_err(Refusal::io("cannot size the disk"))?;
-    Ok(Written { size_bytes, digest: digest(size_bytes, &digests) })
+    Ok(WrittenDisk { size_bytes, digest: digest(size_bytes, &digests) })
 }
 
 type Digests = BTreeMap<u64, [u8; 32]>;

@@ -38,7 +38,7 @@ pub struct Disk {
 
 /// A disk, and whether a file was made for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Made {
+pub struct PreparedDisk {
     pub disk: Disk,
     /// Whether `target` was made. A plain raw file is itself the disk, and needs none.
     pub converted: bool,
@@ -50,13 +50,13 @@ pub struct Made {
 
 /// Makes the raw, sparse disk `target` of the file `source`. A failure leaves no file. Temporary files lie
 /// beside `target`.
-pub fn make(source: &Path, target: &Path) -> Result<Made, Refusal> {
+pub fn make(source: &Path, target: &Path) -> Result<PreparedDisk, Refusal> {
     convert(source, target, false, None)
 }
 
 /// As [`make`], but also refuses a file that is incomplete, is one piece of a disk, or differs from its manifest.
 /// `file_name` is the name that the user's file has.
-pub fn make_checked(source: &Path, target: &Path, file_name: Option<&str>) -> Result<Made, Refusal> {
+pub fn make_checked(source: &Path, target: &Path, file_name: Option<&str>) -> Result<PreparedDisk, Refusal> {
     convert(source, target, true, file_name.map(str::to_owned))
 }
 
@@ -65,17 +65,17 @@ fn convert(
     target: &Path,
     is_checked: bool,
     mut name: Option<String>,
-) -> Result<Made, Refusal> {
+) -> Result<PreparedDisk, Refusal> {
     let file = File::open(source).map_err(Refusal::io("cannot open the image"))?;
     let mut part = Part::whole(file).map_err(Refusal::io("cannot look at the image"))?;
     let uploaded_bytes = part.len();
     let (mut packed, mut is_pax_sparse, mut unverified) = (Vec::new(), false, None);
     // The file that was unpacked last, and its size and digest.
-    let mut unpacked: Option<(Scratch, assemble::Written)> = None;
+    let mut unpacked: Option<(Scratch, assemble::WrittenDisk)> = None;
     loop {
         match recognise(&part)? {
             Content::Packed(Packing::Tar) => {
-                let archive::Found { packing, disk, warning } = archive::find(&part, is_checked)?;
+                let archive::ArchivedDisk { packing, disk, warning } = archive::find(&part, is_checked)?;
                 packed.push(packing);
                 (part, name, unverified) = (disk.stored, Some(disk.name), unverified.or(warning));
                 if let Some(map) = disk.sparse {
@@ -140,7 +140,7 @@ fn convert(
                     boot_obstacles: boot::obstacles(&guest, sector_bytes != SECTOR_BYTES)?,
                 };
                 let converted = written.map(|(scratch, _)| scratch.publish(target)).transpose()?.is_some();
-                return Ok(Made { disk, converted, is_pax_sparse, unverified });
+                return Ok(PreparedDisk { disk, converted, is_pax_sparse, unverified });
             }
         }
         if packed.len() > 2 * MAX_PACKINGS {

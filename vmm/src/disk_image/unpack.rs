@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
-use super::assemble::{Written, write_stream};
+use super::assemble::{WrittenDisk, write_stream};
 use super::part::Part;
 use super::{Packing, Refusal};
 
@@ -23,7 +23,7 @@ pub(super) fn unpack(
     limit_bytes: u64,
     target: &File,
     path: &Path,
-) -> Result<Written, Refusal> {
+) -> Result<WrittenDisk, Refusal> {
     let reader = BufReader::with_capacity(CHUNK, part.reader());
     let failed = |error: io::Error| match error.kind() {
         io::ErrorKind::UnexpectedEof => Refusal::CutShort {

@@ -39,7 +39,7 @@ struct Piece {
 }
 
 /// The copy, as far as it is made.
-pub struct Copy {
+pub struct DiskCopy {
     source: File,
     target: File,
     dir: PathBuf,
@@ -49,7 +49,7 @@ pub struct Copy {
     progress: Arc<Progress>,
 }
 
-impl Copy {
+impl DiskCopy {
     /// An empty copy, for which there is space in `dir`.
     pub fn new(source: File, target: File, dir: &Path, progress: Arc<Progress>) -> Result<Self, Error> {
         disk_floor::admit(dir, allocated_bytes(&source)?)?;
@@ -172,11 +172,11 @@ mod tests {
 
     use super::*;
 
-    fn copy_of_empty_disk(len: u64) -> (Copy, Arc<Progress>) {
+    fn copy_of_empty_disk(len: u64) -> (DiskCopy, Arc<Progress>) {
         let file = || tempfile::tempfile().expect("file");
         let (source, progress) = (file(), Arc::new(Progress::default()));
         source.set_len(len).expect("length");
-        (Copy::new(source, file(), &std::env::temp_dir(), progress.clone()).expect("space"), progress)
+        (DiskCopy::new(source, file(), &std::env::temp_dir(), progress.clone()).expect("space"), progress)
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use super::ImageStore;
-use crate::disk_image::{self, Made, Refusal};
+use crate::disk_image::{self, PreparedDisk, Refusal};
 use crate::durable;
 
 /// Why this node has no disk of an image.
@@ -29,7 +29,7 @@ impl ImageStore {
 
     /// Makes the raw disk of a stored image. Takes as long as reading the image; a repetition replaces the disk by an
     /// equal one.
-    pub fn make_disk(&self, sha256: &str) -> Result<Made, DiskError> {
+    pub fn make_disk(&self, sha256: &str) -> Result<PreparedDisk, DiskError> {
         let image = self.path(sha256).ok_or_else(|| DiskError::NotHere(sha256.to_owned()))?;
         Ok(self.make_disk_with(sha256, |disk| disk_image::make(&image, disk))?)
     }
@@ -38,8 +38,8 @@ impl ImageStore {
     pub(super) fn make_disk_with(
         &self,
         sha256: &str,
-        make: impl FnOnce(&Path) -> Result<Made, Refusal>,
-    ) -> Result<Made, Refusal> {
+        make: impl FnOnce(&Path) -> Result<PreparedDisk, Refusal>,
+    ) -> Result<PreparedDisk, Refusal> {
         let disk = self.disk_path(sha256);
         let made = make(&disk)?;
         if made.converted {

@@ -40,19 +40,19 @@ impl std::fmt::Debug for Entry {
 
 /// The right to write to an upload, until another request asks for it: a sender whose link was cut comes back before
 /// this node notices the cut.
-pub struct Turn {
+pub struct UploadLock {
     upload: OwnedMutexGuard<Option<Upload>>,
     turns: watch::Receiver<u64>,
     last_used: Arc<Mutex<Instant>>,
 }
 
-impl Drop for Turn {
+impl Drop for UploadLock {
     fn drop(&mut self) {
         *self.last_used.lock() = Instant::now();
     }
 }
 
-impl Turn {
+impl UploadLock {
     /// The upload, unless it was taken.
     pub fn upload(&mut self) -> Option<&mut Upload> {
         self.upload.as_mut()
@@ -75,15 +75,15 @@ impl Turn {
 
 impl ImageStore {
     /// The upload `id`, as soon as no other request writes to it; `None` if there is no such upload.
-    pub async fn resume(&self, id: &str) -> Option<Turn> {
+    pub async fn resume(&self, id: &str) -> Option<UploadLock> {
         let entry = self.interrupted.0.lock().get(id).cloned()?;
         entry.turns.send_modify(|turns| *turns += 1);
         let turns = entry.turns.subscribe();
-        Some(Turn { upload: entry.upload.lock_owned().await, turns, last_used: entry.last_used })
+        Some(UploadLock { upload: entry.upload.lock_owned().await, turns, last_used: entry.last_used })
     }
 
     /// As [`resume`](Self::resume), but begins the upload if there is none.
-    pub async fn begin_or_resume(&self, id: &str) -> Result<Turn, Error> {
+    pub async fn begin_or_resume(&self, id: &str) -> Result<UploadLock, Error> {
         if let Some(turn) = self.resume(id).await {
             return Ok(turn);
         }

@@ -50,7 +50,7 @@ impl Piece {
 }
 
 /// An image that a peer sends.
-pub struct Incoming<S> {
+pub struct IncomingImage<S> {
     /// Most disk space that the image will take.
     pub data_bytes: u64,
     pub pieces: S,

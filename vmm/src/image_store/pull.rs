@@ -8,7 +8,9 @@ use std::path::Path;
 use futures::{Stream, StreamExt};
 use sha2::{Digest, Sha256};
 
-use super::{Error, ImageStore, Incoming, Piece, Sink, Stored, blocking, check_name, hex, io_error};
+use super::{
+    Error, ImageStore, IncomingImage, Piece, Sink, StoredImage, blocking, check_name, hex, io_error,
+};
 use crate::disk_floor;
 
 impl ImageStore {
@@ -22,15 +24,15 @@ impl ImageStore {
         size_bytes: u64,
         fetch: F,
         progress: impl FnMut(u64),
-    ) -> Result<Stored, Error>
+    ) -> Result<StoredImage, Error>
     where
         F: FnMut(u64) -> R,
-        R: Future<Output = Result<Incoming<S>, E>>,
+        R: Future<Output = Result<IncomingImage<S>, E>>,
         S: Stream<Item = Result<Piece, E>> + Unpin,
         E: std::fmt::Display,
     {
         check_name(sha256)?;
-        let stored = Stored { sha256: sha256.to_owned(), size_bytes };
+        let stored = StoredImage { sha256: sha256.to_owned(), size_bytes };
         if self.contains(sha256) {
             return Ok(stored);
         }
@@ -45,13 +47,13 @@ impl ImageStore {
     async fn pull_to<F, R, S, E>(
         &self,
         path: &Path,
-        stored: Stored,
+        stored: StoredImage,
         mut fetch: F,
         mut progress: impl FnMut(u64),
-    ) -> Result<Stored, Error>
+    ) -> Result<StoredImage, Error>
     where
         F: FnMut(u64) -> R,
-        R: Future<Output = Result<Incoming<S>, E>>,
+        R: Future<Output = Result<IncomingImage<S>, E>>,
         S: Stream<Item = Result<Piece, E>> + Unpin,
         E: std::fmt::Display,
     {

@@ -8,9 +8,9 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
-use super::{Error, ImageStore, Sink, Stored, blocking, check_name, hex, io_error};
+use super::{Error, ImageStore, Sink, StoredImage, blocking, check_name, hex, io_error};
 use crate::disk_floor;
-use crate::disk_image::{self, Made, Refusal};
+use crate::disk_image::{self, PreparedDisk, Refusal};
 
 impl ImageStore {
     /// Begins an upload, unless there is no room for any.
@@ -27,7 +27,7 @@ impl ImageStore {
                 .open(&path)
                 .map_err(io_error("cannot make", &path))?;
             let sink = Sink { file, hash: Sha256::new(), size_bytes: 0 };
-            Ok(Upload { store, sink: Some(sink), temporary: Temporary(path) })
+            Ok(Upload { store, sink: Some(sink), temporary: TempFile(path) })
         })
         .await
     }
@@ -38,7 +38,7 @@ pub struct Upload {
     store: ImageStore,
     /// `None` once a write failed or was cut short.
     sink: Option<Sink>,
-    temporary: Temporary,
+    temporary: TempFile,
 }
 
 impl Upload {
@@ -56,7 +56,7 @@ impl Upload {
     }
 
     /// Compares the upload's digest with the announced one, if there is one.
-    pub fn verify(self, expected_sha256: Option<&str>) -> Result<Verified, Error> {
+    pub fn verify(self, expected_sha256: Option<&str>) -> Result<VerifiedUpload, Error> {
         let Upload { store, sink, temporary } = self;
         let Sink { file, hash, size_bytes } =
             sink.ok_or_else(|| io_error("an earlier write failed on", &temporary.0)(broken()))?;
@@ -70,26 +70,26 @@ impl Upload {
                 return Err(Error::WrongChecksum { expected: expected.to_owned(), got: sha256 });
             }
         }
-        Ok(Verified { store, file, temporary, stored: Stored { sha256, size_bytes } })
+        Ok(VerifiedUpload { store, file, temporary, stored: StoredImage { sha256, size_bytes } })
     }
 
     /// Verifies and stores the image.
-    pub async fn finish(self, expected_sha256: Option<&str>) -> Result<Stored, Error> {
+    pub async fn finish(self, expected_sha256: Option<&str>) -> Result<StoredImage, Error> {
         self.verify(expected_sha256)?.store().await
     }
 }
 
 /// An upload that is whole. Dropped before it is stored, it leaves nothing.
-pub struct Verified {
+pub struct VerifiedUpload {
     store: ImageStore,
     file: File,
-    temporary: Temporary,
-    stored: Stored,
+    temporary: TempFile,
+    stored: StoredImage,
 }
 
-impl Verified {
+impl VerifiedUpload {
     /// Digest and size under which the image will be stored.
-    pub fn stored(&self) -> &Stored {
+    pub fn stored(&self) -> &StoredImage {
         &self.stored
     }
 
@@ -100,19 +100,19 @@ impl Verified {
 
     /// Makes the image's raw disk, as [`ImageStore::make_disk`] does of a stored image. Takes as long as
     /// reading the image.
-    pub fn make_disk(&self) -> Result<Made, Refusal> {
+    pub fn make_disk(&self) -> Result<PreparedDisk, Refusal> {
         self.store.make_disk_with(&self.stored.sha256, |disk| disk_image::make(self.path(), disk))
     }
 
     /// As [`make_disk`](Self::make_disk), with the checks of [`disk_image::make_checked`].
-    pub fn make_checked_disk(&self, file_name: Option<&str>) -> Result<Made, Refusal> {
+    pub fn make_checked_disk(&self, file_name: Option<&str>) -> Result<PreparedDisk, Refusal> {
         self.store.make_disk_with(&self.stored.sha256, |disk| {
             disk_image::make_checked(self.path(), disk, file_name)
         })
     }
 
     /// Stores the image.
-    pub async fn store(self) -> Result<Stored, Error> {
+    pub async fn store(self) -> Result<StoredImage, Error> {
         let path = self.temporary.0.clone();
         blocking(&path, move || {
             let Self { store, file, temporary, stored } = self;
@@ -129,9 +129,9 @@ fn broken() -> io::Error {
 }
 
 /// A temporary file, removed when this is dropped, or soon after.
-struct Temporary(PathBuf);
+struct TempFile(PathBuf);
 
-impl Drop for Temporary {
+impl Drop for TempFile {
     fn drop(&mut self) {
         let path = std::mem::take(&mut self.0);
         let remove = move || drop(std::fs::remove_file(path));

@@ -30,18 +30,18 @@ pub enum Error {
 
 /// An unpacked disk under a temporary name, which is removed with this value unless it is renamed.
 #[derive(Debug)]
-pub struct Unpacked {
+pub struct UnpackedDisk {
     path: PathBuf,
 }
 
-impl Unpacked {
+impl UnpackedDisk {
     /// Path of the file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 }
 
-impl Drop for Unpacked {
+impl Drop for UnpackedDisk {
     fn drop(&mut self) {
         let _ = std::fs::remove_file(&self.path);
     }
@@ -51,11 +51,11 @@ impl Drop for Unpacked {
 ///
 /// # Errors
 /// See [`Error`]. Nothing is left then.
-pub fn unpack(packed: impl Read, path: PathBuf, disk_bytes: u64) -> Result<Unpacked, Error> {
+pub fn unpack(packed: impl Read, path: PathBuf, disk_bytes: u64) -> Result<UnpackedDisk, Error> {
     let dir = path.parent().unwrap_or(&path).to_owned();
     std::fs::create_dir_all(&dir)?;
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
-    let unpacked = Unpacked { path };
+    let unpacked = UnpackedDisk { path };
     Unpacker::new(packed, &file, &dir, disk_bytes)?.run()?;
     file.set_len(disk_bytes)?;
     file.sync_all()?;

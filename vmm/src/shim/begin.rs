@@ -7,7 +7,7 @@ use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use super::console::{Console, FarEnd, set_nonblocking};
+use super::console::{Console, VmmTerminal, set_nonblocking};
 use super::control::Control;
 use super::ending::{clean_up, exit_of, record_exit};
 use super::lease_guard::LeaseGuard;
@@ -17,7 +17,7 @@ use super::reset_counter::ResetCounter;
 use super::run::{LOCK_MEMORY_DELAY, Run};
 use super::setup::{self, note};
 use super::vmm_log::VmmLog;
-use super::{API_SOCKET, CONSOLE_SOCKET, CONTROL_SOCKET, Prepared, Refusal};
+use super::{API_SOCKET, CONSOLE_SOCKET, CONTROL_SOCKET, Refusal, ShimResources};
 use crate::durable::{FORMAT, Sync};
 use crate::host::{self, ProcessId};
 use crate::hypervisor::ExitCause;
@@ -31,8 +31,8 @@ use crate::vmm_process::process::{Launch, Vmm};
 
 impl Run {
     /// Writes the run down, forks the VMM and sends it the first call. Called in the forked child.
-    pub(super) fn begin(prepared: Prepared, cgroup: Result<PathBuf, String>) -> Result<Self, Refusal> {
-        let Prepared { dir, spec, lock, api, control, console, run_dir } = prepared;
+    pub(super) fn begin(prepared: ShimResources, cgroup: Result<PathBuf, String>) -> Result<Self, Refusal> {
+        let ShimResources { dir, spec, lock, api, control, console, run_dir } = prepared;
         setup::detach(&dir.file("shim.log")).map_err(|e| format!("the shim cannot detach: {e}"))?;
         let signals = setup::catch_signals().map_err(|e| format!("no signal descriptor: {e}"))?;
         setup::protect_from_oom_killer();
@@ -77,7 +77,7 @@ impl Run {
             })?;
             Ok(launched)
         });
-        let Launched { log_writer, vmm, console, events, vmm_log } = launched.inspect_err(|refusal| {
+        let LaunchedVmm { log_writer, vmm, console, events, vmm_log } = launched.inspect_err(|refusal| {
             record_exit(&dir, &exit_of(&record, refusal.as_exit()));
             clean_up(&run_dir, &record);
         })?;
@@ -134,7 +134,7 @@ struct Listeners {
     console: UnixListener,
 }
 
-struct Launched {
+struct LaunchedVmm {
     log_writer: LogWriter,
     vmm: Vmm,
     console: Console,
@@ -148,11 +148,11 @@ fn launch(
     listeners: Listeners,
     lock: &SharedLock,
     lease: &mut LeaseGuard,
-) -> Result<Launched, Refusal> {
+) -> Result<LaunchedVmm, Refusal> {
     let failed = |e: std::io::Error| format!("Cloud Hypervisor cannot be started: {e}");
     let (vmm_log, stderr) = VmmLog::create(dir.file("vmm.log")).map_err(failed)?;
     let log_writer = LogWriter::fork(dir, lock).map_err(failed)?;
-    let (console, FarEnd { input, output }) = Console::new(listeners.console).map_err(failed)?;
+    let (console, VmmTerminal { input, output }) = Console::new(listeners.console).map_err(failed)?;
     let (events, events_writer) = std::io::pipe().map_err(failed)?;
     set_nonblocking(&events).map_err(failed)?;
     if lease.armed().is_some() {
@@ -177,7 +177,7 @@ fn launch(
     })
     .map_err(failed)?;
     // The copies of `api` and `events_writer` end here; with them open, a dead VMM would look alive.
-    Ok(Launched { log_writer, vmm, console, events, vmm_log })
+    Ok(LaunchedVmm { log_writer, vmm, console, events, vmm_log })
 }
 
 /// Records for daemon and watchdog which process the VMM is, and which lease it depends on.

@@ -70,12 +70,12 @@ mod tests {
     use super::*;
 
     /// A receiver that takes `room` bytes.
-    struct Slow {
+    struct SlowReceiver {
         room: usize,
         taken: Vec<u8>,
     }
 
-    impl Write for Slow {
+    impl Write for SlowReceiver {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             let n = bytes.len().min(self.room);
             if n == 0 {
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn bytes_that_do_not_fit_are_left_out_and_reported_once_there_is_room() {
-        let mut queue = BoundedQueue::new(Slow { room: 3, taken: Vec::new() }, 4, "the disk");
+        let mut queue = BoundedQueue::new(SlowReceiver { room: 3, taken: Vec::new() }, 4, "the disk");
         queue.offer(b"abc");
         queue.offer(b"defg");
         queue.offer(b"h");

@@ -49,14 +49,14 @@ struct Reader {
 
 /// The far end of the terminal, for the VMM. Two descriptions, because Cloud Hypervisor makes its input
 /// non-blocking and its output would follow.
-pub struct FarEnd {
+pub struct VmmTerminal {
     pub input: File,
     pub output: File,
 }
 
 impl Console {
     /// Makes the terminal, raw from the start.
-    pub fn new(listener: UnixListener) -> io::Result<(Self, FarEnd)> {
+    pub fn new(listener: UnixListener) -> io::Result<(Self, VmmTerminal)> {
         let OpenptyResult { master, slave } = openpty(None, None)?;
         let mut modes = tcgetattr(&slave)?;
         cfmakeraw(&mut modes);
@@ -81,7 +81,7 @@ impl Console {
             to_guest: Vec::new(),
             buffer: vec![0; 8 * 1024].into(),
         };
-        Ok((console, FarEnd { input, output: File::from(slave) }))
+        Ok((console, VmmTerminal { input, output: File::from(slave) }))
     }
 
     /// Registers the terminal, the listener and the readers.

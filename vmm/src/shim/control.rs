@@ -42,7 +42,7 @@ enum Wait {
 
 /// A request that the shim itself has to act on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Demand {
+pub enum ShimRequest {
     /// Ask the VMM how it is.
     Probe,
     Stop {
@@ -110,7 +110,7 @@ impl Control {
 
     /// Reads requests of one client; answers those that it can at once, and returns the demands that the shim
     /// has to act on.
-    pub fn serve_client(&mut self, id: u64, status: &Status, now: Instant) -> Vec<Demand> {
+    pub fn serve_client(&mut self, id: u64, status: &Status, now: Instant) -> Vec<ShimRequest> {
         let Some(client) = self.clients.iter_mut().find(|c| c.id == id) else { return Vec::new() };
         let (lines, mut open) = client.read_lines();
         let mut demands = Vec::new();
@@ -165,11 +165,11 @@ impl Control {
 }
 
 impl Client {
-    fn take(&mut self, op: Op, status: &Status, now: Instant, demands: &mut Vec<Demand>) -> bool {
+    fn take(&mut self, op: Op, status: &Status, now: Instant, demands: &mut Vec<ShimRequest>) -> bool {
         match op {
             Op::Status => {
                 self.waits_for = Some(Wait::Probe { until: now + PROBE_PATIENCE });
-                demands.push(Demand::Probe);
+                demands.push(ShimRequest::Probe);
                 true
             }
             Op::AwaitStart if status.phase != Phase::Starting => self.send(status),
@@ -182,23 +182,23 @@ impl Client {
                 self.send(status)
             }
             Op::Stop { timeout_s } => {
-                demands.push(Demand::Stop { timeout: Duration::from_secs(timeout_s.into()) });
+                demands.push(ShimRequest::Stop { timeout: Duration::from_secs(timeout_s.into()) });
                 self.send(status)
             }
             Op::Kill => {
-                demands.push(Demand::Kill);
+                demands.push(ShimRequest::Kill);
                 self.send(status)
             }
             Op::Arm { file, lease } => {
-                demands.push(Demand::Arm { client: self.id, lease: Lease { file, id: lease } });
+                demands.push(ShimRequest::Arm { client: self.id, lease: Lease { file, id: lease } });
                 true
             }
             Op::Disarm => {
-                demands.push(Demand::Disarm { client: self.id });
+                demands.push(ShimRequest::Disarm { client: self.id });
                 true
             }
             Op::Pause { limit_ms } => {
-                demands.push(Demand::Pause { client: self.id, limit: Duration::from_millis(limit_ms) });
+                demands.push(ShimRequest::Pause { client: self.id, limit: Duration::from_millis(limit_ms) });
                 true
             }
         }

@@ -19,10 +19,10 @@ const LOOK_PERIOD_NS: u64 = 1_000_000_000;
 /// The lease of a run, if it has one.
 pub struct LeaseGuard {
     timer: TimerFd,
-    armed: Option<Armed>,
+    armed: Option<ArmedLease>,
 }
 
-struct Armed {
+struct ArmedLease {
     id: LeaseId,
     view: LeaseView,
     /// When the timer goes off, nanoseconds of `CLOCK_BOOTTIME`.
@@ -40,7 +40,7 @@ impl LeaseGuard {
     pub fn arm(&mut self, lease: &Lease) -> Result<(), String> {
         let view = LeaseView::open(&lease.file).map_err(|e| e.to_string())?;
         // A lease file has one lease in force: if that is another than before, the earlier one has ended.
-        let mut armed = Armed { id: lease.id, view, wake_ns: 0 };
+        let mut armed = ArmedLease { id: lease.id, view, wake_ns: 0 };
         if !look(&mut armed, &self.timer) {
             return Err(format!("lease {} of this node has ended", lease.id));
         }
@@ -77,7 +77,7 @@ impl LeaseGuard {
 }
 
 /// Whether the lease lives; sets the timer for the next look.
-fn look(armed: &mut Armed, timer: &TimerFd) -> bool {
+fn look(armed: &mut ArmedLease, timer: &TimerFd) -> bool {
     let now = host::boottime_ns();
     let Some(deadline) = armed.view.deadline_of(armed.id).filter(|deadline| *deadline > now) else {
         return false;

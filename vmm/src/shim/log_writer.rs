@@ -54,7 +54,7 @@ impl LogWriter {
                 close_all_but([ours[0], ours[1], ours[2], lock.as_fd().as_raw_fd()]);
                 // `close_all_but` has closed these descriptors already, so they must not be closed again.
                 std::mem::forget((log, stderr, orderer));
-                Desk::new(dir, console, notes, orders).work()
+                WriterState::new(dir, console, notes, orders).work()
             }
             ForkResult::Parent { child } => {
                 let pidfd = pidfd_of(child)?;
@@ -123,7 +123,7 @@ impl LogWriter {
 }
 
 /// The state of the log writer's own process.
-struct Desk {
+struct WriterState {
     dir: VmDir,
     console: Option<PipeReader>,
     notes: Option<PipeReader>,
@@ -134,7 +134,7 @@ struct Desk {
     buffer: Box<[u8]>,
 }
 
-impl Desk {
+impl WriterState {
     fn new(dir: &VmDir, console: PipeReader, notes: PipeReader, orders: PipeReader) -> Self {
         // The name distinguishes this process from its shim in a list of processes.
         let _ = nix::sys::prctl::set_name(c"holm-log-writer");

@@ -57,7 +57,7 @@ pub struct Status {
     /// How often the guest reset itself in this run.
     pub resets: u64,
     /// The call that the VMM has not answered yet, if that takes longer than it should.
-    pub unanswered: Option<Unanswered>,
+    pub unanswered: Option<PendingCall>,
     /// The lease the run ends with.
     #[serde(default)]
     pub armed: Option<LeaseId>,
@@ -74,7 +74,7 @@ pub struct Status {
 
 /// A call without an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unanswered {
+pub struct PendingCall {
     pub call: String,
     pub for_ms: u64,
 }

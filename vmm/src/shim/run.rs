@@ -9,19 +9,19 @@ use std::time::{Duration, Instant};
 use nix::sys::signalfd::SignalFd;
 
 use super::console::Console;
-use super::control::{Control, Demand, PROBE_PATIENCE};
+use super::control::{Control, PROBE_PATIENCE, ShimRequest};
 use super::ending::{clean_up, describe_exit, exit_of, record_exit};
 use super::lease_guard::LeaseGuard;
 use super::log_writer::LogWriter;
 use super::pause_state::PauseState;
 use super::poll::{PollSet, Token};
-use super::protocol::{Status, Unanswered, VERSION};
+use super::protocol::{PendingCall, Status, VERSION};
 use super::reset_counter::ResetCounter;
 use super::setup::{self, note};
 use super::vmm_log::VmmLog;
 use crate::vm_dir::{SharedLock, ShimRecord, VmDir};
 use crate::vm_state::{Action, Input, Phase};
-use crate::vmm_process::client::{self, Answer, Call, Client, State};
+use crate::vmm_process::client::{self, Call, CallResponse, Client, State};
 use crate::vmm_process::events::Parser;
 use crate::vmm_process::process::Vmm;
 
@@ -224,20 +224,20 @@ impl Run {
         let status = self.status(now);
         for demand in self.control.serve_client(id, &status, now) {
             match demand {
-                Demand::Probe => self.probe(now),
-                Demand::Kill => self.step(Input::Kill),
-                Demand::Stop { timeout } => self.stop(timeout, now),
-                Demand::Arm { client, lease } => {
+                ShimRequest::Probe => self.probe(now),
+                ShimRequest::Kill => self.step(Input::Kill),
+                ShimRequest::Stop { timeout } => self.stop(timeout, now),
+                ShimRequest::Arm { client, lease } => {
                     let error = self.arm(lease).err();
                     let status = Status { error, ..self.status(now) };
                     self.control.answer(client, &status);
                 }
-                Demand::Disarm { client } => {
+                ShimRequest::Disarm { client } => {
                     let error = self.disarm().err();
                     let status = Status { error, ..self.status(now) };
                     self.control.answer(client, &status);
                 }
-                Demand::Pause { client, limit } => self.pause_for(client, limit, now),
+                ShimRequest::Pause { client, limit } => self.pause_for(client, limit, now),
             }
         }
     }
@@ -272,7 +272,7 @@ impl Run {
 
     fn pump_api(&mut self) {
         let now = Instant::now();
-        while let Some(Answer { call, result }) = self.api.pump(now) {
+        while let Some(CallResponse { call, result }) = self.api.pump(now) {
             if result.is_ok() {
                 self.last_word = Some(now);
             }
@@ -385,7 +385,7 @@ impl Run {
             vmm_pid: self.vmm.pid(),
             armed: self.lease.armed(),
             resets: self.resets.total(),
-            unanswered: unanswered.map(|(call, waited)| Unanswered {
+            unanswered: unanswered.map(|(call, waited)| PendingCall {
                 call: call.to_owned(),
                 for_ms: u64::try_from(waited.as_millis()).unwrap_or(u64::MAX),
             }),

@@ -19,18 +19,18 @@ const PERIOD: Duration = Duration::from_millis(100);
 
 /// The VMs that depend on a lease, as far as this daemon knows.
 #[derive(Default)]
-pub struct Armed {
-    known: Mutex<Known>,
+pub struct ArmedVms {
+    known: Mutex<LeaseTable>,
 }
 
 #[derive(Default)]
-struct Known {
+struct LeaseTable {
     vms: BTreeMap<VmId, Lease>,
     /// Whether a task looks at their leases.
     looked_at: bool,
 }
 
-impl Armed {
+impl ArmedVms {
     /// Adds a VM. True if no task looks at leases yet, and the caller has to start one.
     fn insert(&self, vm: VmId, lease: &Lease) -> bool {
         let mut known = self.lock();
@@ -65,7 +65,7 @@ impl Armed {
         Some(ended)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, LeaseTable> {
         self.known.lock()
     }
 }

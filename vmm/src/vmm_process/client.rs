@@ -62,7 +62,7 @@ impl Call {
 
 /// The result of a call.
 #[derive(Debug)]
-pub struct Answer {
+pub struct CallResponse {
     pub call: Call,
     /// The body, or why there is none.
     pub result: Result<Vec<u8>, CallError>,
@@ -141,7 +141,7 @@ impl Client {
     }
 
     /// Moves the current call on as far as it goes without blocking.
-    pub fn pump(&mut self, now: Instant) -> Option<Answer> {
+    pub fn pump(&mut self, now: Instant) -> Option<CallResponse> {
         let current = self.current.as_mut()?;
         let outcome = match self.connection.as_mut() {
             None => Err(io::Error::from(io::ErrorKind::NotConnected)),
@@ -157,7 +157,7 @@ impl Client {
         };
         let call = self.current.take().map(|c| c.call)?;
         self.begin_next(now);
-        Some(Answer { call, result })
+        Some(CallResponse { call, result })
     }
 
     fn begin_next(&mut self, now: Instant) {

@@ -173,7 +173,7 @@ fn sense(bytes: &[u8; 64]) -> (u8, u8, u8) {
     }
 }
 
-struct Answer {
+struct ScsiResponse {
     status: u8,
     sense: [u8; 64],
 }
@@ -205,7 +205,12 @@ struct Header {
     info: u32,
 }
 
-fn pass_through(file: &File, command: &[u8; 10], direction: i32, data: &mut [u8]) -> io::Result<Answer> {
+fn pass_through(
+    file: &File,
+    command: &[u8; 10],
+    direction: i32,
+    data: &mut [u8],
+) -> io::Result<ScsiResponse> {
     let mut sense = [0; 64];
     let mut header = Header {
         interface_id: libc::c_int::from(b'S'),
@@ -240,7 +245,7 @@ fn pass_through(file: &File, command: &[u8; 10], direction: i32, data: &mut [u8]
     if header.status == 0 && header.host_status != 0 {
         return Err(io::Error::other(format!("transport error {:#x}", header.host_status)));
     }
-    Ok(Answer { status: header.status, sense })
+    Ok(ScsiResponse { status: header.status, sense })
 }
 
 #[cfg(test)]

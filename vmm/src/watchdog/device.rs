@@ -20,7 +20,7 @@ const TWICE: &[u8] = b"iTCO_wdt";
 /// `struct watchdog_info` of `linux/watchdog.h`.
 #[repr(C)]
 #[derive(Default)]
-struct Support {
+struct WatchdogInfo {
     options: u32,
     firmware_version: u32,
     identity: [u8; 32],
@@ -113,7 +113,7 @@ impl Device {
     }
 
     fn may_take_twice(&self) -> bool {
-        let mut support = Support::default();
+        let mut support = WatchdogInfo::default();
         // SAFETY: the descriptor is open; the call writes one such structure behind a valid pointer.
         let told = unsafe { libc::ioctl(self.file.as_raw_fd(), GET_SUPPORT, &raw mut support) };
         told == 0 && support.identity.starts_with(TWICE)

@@ -6,7 +6,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use holm_harness::Lateness;
+use holm_harness::DelayMonitor;
 use holm_model::cluster_policy::MARGIN_MS_MIN;
 use holm_model::vm::StopMode;
 use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, Observation, StartSpec};
@@ -91,7 +91,7 @@ impl Rig {
 
 /// Asserts that the VMM died by itself, after `deadline_ns` and at once; prints how late.
 async fn assert_dies_with(death: Death, deadline_ns: u64, what: &str) {
-    let machine = Lateness::watch();
+    let machine = DelayMonitor::watch();
     let died_ns = death.seen().await;
     assert!(died_ns >= deadline_ns, "{what}: died {} ns before its lease ended", deadline_ns - died_ns);
     let late = Duration::from_nanos(died_ns - deadline_ns);
@@ -151,7 +151,7 @@ async fn another_lease_id_and_an_early_end_kill_within_the_second_in_which_shims
         let spec = rig.leased_spec(id);
         rig.driver.start(spec.clone()).await.expect("started");
         let death = Death::of(rig.processes(spec.vm).1);
-        let (machine, at) = (Lateness::watch(), host::boottime_ns());
+        let (machine, at) = (DelayMonitor::watch(), host::boottime_ns());
         change(&file);
         let late = Duration::from_nanos(death.seen().await - at);
         println!("lease {id} taken away: the VMM was gone after {late:?}");
@@ -378,7 +378,7 @@ async fn a_shim_that_was_asleep_over_the_deadline_kills_before_it_hears_anything
         async move { driver.arm(vm, lease).await }
     });
     tokio::time::sleep(Duration::from_millis(200)).await;
-    let (machine, woken_ns) = (Lateness::watch(), host::boottime_ns());
+    let (machine, woken_ns) = (DelayMonitor::watch(), host::boottime_ns());
     signal(shim, libc::SIGCONT);
     let died_ns = death.seen().await;
     let late = Duration::from_nanos(died_ns - woken_ns);
@@ -388,7 +388,7 @@ async fn a_shim_that_was_asleep_over_the_deadline_kills_before_it_hears_anything
     );
     assert!(late < machine.limit(MARGIN, instant(woken_ns)), "{late:?}");
     assert!(arm.await.expect("task").is_err());
-    assert_eq!(watchdog::look(&rig.path().join("run")), watchdog::Sight::default());
+    assert_eq!(watchdog::look(&rig.path().join("run")), watchdog::ScanResult::default());
     rig.until(spec.vm, |state| *state == InstanceState::Ended(ExitCause::LeaseEnded)).await;
     rig.assert_no_leak(spec.vm);
 }
@@ -455,7 +455,7 @@ async fn all_vms_of_a_node_are_gone_with_its_lease_at_the_same_moment() {
     let specs: Vec<_> = (0..20).map(|_| rig.leased_spec(1)).collect();
     let renewing = rig.start_renewing(&specs).await;
     let deaths: Vec<_> = specs.iter().map(|spec| Death::of(rig.processes(spec.vm).1)).collect();
-    let (machine, deadline) = (Lateness::watch(), renewing.end());
+    let (machine, deadline) = (DelayMonitor::watch(), renewing.end());
     let died = futures::future::join_all(deaths.into_iter().map(Death::seen)).await;
     let mut late: Vec<_> =
         died.iter().map(|ns| Duration::from_nanos(ns.checked_sub(deadline).expect("not before"))).collect();

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use holm_api::vm::Power;
 use holm_api::{
-    Availability, BeginMaintenance, Code, DrainNode, DrainPinned, DrainProgress, DrainQuery, NextForVm, Node,
-    Vm, VmListQuery,
+    Availability, BeginMaintenance, Code, DrainAction, DrainNode, DrainPinned, DrainProgress, DrainQuery,
+    Node, Vm, VmListQuery,
 };
 use hyper::Method;
 use tokio::time::sleep;
@@ -210,7 +210,7 @@ async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
             if !last.node_up {
                 return Err(node_down(last));
             }
-            if last.left.iter().all(|left| matches!(left.next, NextForVm::Stuck | NextForVm::Kept)) {
+            if last.left.iter().all(|left| matches!(left.next, DrainAction::Stuck | DrainAction::Kept)) {
                 return Err(nowhere_to_go(last));
             }
         }
@@ -263,7 +263,7 @@ fn called_off(node: &str) -> Error {
 }
 
 fn nowhere_to_go(last: &DrainProgress) -> Error {
-    let stuck = last.left.iter().filter(|left| left.next == NextForVm::Stuck);
+    let stuck = last.left.iter().filter(|left| left.next == DrainAction::Stuck);
     let mut detail = format!("node {} is not empty: {}", last.node, left_in_words(last));
     for left in stuck {
         detail += &format!("\n  {} fits on no other node and keeps running", left.name);

@@ -38,7 +38,7 @@ impl Record for Cell {
             field("Revision", self.revision),
         ]);
         let mut zones = Table::new(&["ZONE", "FREE", "LARGEST VM"]);
-        let room = |room: holm_api::cell::Room| {
+        let room = |room: holm_api::cell::FreeCapacity| {
             let vcpus = u32::try_from(room.vcpus).unwrap_or(u32::MAX);
             text::sizes(vcpus, room.memory_mib, room.disk_gib)
         };

@@ -1,6 +1,6 @@
 //! The output for a drain: the VMs that are left on the node, and what happens to each.
 
-use holm_api::{DrainPinned, DrainProgress, LeftVm, NextForVm};
+use holm_api::{DrainAction, DrainPinned, DrainProgress, RemainingVm};
 
 use super::vm::hosts;
 use super::{Record, field};
@@ -38,7 +38,7 @@ impl Record for DrainProgress {
             }
             text += &format!("\n{}", left.render());
         }
-        let stuck = self.left.iter().filter(|left| left.next == NextForVm::Stuck);
+        let stuck = self.left.iter().filter(|left| left.next == DrainAction::Stuck);
         let reasons: Vec<_> = stuck.map(|left| (left.name.clone(), hosts(&left.refusals))).collect();
         if !reasons.is_empty() {
             text += &format!("\n{}", table::fields(&reasons));
@@ -58,22 +58,22 @@ fn state(drain: &DrainProgress) -> String {
 
 /// Number of VMs that are left, by their next step: `3 left: 2 leaving, 1 stuck`.
 pub fn left_in_words(drain: &DrainProgress) -> String {
-    const ALL: [NextForVm; 6] = [
-        NextForVm::Leaving,
-        NextForVm::Moves,
-        NextForVm::Stopping,
-        NextForVm::Stops,
-        NextForVm::Stuck,
-        NextForVm::Kept,
+    const ALL: [DrainAction; 6] = [
+        DrainAction::Leaving,
+        DrainAction::Moves,
+        DrainAction::Stopping,
+        DrainAction::Stops,
+        DrainAction::Stuck,
+        DrainAction::Kept,
     ];
     let of = |next| drain.left.iter().filter(|left| left.next == next).count();
     let words = |next| match next {
-        NextForVm::Leaving => "leaving",
-        NextForVm::Moves => "to leave",
-        NextForVm::Stopping => "shutting down",
-        NextForVm::Stops => "to shut down",
-        NextForVm::Stuck => "that fits on no other node",
-        NextForVm::Kept => "kept",
+        DrainAction::Leaving => "leaving",
+        DrainAction::Moves => "to leave",
+        DrainAction::Stopping => "shutting down",
+        DrainAction::Stops => "to shut down",
+        DrainAction::Stuck => "that fits on no other node",
+        DrainAction::Kept => "kept",
     };
     let counts = ALL.map(|next| (of(next), words(next)));
     let counts =
@@ -85,16 +85,16 @@ pub fn left_in_words(drain: &DrainProgress) -> String {
     }
 }
 
-fn next(left: &LeftVm) -> String {
+fn next(left: &RemainingVm) -> String {
     match left.next {
-        NextForVm::Leaving => "is leaving".into(),
-        NextForVm::Moves => match &left.to {
+        DrainAction::Leaving => "is leaving".into(),
+        DrainAction::Moves => match &left.to {
             Some(to) => format!("waits for its turn to leave; {to} has room"),
             None => "waits for its turn to leave".into(),
         },
-        NextForVm::Stuck => "fits on no other node, and keeps running".into(),
-        NextForVm::Stopping => "is shutting down".into(),
-        NextForVm::Stops => "waits for its turn to be shut down".into(),
-        NextForVm::Kept => "runs on".into(),
+        DrainAction::Stuck => "fits on no other node, and keeps running".into(),
+        DrainAction::Stopping => "is shutting down".into(),
+        DrainAction::Stops => "waits for its turn to be shut down".into(),
+        DrainAction::Kept => "runs on".into(),
     }
 }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use holm_api::vm::{
-    Availability, DiskLoss, Fault, HostReason, ImageRef, Leaving, Observed, ObservedState, OnNoHost, Power,
-    Recovery, RestartPolicy, TaskState, VmFlavor,
+    Availability, DiskLoss, Fault, HostReason, ImageRef, Observed, ObservedState, OnNoHost, PendingMove,
+    Power, Recovery, RestartPolicy, TaskState, VmFlavor,
 };
 use holm_api::{
-    Advice, Bounded, ClusterPolicy, Condition, Decision, DrainPinned, DrainProgress, Fence, Freeze,
-    Hypervisor, HypervisorKind, Inventory, InventoryOverride, Laggard, LeftVm, LostVm, Maintenance,
-    NextForVm, Node, NodeDrain, NodeRef, Orphan, Role, SchedulerPolicy, Scheduling, Score, Timestamp, Vm,
+    Advice, BoundedValue, ClusterPolicy, Condition, Decision, DrainAction, DrainPinned, DrainProgress, Fence,
+    Freeze, Hypervisor, HypervisorKind, Inventory, InventoryOverride, LostVm, Maintenance, Node, NodeDrain,
+    NodeRef, Orphan, RemainingVm, Role, SchedulerPolicy, Scheduling, Score, Timestamp, UpgradeBlocker, Vm,
     VmStatus,
 };
 use uuid::Uuid;
@@ -362,7 +362,7 @@ pub fn leaving() -> Vm {
         recovery: Recovery {
             task_since: Some(at("11:59:55")),
             task_deadline: Some(at("12:10:55")),
-            leaving: Some(Leaving { since: at("11:59:55"), reason: "drain of n1".into() }),
+            leaving: Some(PendingMove { since: at("11:59:55"), reason: "drain of n1".into() }),
             ..Recovery::default()
         },
         ..active()
@@ -415,13 +415,13 @@ pub fn drained_node() -> Node {
 }
 
 pub fn drain() -> DrainProgress {
-    let left = |name: &str, availability, next, to: Option<&str>| LeftVm {
+    let left = |name: &str, availability, next, to: Option<&str>| RemainingVm {
         name: name.into(),
         id: id(0x17),
         availability,
         next,
         to: to.map(Into::into),
-        refusals: if next == NextForVm::Stuck { building().refusals } else { vec![] },
+        refusals: if next == DrainAction::Stuck { building().refusals } else { vec![] },
     };
     use Availability::{Failover, Pinned};
     DrainProgress {
@@ -434,23 +434,23 @@ pub fn drain() -> DrainProgress {
         pinned: DrainPinned::Stop,
         done: false,
         left: vec![
-            left("web-1", Failover, NextForVm::Leaving, None),
-            left("web-2", Failover, NextForVm::Moves, Some("n2")),
-            left("web-3", Failover, NextForVm::Stuck, None),
-            left("db", Pinned, NextForVm::Stopping, None),
-            left("dns", Pinned, NextForVm::Stops, None),
+            left("web-1", Failover, DrainAction::Leaving, None),
+            left("web-2", Failover, DrainAction::Moves, Some("n2")),
+            left("web-3", Failover, DrainAction::Stuck, None),
+            left("db", Pinned, DrainAction::Stopping, None),
+            left("dns", Pinned, DrainAction::Stops, None),
         ],
         dry_run: false,
         revision: 90,
     }
 }
 
-pub fn laggard() -> Laggard {
-    Laggard { node: "n3".into(), message: "n3 runs an older release: upgrade it".into() }
+pub fn laggard() -> UpgradeBlocker {
+    UpgradeBlocker { node: "n3".into(), message: "n3 runs an older release: upgrade it".into() }
 }
 
 pub fn cluster_policy() -> ClusterPolicy {
-    let bounded = |value, least, most| Bounded { value, least, most };
+    let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {
         lease_ttl_ms: bounded(15_000, 8_400, 600_000),
         margin_ms: bounded(5_000, 2_000, 120_000),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use holm_api::{Bounded, ClusterPolicy, Freeze};
+use holm_api::{BoundedValue, ClusterPolicy, Freeze};
 
 use super::{Record, field, optional};
 use crate::output::table::{self, Table};
@@ -28,7 +28,7 @@ impl Record for ClusterPolicy {
 
     fn detail(&self, _now: Now) -> String {
         let mut numbers = Table::new(&["SETTING", "VALUE", "MAY BE", "MEANS"]);
-        let mut row = |name: &str, of: &Bounded, means: &str| {
+        let mut row = |name: &str, of: &BoundedValue, means: &str| {
             let may_be = format!("{} to {}", span(of.least), span(of.most));
             numbers.row(vec![name.into(), span(of.value), may_be, means.into()]);
         };

@@ -1,6 +1,6 @@
 //! The output for questions that change nothing: where VMs would go, and whether the cluster could lose a node.
 
-use holm_api::{Move, NPlusOne, NPlusOneVerdict, Stay, WhatIf};
+use holm_api::{Move, NPlusOne, NPlusOneVerdict, StayReason, WhatIf};
 
 use super::vm::{hosts, what_helps};
 use super::{Record, field, indented};
@@ -58,11 +58,11 @@ impl Record for WhatIf {
 /// How a VM leaves its node, or why it stays.
 fn how(asked: &WhatIf, moved: &Move) -> &'static str {
     match moved.stays {
-        Some(Stay::Off) => "it is off",
-        Some(Stay::StopsOrKept) => "stopped or kept, as `--pinned` of the drain says",
-        Some(Stay::Stops) => "the drain stops it",
-        Some(Stay::Kept) => "the drain keeps it",
-        Some(Stay::Leaving) => "it is leaving already",
+        Some(StayReason::Off) => "it is off",
+        Some(StayReason::StopsOrKept) => "stopped or kept, as `--pinned` of the drain says",
+        Some(StayReason::Stops) => "the drain stops it",
+        Some(StayReason::Kept) => "the drain keeps it",
+        Some(StayReason::Leaving) => "it is leaving already",
         None if !moved.by_itself => "only if an administrator moves it",
         None if asked.drain.contains(&moved.from) && moved.to.is_none() => {
             "it keeps running until a node has room"

@@ -8,14 +8,15 @@ use crate::perform::TUNNEL_PORT;
 use crate::problems::Problem;
 
 /// Blocked traffic, with the chain that drops it.
-type Blocked<'a> = (&'a Traffic, &'a str);
+type BlockedTraffic<'a> = (&'a Traffic, &'a str);
 
 /// The problem that `table` causes. `what` describes the blocked traffic.
-pub fn problem(table: &ForeignTable, what: &'static str, blocked: &[Blocked]) -> Problem {
+pub fn problem(table: &ForeignTable, what: &'static str, blocked: &[BlockedTraffic]) -> Problem {
     let has_chain = |name: &str| table.chains.contains_key(name);
     let own_name = || format!("table {} {} of the host's firewall", table.family, table.name);
-    let each =
-        |commands: &dyn Fn(&Blocked) -> Vec<String>| blocked.iter().flat_map(commands).collect::<Vec<_>>();
+    let each = |commands: &dyn Fn(&BlockedTraffic) -> Vec<String>| {
+        blocked.iter().flat_map(commands).collect::<Vec<_>>()
+    };
     let (firewall, mut commands, afterwards) = if table.name == "firewalld" {
         let mut commands = each(&|(traffic, _)| firewalld(traffic));
         commands.push("firewall-cmd --reload".to_owned());
@@ -89,7 +90,7 @@ fn ufw(traffic: &Traffic) -> Vec<String> {
     }
 }
 
-fn iptables(table: &ForeignTable, (traffic, chain): &Blocked) -> Vec<String> {
+fn iptables(table: &ForeignTable, (traffic, chain): &BlockedTraffic) -> Vec<String> {
     let program = if table.family == "ip6" { "ip6tables" } else { "iptables" };
     // Docker never rewrites its chain for the rules of users.
     let chain =
@@ -106,7 +107,7 @@ fn iptables(table: &ForeignTable, (traffic, chain): &Blocked) -> Vec<String> {
     matches.iter().map(|matches| format!("{program} -I {chain} {matches} -j ACCEPT")).collect()
 }
 
-fn nft(table: &ForeignTable, (traffic, chain): &Blocked) -> Vec<String> {
+fn nft(table: &ForeignTable, (traffic, chain): &BlockedTraffic) -> Vec<String> {
     let matches = match traffic {
         Traffic::Routed => ["iifname", "oifname"].map(|key| format!("{key} \"{BRIDGES}*\"")).to_vec(),
         Traffic::Dns => vec![format!("iifname \"{BRIDGES}*\" meta l4proto {{ tcp, udp }} th dport 53")],

@@ -5,7 +5,7 @@ use std::io;
 
 use super::attributes::{self, Attributes, find, find_number};
 use super::socket::{ANY, dump, text};
-use super::table::Point;
+use super::table::HookPoint;
 use crate::names::BRIDGES;
 
 const GET_CHAIN: u8 = 4;
@@ -29,7 +29,7 @@ pub struct ForeignTable {
 #[derive(Clone, Debug)]
 pub struct Entry {
     pub chain: String,
-    pub point: Point,
+    pub point: HookPoint,
     /// Whether packets that no rule decides on are dropped.
     pub drops: bool,
 }
@@ -62,8 +62,8 @@ pub fn tables() -> io::Result<Vec<ForeignTable>> {
         let table = tables.entry((number, name(1))).or_insert_with(new);
         table.chains.insert(name(3), Vec::new());
         let point = match find(chain, 4).and_then(|hook| find_number(hook, 1)) {
-            Some(1) if name(7) == "filter" => Point::Input,
-            Some(2) if name(7) == "filter" => Point::Forward,
+            Some(1) if name(7) == "filter" => HookPoint::Input,
+            Some(2) if name(7) == "filter" => HookPoint::Forward,
             _ => return,
         };
         table.entries.push(Entry { chain: name(3), point, drops: find_number(chain, 5) == Some(0) });

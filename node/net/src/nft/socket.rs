@@ -10,7 +10,7 @@ use super::table::{Family, Message, NEW_TABLE, Table, read_comment};
 
 /// An existing table.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct ExistingTable {
     pub family: Family,
     pub name: String,
     pub comment: String,
@@ -94,7 +94,7 @@ impl Nftables {
     ///
     /// # Errors
     /// When the kernel has no nftables, or this process may not ask.
-    pub fn tables(name: &str) -> io::Result<Vec<Found>> {
+    pub fn tables(name: &str) -> io::Result<Vec<ExistingTable>> {
         let mut tables = Vec::new();
         dump(GET_TABLE, ANY, &Attributes::default(), |kind, family, body| {
             let family = match family {
@@ -106,7 +106,7 @@ impl Nftables {
                 |wanted| attributes::read(body).find(|(kind, _)| *kind == wanted).map(|(_, value)| value);
             if kind == NEW_TABLE && of(1).is_some_and(|found| text(found) == name) {
                 let comment = of(6).and_then(read_comment).unwrap_or_default().to_owned();
-                tables.push(Found { family, name: name.to_owned(), comment, rules: 0 });
+                tables.push(ExistingTable { family, name: name.to_owned(), comment, rules: 0 });
             }
         })?;
         for table in &mut tables {
@@ -117,7 +117,7 @@ impl Nftables {
     }
 }
 
-impl Found {
+impl ExistingTable {
     /// Whether this is `table`, unchanged as far as a cheap check can tell.
     pub fn is(&self, table: &Table) -> bool {
         self.family == table.family

@@ -58,12 +58,12 @@ pub struct Chain {
 pub struct Hook {
     /// Type of the chain, `filter` or `nat`.
     pub kind: &'static str,
-    pub point: Point,
+    pub point: HookPoint,
     pub priority: i32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Point {
+pub enum HookPoint {
     Prerouting = 0,
     Input = 1,
     Forward = 2,

@@ -8,10 +8,10 @@ use netlink_packet_route::neighbour::{
 };
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 
-use super::{Observed, attribute, bridge_of};
+use super::{ObservedHost, attribute, bridge_of};
+use crate::desired::Mac;
 use crate::devices::Kind;
 use crate::netlink::Netlink;
-use crate::wanted::Mac;
 
 fn listed(
     netlink: &mut Netlink,
@@ -37,7 +37,7 @@ fn mac_of(neighbour: &NeighbourMessage) -> Option<Mac> {
 }
 
 /// Reads the guests for whom the host answers: those on other nodes, and of other daemons here.
-pub fn neighbours(netlink: &mut Netlink, observed: &mut Observed) -> io::Result<()> {
+pub fn neighbours(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<()> {
     for flags in [NeighbourFlags::empty(), NeighbourFlags::Proxy] {
         for neighbour in listed(netlink, AddressFamily::Inet, flags)? {
             let ip = attribute(&neighbour.attributes, |one| match one {
@@ -61,7 +61,7 @@ pub fn neighbours(netlink: &mut Netlink, observed: &mut Observed) -> io::Result<
 }
 
 /// Reads the nodes to which tunnels and their bridges send frames for guests; only entries that both have count.
-pub fn guests(netlink: &mut Netlink, observed: &mut Observed) -> io::Result<()> {
+pub fn guests(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<()> {
     let (mut nodes, mut known) = (Vec::new(), Vec::new());
     for entry in listed(netlink, AddressFamily::Bridge, NeighbourFlags::empty())? {
         let (Some(mac), number) = (mac_of(&entry), entry.header.ifindex) else { continue };

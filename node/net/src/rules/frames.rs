@@ -1,10 +1,10 @@
 //! Restricts each guest to its own MAC and address, before a bridge learns anything from it.
 
 use super::matching::{ACCEPT, DROP, REGISTER, Rule, comes_through, compare, is_udp_to, load, rule};
+use crate::desired::{DesiredState, Kind, Network, Port};
 use crate::names::{Scope, tap_name};
 use crate::nft::expression::{Expression, Header, Meta, Register, Verdict};
-use crate::nft::table::{Chain, Family, Hook, Point, Set, Table, Type, interface, joined};
-use crate::wanted::{Kind, Network, Port, Wanted};
+use crate::nft::table::{Chain, Family, Hook, HookPoint, Set, Table, Type, interface, joined};
 
 const ARP: [u8; 2] = [0x08, 0x06];
 const IPV4: [u8; 2] = [0x08, 0x00];
@@ -45,7 +45,7 @@ const ANSWERED: &str = "answered";
 const HAIRPINS: &str = "hairpins";
 
 /// The table for frames that cross a bridge.
-pub fn frames(scope: Scope, wanted: &Wanted) -> Table {
+pub fn frames(scope: Scope, wanted: &DesiredState) -> Table {
     let ports =
         || wanted.networks.iter().flat_map(|network| network.ports.iter().map(move |port| (network, port)));
     let tap = |port: &Port| interface(&tap_name(scope, port.vm, port.index));
@@ -77,12 +77,12 @@ pub fn frames(scope: Scope, wanted: &Wanted) -> Table {
     let arriving = Chain {
         name: "arriving",
         // Runs before all other rules, even those for routed packets that bridges may use.
-        hook: Some(Hook { kind: "filter", point: Point::Prerouting, priority: -300 }),
+        hook: Some(Hook { kind: "filter", point: HookPoint::Prerouting, priority: -300 }),
         rules: vec![rule([&comes_through(&scope.taps()), &into])],
     };
     let passing = Chain {
         name: "passing",
-        hook: Some(Hook { kind: "filter", point: Point::Forward, priority: -300 }),
+        hook: Some(Hook { kind: "filter", point: HookPoint::Forward, priority: -300 }),
         // Holm answers DHCP requests itself; no other server, of the site or a guest, should receive them.
         rules: vec![
             rule([&tap_and(&[], ANSWERED), &ether_type(IPV4), &is_udp_to(67), &DROP]),

@@ -8,12 +8,12 @@ use ipnet::Ipv4Net;
 use super::matching::{
     ACCEPT, DROP, REGISTER, Rule, comes_through, compare, differ, is_udp_to, leaves_through, load, rule,
 };
-use super::{Circumstances, tunnels};
+use super::{HostFacts, tunnels};
+use crate::desired::{DesiredState, Kind, Network, Port, Protocol, Publish};
 use crate::listeners::Listeners;
 use crate::names::{BRIDGES, Scope};
 use crate::nft::expression::{Connection, Expression, Header, Meta, Register};
-use crate::nft::table::{Chain, Family, Hook, Point, Set, Table, Type, interface, joined};
-use crate::wanted::{Kind, Network, Port, Protocol, Publish, Wanted};
+use crate::nft::table::{Chain, Family, Hook, HookPoint, Set, Table, Type, interface, joined};
 
 /// Maps and sets of the table of packets.
 const PUBLISHED: &str = "published";
@@ -61,7 +61,7 @@ fn protocol_and_port() -> [Expression; 2] {
 }
 
 /// The table for packets that this host routes, sends or receives.
-pub fn packets(scope: Scope, wanted: &Wanted, circumstances: &Circumstances) -> Table {
+pub fn packets(scope: Scope, wanted: &DesiredState, circumstances: &HostFacts) -> Table {
     let nat: Vec<(&Network, Ipv4Net)> = wanted
         .networks
         .iter()
@@ -80,29 +80,29 @@ pub fn packets(scope: Scope, wanted: &Wanted, circumstances: &Circumstances) -> 
         name: scope.table(),
         sets: packet_sets(wanted, &nat, circumstances),
         chains: vec![
-            chain("guard", "filter", Point::Prerouting, -300, guard(scope)),
-            chain("publish", "nat", Point::Prerouting, -100, publish()),
-            chain("publish_to_host", "nat", Point::Output, -100, publish()),
-            chain("translate", "nat", Point::Postrouting, 100, translate(scope, &nat)),
+            chain("guard", "filter", HookPoint::Prerouting, -300, guard(scope)),
+            chain("publish", "nat", HookPoint::Prerouting, -100, publish()),
+            chain("publish_to_host", "nat", HookPoint::Output, -100, publish()),
+            chain("translate", "nat", HookPoint::Postrouting, 100, translate(scope, &nat)),
             chain(
                 "input",
                 "filter",
-                Point::Input,
+                HookPoint::Input,
                 0,
                 vec![rule([&comes_through(&scope.bridges()), &is_ipv4(), &is_udp_to(67), &DROP])],
             ),
-            chain("forward", "filter", Point::Forward, 0, forward(scope, &nat, circumstances)),
-            chain("relayed_frames", "filter", Point::Forward, 0, tunnels::not_relayed(scope)),
+            chain("forward", "filter", HookPoint::Forward, 0, forward(scope, &nat, circumstances)),
+            chain("relayed_frames", "filter", HookPoint::Forward, 0, tunnels::not_relayed(scope)),
         ],
     };
     if let Some(tunnels) = &circumstances.tunnels {
         table.sets.push(tunnels.members());
-        table.chains.push(chain("tunnels", "filter", Point::Input, 0, tunnels.rules()));
+        table.chains.push(chain("tunnels", "filter", HookPoint::Input, 0, tunnels.rules()));
     }
     table
 }
 
-fn packet_sets(wanted: &Wanted, nat: &[(&Network, Ipv4Net)], circumstances: &Circumstances) -> Vec<Set> {
+fn packet_sets(wanted: &DesiredState, nat: &[(&Network, Ipv4Net)], circumstances: &HostFacts) -> Vec<Set> {
     let key = |protocol: Protocol, port: u16| joined([&[protocol.number()], &port.to_be_bytes()]);
     let Listeners { outside, loopback } = &circumstances.listeners;
     let of_port = |port: &Port| -> Vec<(Publish, Ipv4Addr)> {
@@ -233,7 +233,7 @@ fn translate(scope: Scope, nat: &[(&Network, Ipv4Net)]) -> Vec<Rule> {
 }
 
 /// Separates networks from each other, and lets callers from outside reach a guest only by a published port.
-fn forward(scope: Scope, nat: &[(&Network, Ipv4Net)], circumstances: &Circumstances) -> Vec<Rule> {
+fn forward(scope: Scope, nat: &[(&Network, Ipv4Net)], circumstances: &HostFacts) -> Vec<Rule> {
     let from = |bridge: &str| {
         [Expression::Meta { key: Meta::InterfaceIn, to: REGISTER }, compare(&interface(bridge))]
     };

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use super::matching::{ACCEPT, DROP, REGISTER, Rule, comes_through, compare, differ, load, rule};
+use crate::desired::DesiredState;
 use crate::devices::{Devices, Kind};
 use crate::names::{BRIDGES, Scope};
 use crate::nft::expression::{Expression, Header, Meta};
 use crate::nft::table::{Set, Type};
-use crate::observe::Observed;
+use crate::observe::ObservedHost;
 use crate::perform::TUNNEL_PORT;
-use crate::wanted::Wanted;
 
 const MEMBERS: &str = "members";
 /// Offset of the three bytes of the VXLAN id from the start of the UDP header.
@@ -28,7 +28,12 @@ pub struct Tunnels {
 
 impl Tunnels {
     /// The tunnels that exist or are about to be made, at the address `local`; none if there are no tunnels.
-    pub fn of(local: IpAddr, wanted: &Wanted, planned: &Devices, observed: &Observed) -> Option<Self> {
+    pub fn of(
+        local: IpAddr,
+        wanted: &DesiredState,
+        planned: &Devices,
+        observed: &ObservedHost,
+    ) -> Option<Self> {
         // The kernel refuses a second tunnel with the same id, so that id stays the other program's.
         let planned = ids(planned).filter(|id| !observed.has_foreign_tunnel(*id));
         let ids: BTreeSet<u32> = planned.chain(ids(&observed.devices)).collect();

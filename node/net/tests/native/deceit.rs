@@ -3,8 +3,8 @@
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
+use holm_net::desired::{DesiredState, Kind, Network, Port, Protocol, Publish, Service};
 use holm_net::resolvers::Resolvers;
-use holm_net::wanted::{Kind, Network, Port, Protocol, Publish, Service, Wanted};
 
 use crate::guest::Guest;
 use crate::namespace::{PATIENCE, is_possible};
@@ -106,7 +106,7 @@ fn a_guest_reaches_no_daemon_of_the_cluster() {
         is_here: last == 1,
     };
     let services = vec![service(1, 7460), service(100, 7461)];
-    let _daemon = node.run(&Wanted { services, ..nat(vec![port(2)]) }, Resolvers::default());
+    let _daemon = node.run(&DesiredState { services, ..nat(vec![port(2)]) }, Resolvers::default());
     let guest = node.guest(&port(2));
     guest.ask_dhcp().expect("an answer");
     let listen = |port: u16| move || TcpListener::bind(("0.0.0.0", port)).expect("a server");

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
 
-use holm_net::wanted::{Port, Protocol, Publish, PublishedElsewhere, Wanted};
+use holm_net::desired::{DesiredState, Port, Protocol, Publish, PublishedElsewhere};
 
 use crate::namespace::{PATIENCE, is_possible};
 use crate::node::{Node, port};
@@ -11,7 +11,7 @@ use crate::several_nodes::wanted;
 use crate::trouble::problems;
 
 /// Two nodes with one guest each. Guest 2 on the first node publishes port 8002, and guest 3 publishes port 8003.
-fn publishing(nodes: &[Node; 2]) -> [Wanted; 2] {
+fn publishing(nodes: &[Node; 2]) -> [DesiredState; 2] {
     let publish = |node_port| vec![Publish { protocol: Protocol::Tcp, node_port, guest_port: 80 }];
     let ports = [(2, 8002), (3, 8003)].map(|(n, number)| vec![Port { publish: publish(number), ..port(n) }]);
     let mut wanted = wanted(nodes, &ports);

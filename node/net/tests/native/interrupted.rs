@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use holm_net::desired::{DesiredState, RemotePort};
 use holm_net::netlink::Netlink;
 use holm_net::perform::perform;
-use holm_net::wanted::{RemotePort, Wanted};
 
 use crate::namespace::is_possible;
 use crate::node::{Node, nat, port};
 
 /// Performs the first `count` steps towards `wanted`, and returns whether there were so many.
-fn begin(node: &Node, wanted: &Wanted, count: usize) -> bool {
+fn begin(node: &Node, wanted: &DesiredState, count: usize) -> bool {
     node.namespace.run(|| {
         let mut netlink = Netlink::open().expect("netlink");
         let todo = node.host.compare(&mut netlink, wanted, &BTreeSet::new()).expect("a look");
@@ -35,7 +35,7 @@ fn networks_are_finished_or_removed_after_a_kill_at_any_step() {
     let far = port(4);
     all.networks[0].remote =
         vec![RemotePort { mac: far.mac, ip: far.ip, node: "192.0.2.2".parse().expect("an address") }];
-    let nothing = Wanted::default();
+    let nothing = DesiredState::default();
     for (from, to) in [(&nothing, &all), (&all, &nothing)] {
         let mut count = 0;
         loop {

@@ -3,22 +3,22 @@
 use std::collections::BTreeSet;
 use std::process::{Child, Stdio};
 
+use holm_net::desired::{DesiredState, Kind, Lan, Network, Port};
 use holm_net::netlink::Netlink;
 use holm_net::perform::perform;
 use holm_net::resolvers::Resolvers;
-use holm_net::wanted::{Kind, Lan, Network, Port, Wanted};
 
 use crate::namespace::{Namespace, is_possible};
 use crate::node::{Node, port};
 
 /// A network on the LAN behind `eth0`; with a subnet, Holm gives out the addresses.
-pub fn lan(ports: Vec<Port>, subnet: Option<&str>) -> Wanted {
+pub fn lan(ports: Vec<Port>, subnet: Option<&str>) -> DesiredState {
     let subnet = subnet.map(|subnet| subnet.parse().expect("a subnet"));
     let gateway = subnet.map(|_| [192, 0, 2, 100].into());
     let lan = Lan { device: "eth0".into(), vlan: None, subnet, gateway, unmanaged_only: true };
     let network =
         Network { number: 2, name: "office".into(), kind: Kind::Lan(lan), ports, remote: Vec::new() };
-    Wanted { networks: vec![network], ..Wanted::default() }
+    DesiredState { networks: vec![network], ..DesiredState::default() }
 }
 
 /// Port `n`. Its address is given by the site, or by Holm as 192.0.2.`n`.
@@ -99,7 +99,7 @@ fn lost_while_moving() -> u32 {
     }
     assert!(site.reaches("192.0.2.20"), "the site reaches the guest itself");
     drop((guest, daemon));
-    node.settle(&Wanted::default(), "without the network");
+    node.settle(&DesiredState::default(), "without the network");
     assert!(site.reaches_at_once("192.0.2.1"), "the first question after the move out of the bridge");
     assert_eq!(connections(&node), before);
     assert_eq!(node.namespace.sh("ip -br link | cut -d@ -f1 | cut -d' ' -f1"), "lo\neth0\n");
@@ -116,7 +116,7 @@ fn a_kill_at_any_step_of_a_move_leaves_the_host_its_addresses() {
     let node = Node::new("192.0.2.1");
     let site = node.site();
     let before = connections(&node);
-    let (wanted, nothing) = (lan(vec![lan_port(20, true)], Some("192.0.2.0/24")), Wanted::default());
+    let (wanted, nothing) = (lan(vec![lan_port(20, true)], Some("192.0.2.0/24")), DesiredState::default());
     for (from, to) in [(&nothing, &wanted), (&wanted, &nothing)] {
         let mut count = 0;
         loop {
@@ -183,6 +183,6 @@ fn a_bridge_that_is_there_is_used_as_it_is_and_the_site_gives_the_addresses() {
     guest.namespace.sh("ip link set eth0 address 52:54:00:00:00:21");
     assert!(guest.namespace.is_cut_off_from("192.0.2.100"), "with another's MAC");
     drop(guest);
-    node.reconcile(&Wanted::default());
+    node.reconcile(&DesiredState::default());
     assert!(site.reaches("192.0.2.1"), "the bridge stays");
 }

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use holm_net::Problem;
+use holm_net::desired::Kind;
 use holm_net::interfaces;
 use holm_net::managers::{Manager, Managers};
-use holm_net::wanted::Kind;
 use tempfile::TempDir;
 
 use crate::lan::{lan, lan_port};

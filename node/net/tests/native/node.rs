@@ -5,14 +5,14 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use holm_model::VmId;
-use holm_net::host::{Host, Todo};
+use holm_net::desired::{DesiredState, Kind, Network, Port};
+use holm_net::host::{Host, HostPlan};
 use holm_net::leases::leases;
 use holm_net::managers::Managers;
 use holm_net::names::{Scope, tap_name};
 use holm_net::netlink::Netlink;
 use holm_net::resolvers::Resolvers;
 use holm_net::servers::Servers;
-use holm_net::wanted::{Kind, Network, Port, Wanted};
 use holm_net::{Networks, Settings};
 use tokio::sync::oneshot;
 
@@ -82,7 +82,7 @@ impl Node {
 
     /// Makes the host match; any error fails the test.
     #[track_caller]
-    pub fn reconcile(&self, wanted: &Wanted) -> Todo {
+    pub fn reconcile(&self, wanted: &DesiredState) -> HostPlan {
         let (todo, errors) = self.namespace.run(|| {
             let mut netlink = Netlink::open().expect("netlink");
             let todo = self.host.compare(&mut netlink, wanted, &BTreeSet::new()).expect("a look");
@@ -96,10 +96,10 @@ impl Node {
     /// Makes the host match until no step is left. A tap counts as in use, and stays, while a process that another test
     /// starts at the same moment has inherited it.
     #[track_caller]
-    pub fn settle(&self, wanted: &Wanted, when: &str) {
+    pub fn settle(&self, wanted: &DesiredState, when: &str) {
         let begun = Instant::now();
         loop {
-            let Todo { steps, moves, .. } = self.reconcile(wanted);
+            let HostPlan { steps, moves, .. } = self.reconcile(wanted);
             if steps.is_empty() && moves.is_empty() {
                 return;
             }
@@ -110,7 +110,7 @@ impl Node {
 
     /// Makes the host match, and runs the servers for guests.
     #[track_caller]
-    pub fn run(&self, wanted: &Wanted, resolvers: Resolvers) -> Daemon {
+    pub fn run(&self, wanted: &DesiredState, resolvers: Resolvers) -> Daemon {
         let todo = self.reconcile(wanted);
         let mtu = u16::try_from(todo.mtu).expect("an MTU");
         let leases = leases(self.host.scope, wanted, mtu, &[], &todo.lans);
@@ -148,9 +148,9 @@ pub fn port(n: u8) -> Port {
 }
 
 /// The network `default` with these ports.
-pub fn nat(ports: Vec<Port>) -> Wanted {
+pub fn nat(ports: Vec<Port>) -> DesiredState {
     let subnet = "10.86.0.0/16".parse().expect("a subnet");
     let network =
         Network { number: 1, name: "default".into(), kind: Kind::Nat { subnet }, ports, remote: Vec::new() };
-    Wanted { networks: vec![network], ..Wanted::default() }
+    DesiredState { networks: vec![network], ..DesiredState::default() }
 }

@@ -4,8 +4,8 @@ use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
 use holm_net::Networks;
+use holm_net::desired::{DesiredState, Port, Protocol, Publish};
 use holm_net::resolvers::Resolvers;
-use holm_net::wanted::{Port, Protocol, Publish, Wanted};
 
 use crate::namespace::{Namespace, PATIENCE, is_possible};
 use crate::node::{Node, nat, port};
@@ -19,7 +19,7 @@ fn a_second_look_changes_nothing_and_the_last_leaves_nothing() {
     let wanted = nat(vec![port(2), port(3)]);
     assert!(!node.reconcile(&wanted).steps.is_empty());
     assert_eq!(node.reconcile(&wanted).steps, []);
-    node.settle(&Wanted::default(), "without the network");
+    node.settle(&DesiredState::default(), "without the network");
     assert_eq!(node.namespace.sh("ip -br link | cut -d' ' -f1; nft list ruleset"), "lo\n");
 }
 
@@ -154,6 +154,6 @@ fn a_host_routes_for_its_guests_only_and_as_long_as_it_has_any() {
     assert_eq!(follow(&mut networks, 1, nat(vec![port(2)])).problems, [].into());
     assert_eq!(routes(&node.namespace), "11");
     assert!(site.is_cut_off_from("198.51.100.2"), "what is not of guests does not pass");
-    follow(&mut networks, 2, Wanted::default());
+    follow(&mut networks, 2, DesiredState::default());
     assert_eq!(routes(&node.namespace), "00");
 }

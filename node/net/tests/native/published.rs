@@ -3,7 +3,7 @@
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
-use holm_net::wanted::{Port, Protocol, Publish, PublishedElsewhere, Wanted};
+use holm_net::desired::{DesiredState, Port, Protocol, Publish, PublishedElsewhere};
 
 use crate::guest::Guest;
 use crate::namespace::{PATIENCE, is_possible};
@@ -23,7 +23,7 @@ fn guest_reaches_its_own_published_port_at_every_node() {
         nodes[0].settle(&nat(vec![Port { publish, ..port(2) }]), "with a published port");
         let far =
             PublishedElsewhere { protocol: Protocol::Tcp, node_port: 8080, node: [192, 0, 2, 1].into() };
-        nodes[1].reconcile(&Wanted { published_elsewhere: vec![far], ..Wanted::default() });
+        nodes[1].reconcile(&DesiredState { published_elsewhere: vec![far], ..DesiredState::default() });
         let guest = nodes[0].guest(&port(2));
         guest.configure(2);
         let _server = guest.namespace.run(|| TcpListener::bind("0.0.0.0:80")).expect("a server");
@@ -82,7 +82,7 @@ fn steady_udp_sender_follows_a_port_to_another_vm() {
                     node: [192, 0, 2, *home as u8 + 1].into(),
                 }
             });
-            node.reconcile(&Wanted { published_elsewhere: far.collect(), ..nat(ports.collect()) });
+            node.reconcile(&DesiredState { published_elsewhere: far.collect(), ..nat(ports.collect()) });
         }
     };
     publish_on(0);

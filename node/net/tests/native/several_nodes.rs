@@ -3,14 +3,14 @@
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
+use holm_net::desired::{DesiredState, Port, Protocol, Publish, PublishedElsewhere, RemotePort};
 use holm_net::resolvers::Resolvers;
-use holm_net::wanted::{Port, Protocol, Publish, PublishedElsewhere, RemotePort, Wanted};
 
 use crate::namespace::{PATIENCE, is_possible};
 use crate::node::{Node, nat, port};
 
 /// The wanted state of each node when node `n` holds the ports of `ports[n]`.
-pub fn wanted<const N: usize>(nodes: &[Node; N], ports: &[Vec<Port>; N]) -> [Wanted; N] {
+pub fn wanted<const N: usize>(nodes: &[Node; N], ports: &[Vec<Port>; N]) -> [DesiredState; N] {
     std::array::from_fn(|here| {
         let mut wanted = nat(ports[here].clone());
         let elsewhere = (0..N).filter(|there| *there != here);
@@ -87,7 +87,7 @@ fn a_published_port_leads_to_its_guest_from_every_node() {
     let _daemon = nodes[0].run(&nat(vec![Port { publish: vec![publish], ..port(2) }]), Resolvers::default());
     let elsewhere =
         PublishedElsewhere { protocol: Protocol::Tcp, node_port: 8080, node: [192, 0, 2, 1].into() };
-    nodes[1].reconcile(&Wanted { published_elsewhere: vec![elsewhere], ..Wanted::default() });
+    nodes[1].reconcile(&DesiredState { published_elsewhere: vec![elsewhere], ..DesiredState::default() });
     let guest = nodes[0].guest(&port(2));
     guest.ask_dhcp().expect("an answer");
     let server = guest.namespace.run(|| TcpListener::bind("0.0.0.0:80").expect("a server"));

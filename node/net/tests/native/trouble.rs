@@ -1,21 +1,21 @@
 //! Problems of a host are reported, with their remedies.
 
 use holm_net::Problem;
-use holm_net::wanted::{Port, Protocol, Publish, RemotePort, Wanted};
+use holm_net::desired::{DesiredState, Port, Protocol, Publish, RemotePort};
 use nix::libc;
 
 use crate::namespace::is_possible;
 use crate::node::{Node, nat, port};
 
 /// The problems that a daemon on this host reports.
-pub fn problems(node: &Node, wanted: &Wanted) -> Vec<String> {
+pub fn problems(node: &Node, wanted: &DesiredState) -> Vec<String> {
     let run_dir = tempfile::tempdir().expect("a directory");
     node.namespace.run(|| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let _in = runtime.enter();
         let mut networks = node.networks(run_dir.path());
         let outcome = networks.follow(1, wanted.clone());
-        networks.follow(2, Wanted::default());
+        networks.follow(2, DesiredState::default());
         outcome.problems.iter().map(ToString::to_string).collect()
     })
 }

@@ -2,13 +2,13 @@
 
 use std::net::{IpAddr, UdpSocket};
 
-use holm_net::wanted::{RemotePort, Wanted};
+use holm_net::desired::{DesiredState, RemotePort};
 
 use crate::namespace::{Namespace, PATIENCE, is_possible};
 use crate::node::{Node, nat, port};
 
 /// Network 1 with guest 2 on this node, and guest 3 on `other`.
-fn wanted(other: &str, members: &[&str]) -> Wanted {
+fn wanted(other: &str, members: &[&str]) -> DesiredState {
     let mut wanted = nat(vec![port(2)]);
     let node = other.parse().expect("an address");
     wanted.networks[0].remote = vec![RemotePort { mac: port(3).mac, ip: port(3).ip, node }];

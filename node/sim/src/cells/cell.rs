@@ -42,12 +42,12 @@ pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
 }
 
 /// A cluster.
-pub struct Site {
+pub struct SimCluster {
     pub state: State,
     reports: u64,
 }
 
-impl Site {
+impl SimCluster {
     pub fn new(id: u128, now: u64) -> Self {
         let mut site = Self { state: State::default(), reports: 0 };
         let addresses = (format!("c{id}:1"), format!("c{id}:2"));

@@ -112,7 +112,7 @@ fn cluster(number: u64, name: String, hosts: u64) -> State {
 
 fn create(cell: u64, n: u64) -> CreateVm {
     let id = VmId(Uuid::from_u128((u128::from(cell) << 64) + u128::from(n)));
-    CreateVm { from_top: false, ..super::talk::create(id, &format!("vm-{cell}-{n}"), SIZE) }
+    CreateVm { from_top: false, ..super::messages::create(id, &format!("vm-{cell}-{n}"), SIZE) }
 }
 
 fn facts(state: &State) -> Facts {

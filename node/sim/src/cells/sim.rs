@@ -16,12 +16,12 @@ use holm_node::cells::common;
 use holm_node::cells::errand::Ended;
 use holm_node::cells::news::{Listener, silence};
 use holm_sched::Facts;
-use holm_sched::cells::{Errand, errands};
+use holm_sched::cells::{CellTask, errands};
 use uuid::Uuid;
 
-use super::cell::Site;
-use super::talk::{Answer, Call, call, create, perform};
-use super::{Bug, Figures, Options, Outcome};
+use super::cell::SimCluster;
+use super::messages::{Call, CellReply, call, create, perform};
+use super::{Bug, Options, Outcome, Statistics};
 use crate::rng::Rng;
 
 const CELLS: usize = 3;
@@ -46,14 +46,14 @@ const PATIENCE_MS: u64 = 10_000;
 #[derive(Clone, Debug)]
 enum Event {
     Arrives { cell: usize, leader: u64, number: u64, call: Call },
-    Returns { cell: usize, leader: u64, number: u64, answer: Answer },
+    Returns { cell: usize, leader: u64, number: u64, answer: CellReply },
 }
 
 /// A call of the present leader of the top.
-struct Asked {
+struct PendingCall {
     cell: usize,
     /// None for a question for news.
-    errand: Option<Errand>,
+    errand: Option<CellTask>,
     leadership: Revision,
     at: u64,
 }
@@ -62,17 +62,17 @@ struct World {
     options: Options,
     rng: Rng,
     now: u64,
-    top: Site,
+    top: SimCluster,
     /// A state of the top to which it may be set back.
     backup: State,
-    cells: Vec<Site>,
+    cells: Vec<SimCluster>,
     is_cut: [bool; CELLS],
     events: BinaryHeap<Reverse<(u64, u64)>>,
     bodies: BTreeMap<u64, Event>,
     numbers: u64,
     leader: u64,
     listeners: Vec<Listener>,
-    asked: BTreeMap<u64, Asked>,
+    asked: BTreeMap<u64, PendingCall>,
     /// Requests that the top acknowledged, and VMs whose deletion it acknowledged, or a cell.
     requested: BTreeSet<VmId>,
     deleted: BTreeSet<VmId>,
@@ -80,7 +80,7 @@ struct World {
     /// The cells in which each VM has run.
     ran: BTreeMap<VmId, BTreeSet<usize>>,
     is_restored: bool,
-    figures: Figures,
+    figures: Statistics,
     trace: String,
 }
 
@@ -97,7 +97,7 @@ fn cluster(cell: usize) -> ClusterId {
 
 impl World {
     fn new(options: Options) -> Self {
-        let mut top = Site::new(1, BEGIN);
+        let mut top = SimCluster::new(1, BEGIN);
         let token = JoinTokenId(Uuid::from_u128(9));
         let uses = CELLS as u32;
         let secret = Digest([1; 32]);
@@ -114,7 +114,8 @@ impl World {
         );
         let limits = [(ResourceClass::from(quota::VMS.to_owned()), Some(QUOTA))].into();
         top.done(BEGIN, Command::SetQuota(SetQuota { project: "default".to_owned(), limits }));
-        let mut cells: Vec<Site> = (0..CELLS).map(|cell| Site::new(cell as u128 + 10, BEGIN)).collect();
+        let mut cells: Vec<SimCluster> =
+            (0..CELLS).map(|cell| SimCluster::new(cell as u128 + 10, BEGIN)).collect();
         for (cell, site) in cells.iter_mut().enumerate() {
             let (name, secret) = (format!("cell{cell}"), Digest([cell as u8 + 2; 32]));
             top.done(BEGIN, Command::AddCell(AddCell { token, cell: cluster(cell), name, secret }));
@@ -143,7 +144,7 @@ impl World {
             deleted_on_site: BTreeSet::new(),
             ran: BTreeMap::new(),
             is_restored: false,
-            figures: Figures::default(),
+            figures: Statistics::default(),
             trace: String::new(),
         }
     }
@@ -357,7 +358,7 @@ impl World {
                 let report = ReportCell { up: false, ..silence(&self.top.state, cluster(asked.cell)) };
                 self.top.ask(now, Command::ReportCell(report));
             }
-            if let Some(errand @ Errand::HandOver(_)) =
+            if let Some(errand @ CellTask::HandOver(_)) =
                 asked.errand.filter(|_| self.options.bug == Some(Bug::SilenceIsRefusal))
             {
                 self.record(asked.cell, asked.leadership, errand, &Ended::Refused("no answer".to_owned()));
@@ -365,9 +366,11 @@ impl World {
         }
         for cell in 0..CELLS {
             let is_asked = |errand: Option<Option<VmId>>| {
-                self.asked.values().any(|asked| asked.cell == cell && asked.errand.map(Errand::vm) == errand)
+                self.asked
+                    .values()
+                    .any(|asked| asked.cell == cell && asked.errand.map(CellTask::vm) == errand)
             };
-            let due: Vec<Errand> = errands(&self.top.state, cluster(cell))
+            let due: Vec<CellTask> = errands(&self.top.state, cluster(cell))
                 .filter(|errand| !is_asked(Some(errand.vm())))
                 .collect();
             let asks_news = !is_asked(None) && self.rng.percent(50);
@@ -382,10 +385,11 @@ impl World {
         }
     }
 
-    fn send(&mut self, cell: usize, errand: Option<Errand>, call: Call) {
+    fn send(&mut self, cell: usize, errand: Option<CellTask>, call: Call) {
         self.numbers += 1;
         let (number, leader) = (self.numbers, self.leader);
-        self.asked.insert(number, Asked { cell, errand, leadership: self.top.leadership(), at: self.now });
+        self.asked
+            .insert(number, PendingCall { cell, errand, leadership: self.top.leadership(), at: self.now });
         if errand.is_some() {
             self.say(|| format!("to cell{cell}: {call:?}"));
         }
@@ -419,7 +423,7 @@ impl World {
             Event::Returns { cell, number, answer, .. } => {
                 let Some(asked) = self.asked.remove(&number) else { return };
                 match (answer, asked.errand) {
-                    (Answer::News(news), _) => {
+                    (CellReply::News(news), _) => {
                         let state = &self.top.state;
                         let reply = self.listeners[cell].report(state, &news).map(Command::ReportCell);
                         let is_recorded = reply
@@ -428,16 +432,16 @@ impl World {
                             self.listeners[cell].heard(&self.top.state, &news, Timestamp(self.now));
                         }
                     }
-                    (Answer::Ended(ended), Some(errand)) => {
+                    (CellReply::Ended(ended), Some(errand)) => {
                         self.record(cell, asked.leadership, errand, &ended)
                     }
-                    (Answer::Ended(_), None) => {}
+                    (CellReply::Ended(_), None) => {}
                 }
             }
         }
     }
 
-    fn record(&mut self, cell: usize, leadership: Revision, errand: Errand, ended: &Ended) {
+    fn record(&mut self, cell: usize, leadership: Revision, errand: CellTask, ended: &Ended) {
         self.say(|| format!("cell{cell} on {errand:?}: {ended:?}"));
         if matches!(ended, Ended::Refused(_)) {
             self.figures.refused_by_cells += 1;

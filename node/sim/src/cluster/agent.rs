@@ -8,9 +8,9 @@ use holm_node::agent::plan::{NOT_ITS_TURN, Report, Standing, Step, needs_lease, 
 use holm_node::lease;
 use holm_vmm::hypervisor::{ExitCause, Observation};
 
-use super::event::{Event, Ix, Ms, Process};
-use super::host::{self, Dir, Pending};
-use super::node::{BACKOFF, Waiting, Worker};
+use super::event::{Event, Ms, NodeIndex, Process};
+use super::host::{self, Dir, StartingShim};
+use super::node::{BACKOFF, ReplyTarget, Worker};
 use super::sim::{Bug, Sim};
 
 /// How long a worker that waits pauses.
@@ -20,7 +20,7 @@ const BACKOFF_MAX: Ms = 15_000;
 
 impl Sim {
     /// Called when a replica has applied entries: wakes workers whose records changed, and answers reads.
-    pub fn applied(&mut self, node: Ix) {
+    pub fn applied(&mut self, node: NodeIndex) {
         self.applied_as_leader(node);
         self.finish_reads(node);
         let me = self.daemons[node].id();
@@ -39,7 +39,7 @@ impl Sim {
     }
 
     /// Wakes the worker of `vm` after a while, unless it is about to look anyway.
-    pub fn wake(&mut self, node: Ix, vm: VmId, after: Ms) {
+    pub fn wake(&mut self, node: NodeIndex, vm: VmId, after: Ms) {
         let process = self.daemons[node].process;
         let worker = self.daemons[node].workers.entry(vm).or_default();
         let about_to = worker.woken && after == 0;
@@ -50,7 +50,7 @@ impl Sim {
     }
 
     /// Wakes every worker.
-    pub fn wake_all(&mut self, node: Ix) {
+    pub fn wake_all(&mut self, node: NodeIndex) {
         let mut vms: Vec<VmId> = self.daemons[node].workers.keys().copied().collect();
         vms.extend(self.hosts[node].dirs.keys().copied());
         vms.sort();
@@ -66,13 +66,13 @@ impl Sim {
         self.heap.push(self.now + 5_000, Event::Look(process));
         self.apply(node);
         if !self.daemons[node].caught_up {
-            self.read(node, Waiting::CatchUp);
+            self.read(node, ReplyTarget::CatchUp);
         }
         self.wake_all(node);
     }
 
     /// Asks to unfence a node that has read the present state, unless a VM that it lost may be alive there.
-    pub fn come_back(&mut self, node: Ix) {
+    pub fn come_back(&mut self, node: NodeIndex) {
         let cluster = self.cluster();
         let daemon = &self.daemons[node];
         let me = daemon.id();
@@ -85,15 +85,15 @@ impl Sim {
                 _ => ours || !host::alive(&dir.state),
             }
         });
-        let waits = |waiting: &Waiting| matches!(waiting, Waiting::Unfence);
+        let waits = |waiting: &ReplyTarget| matches!(waiting, ReplyTarget::Unfence);
         if clean && !daemon.waiting.values().any(waits) {
             let boot_id = self.hosts[node].boot;
             let unfence = UnfenceNode { node: me, boot_id, fence: fence.revision, found: 0 };
-            self.propose(node, Command::UnfenceNode(unfence), Waiting::Unfence);
+            self.propose(node, Command::UnfenceNode(unfence), ReplyTarget::Unfence);
         }
     }
 
-    fn standing(&self, node: Ix) -> Standing {
+    fn standing(&self, node: NodeIndex) -> Standing {
         let daemon = &self.daemons[node];
         let licensed = !self.has(Bug::StartWithoutLicence);
         let lease = match self.standing_of_lease(node) {
@@ -151,17 +151,17 @@ impl Sim {
         }
     }
 
-    fn rest(&mut self, node: Ix, vm: VmId) {
+    fn rest(&mut self, node: NodeIndex, vm: VmId) {
         let worker = self.worker(node, vm);
         worker.last = None;
         worker.backoff = BACKOFF;
     }
 
-    fn worker(&mut self, node: Ix, vm: VmId) -> &mut Worker {
+    fn worker(&mut self, node: NodeIndex, vm: VmId) -> &mut Worker {
         self.daemons[node].workers.entry(vm).or_default()
     }
 
-    fn perform(&mut self, node: Ix, vm: VmId, step: Step) {
+    fn perform(&mut self, node: NodeIndex, vm: VmId, step: Step) {
         self.note(|| format!("n{} VM {}: {step:?}", node + 1, super::sim::short(vm)));
         let process = self.daemons[node].process;
         let worker = self.worker(node, vm);
@@ -173,9 +173,9 @@ impl Sim {
         }
         match step {
             Step::Report(report) => self.report(node, vm, report),
-            Step::Start { confirm: true, .. } => self.read(node, Waiting::Confirm(vm, step)),
+            Step::Start { confirm: true, .. } => self.read(node, ReplyTarget::Confirm(vm, step)),
             Step::Start { .. } => self.prepare_start(node, vm, step),
-            Step::GiveUp { .. } => self.read(node, Waiting::GiveUp(vm, step)),
+            Step::GiveUp { .. } => self.read(node, ReplyTarget::GiveUp(vm, step)),
             Step::FinishVacate(epoch) => self.release(node, vm, epoch, ReleaseCause::Vacated),
             Step::GiveBack { epoch, reason } => {
                 self.release(node, vm, epoch, ReleaseCause::BuildFailed { reason });
@@ -188,7 +188,7 @@ impl Sim {
         }
     }
 
-    fn report(&mut self, node: Ix, vm: VmId, report: Report) {
+    fn report(&mut self, node: NodeIndex, vm: VmId, report: Report) {
         if self.has(Bug::ReportLost) && self.starts.is_multiple_of(3) {
             return self.done(node, vm, true);
         }
@@ -199,16 +199,16 @@ impl Sim {
             sequence: self.hosts[node].boot_ns(self.now),
             reports: vec![VmReport { vm, epoch, run, state, armed_for, note }],
         });
-        self.propose(node, command, Waiting::Worker(vm));
+        self.propose(node, command, ReplyTarget::Worker(vm));
     }
 
-    fn release(&mut self, node: Ix, vm: VmId, epoch: Epoch, cause: ReleaseCause) {
+    fn release(&mut self, node: NodeIndex, vm: VmId, epoch: Epoch, cause: ReleaseCause) {
         let released = Released { node: self.daemons[node].id(), vm, epoch, cause };
-        self.propose(node, Command::Released(released), Waiting::Worker(vm));
+        self.propose(node, Command::Released(released), ReplyTarget::Worker(vm));
     }
 
     /// Fetches the image for a start, which may take a while.
-    pub fn prepare_start(&mut self, node: Ix, vm: VmId, step: Step) {
+    pub fn prepare_start(&mut self, node: NodeIndex, vm: VmId, step: Step) {
         let process = self.daemons[node].process;
         let fetch = if self.rng.percent(5) { 4_000 } else { 200 };
         let at = self.now + 5 + self.rng.below(fetch);
@@ -246,7 +246,7 @@ impl Sim {
         self.done(node, vm, true);
     }
 
-    fn mark_released(&mut self, node: Ix, vm: VmId, epoch: Epoch) {
+    fn mark_released(&mut self, node: NodeIndex, vm: VmId, epoch: Epoch) {
         let lost = self.has(Bug::MarkNotDurable);
         let dir = self.hosts[node].dirs.entry(vm).or_insert_with(|| empty(epoch));
         if dir.epoch == epoch && dir.pending.is_none() && !host::alive(&dir.state) {
@@ -255,7 +255,13 @@ impl Sim {
     }
 
     /// The record, if it still asks for exactly this start, with the lease that the run needs.
-    fn licence(&self, node: Ix, vm: VmId, epoch: Epoch, run: u64) -> Option<(Vm, Option<lease::Standing>)> {
+    fn licence(
+        &self,
+        node: NodeIndex,
+        vm: VmId,
+        epoch: Epoch,
+        run: u64,
+    ) -> Option<(Vm, Option<lease::Standing>)> {
         let daemon = &self.daemons[node];
         let record = daemon.state.vms.get(&vm).filter(|vm| {
             vm.claim.as_ref().is_some_and(|claim| claim.epoch == epoch)
@@ -272,7 +278,7 @@ impl Sim {
         licensed.then(|| (record.clone(), Some(standing)))
     }
 
-    fn exec(&mut self, node: Ix, vm: VmId, epoch: Epoch, run: u64) {
+    fn exec(&mut self, node: NodeIndex, vm: VmId, epoch: Epoch, run: u64) {
         let Some((_, standing)) = self.licence(node, vm, epoch, run) else {
             return self.done(node, vm, false);
         };
@@ -286,13 +292,13 @@ impl Sim {
         if dir.epoch != epoch {
             *dir = empty(epoch);
         }
-        dir.pending = Some(Pending { run, lease, start });
+        dir.pending = Some(StartingShim { run, lease, start });
         let slow = if self.rng.percent(3) { 3_000 } else { 60 };
         let at = self.now + 5 + self.rng.below(slow);
         self.heap.push(at, Event::ShimReady { node, vm, start });
     }
 
-    fn stop(&mut self, node: Ix, vm: VmId) {
+    fn stop(&mut self, node: NodeIndex, vm: VmId) {
         let Some(dir) = self.hosts[node].dirs.get(&vm).filter(|dir| host::alive(&dir.state)) else {
             return self.done(node, vm, true);
         };
@@ -304,7 +310,7 @@ impl Sim {
     }
 
     /// Gives back a VM whose build failed, if it never ran.
-    pub fn give_up(&mut self, node: Ix, vm: VmId, step: &Step) {
+    pub fn give_up(&mut self, node: NodeIndex, vm: VmId, step: &Step) {
         let Step::GiveUp { epoch, run, reason } = step.clone() else {
             unreachable!("it is what was read for")
         };
@@ -322,7 +328,7 @@ impl Sim {
     }
 
     /// Ends a step: the worker looks again, at once or after a pause.
-    pub fn done(&mut self, node: Ix, vm: VmId, well: bool) {
+    pub fn done(&mut self, node: NodeIndex, vm: VmId, well: bool) {
         let worker = self.worker(node, vm);
         worker.busy = false;
         let pause = if well { 0 } else { worker.backoff };

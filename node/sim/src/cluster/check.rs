@@ -4,7 +4,7 @@ use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_model::{Epoch, ResourceClass, VmId, invariant};
 use holm_node::agent::plan::needs_lease;
 
-use super::event::Ix;
+use super::event::NodeIndex;
 use super::host;
 use super::node::id;
 use super::sim::{NODES, Sim, short};
@@ -16,7 +16,7 @@ const COMPARED_EVERY: u64 = 8;
 impl Sim {
     /// Checks the state of `node` after one more entry: it must equal that of every replica at this index, and be
     /// valid.
-    pub fn compare(&mut self, node: Ix) {
+    pub fn compare(&mut self, node: NodeIndex) {
         let applied = self.daemons[node].applied;
         let at = applied as usize;
         if self.log.states.len() == at {
@@ -64,7 +64,7 @@ impl Sim {
     }
 
     /// Checks that a run begins only while its claim stands, by the newest state.
-    pub fn check_start(&mut self, node: Ix, vm: VmId, epoch: Epoch) {
+    pub fn check_start(&mut self, node: NodeIndex, vm: VmId, epoch: Epoch) {
         let claim = self.claim_of(vm);
         let committed = self.log.committed() as usize == self.log.states.len() - 1;
         if committed && claim != Some((node, epoch)) {
@@ -73,7 +73,7 @@ impl Sim {
     }
 
     /// Checks that the agent does not end a run of a pinned VM that should continue, by the newest state.
-    pub fn check_stop(&mut self, node: Ix, vm: VmId, epoch: Epoch, run: u64) {
+    pub fn check_stop(&mut self, node: NodeIndex, vm: VmId, epoch: Epoch, run: u64) {
         let goes_on = |record: &&Vm| {
             record.power.want == WantPower::On
                 && record.power.run == run
@@ -87,13 +87,13 @@ impl Sim {
         }
     }
 
-    fn claim_of(&self, vm: VmId) -> Option<(Ix, Epoch)> {
+    fn claim_of(&self, vm: VmId) -> Option<(NodeIndex, Epoch)> {
         let claim = self.log.newest().vms.get(&vm)?.claim.as_ref()?;
         Some((claim.node.0 as usize - 1, claim.epoch))
     }
 
     /// Removes the directory of `vm`, whose claim must have ended.
-    pub fn forget(&mut self, node: Ix, vm: VmId) {
+    pub fn forget(&mut self, node: NodeIndex, vm: VmId) {
         let Some(dir) = self.hosts[node].dirs.get(&vm) else { return };
         let (epoch, alive) = (dir.epoch, host::alive(&dir.state) || dir.pending.is_some());
         if alive {
@@ -147,7 +147,8 @@ impl Sim {
     }
 
     fn unsettled_vm(&self, vm: &Vm) -> Option<String> {
-        let running: Vec<Ix> = (0..NODES).filter(|node| self.hosts[*node].runs(vm.id, self.now)).collect();
+        let running: Vec<NodeIndex> =
+            (0..NODES).filter(|node| self.hosts[*node].runs(vm.id, self.now)).collect();
         let claimed = vm.claim.as_ref().map(|claim| claim.node.0 as usize - 1);
         let as_asked = match vm.status {
             VmStatus::Active => {

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::event::Event;
 use super::log::Log;
-use super::node::Waiting;
+use super::node::ReplyTarget;
 use super::sim::{NODES, Sim};
 use super::start;
 
@@ -20,7 +20,7 @@ const VMS_MAX: u128 = 14;
 
 /// A VM that users asked for, as far as they know it.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Intent {
+pub struct RequestedVm {
     /// Whether its creation was acknowledged.
     pub created: bool,
     /// Whether its deletion was requested, and acknowledged.
@@ -34,7 +34,7 @@ pub struct Intent {
 /// All users together.
 #[derive(Debug, Default)]
 pub struct Client {
-    pub vms: BTreeMap<VmId, Intent>,
+    pub vms: BTreeMap<VmId, RequestedVm>,
     requests: Vec<Request>,
 }
 
@@ -71,7 +71,7 @@ impl Sim {
         self.note(|| format!("a user asks n{} for {name}", node + 1));
         self.client.requests.push(request);
         let number = self.client.requests.len() as u64 - 1;
-        self.propose(node, command, Waiting::Client(number));
+        self.propose(node, command, ReplyTarget::Client(number));
     }
 
     fn next_request(&mut self) -> (Command, Request) {
@@ -124,7 +124,7 @@ impl Sim {
 
     fn create(&mut self, number: u128) -> (Command, Request) {
         let id = VmId(Uuid::from_u128(number));
-        self.client.vms.insert(id, Intent::default());
+        self.client.vms.insert(id, RequestedVm::default());
         let restart_policy = match self.rng.below(3) {
             0 => RestartPolicy::Always,
             1 => RestartPolicy::OnFailure,

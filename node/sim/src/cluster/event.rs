@@ -5,18 +5,18 @@ use std::collections::BinaryHeap;
 
 use holm_model::{Command, Reply, Revision, VmId};
 use holm_node::agent::plan::Step;
-use holm_raft::leases::{Heartbeat, HeartbeatAnswer};
+use holm_raft::leases::{Heartbeat, HeartbeatReply};
 use holm_vmm::hypervisor::ExitCause;
 
 /// Index of a node, from 0; the product's node id is one more.
-pub type Ix = usize;
+pub type NodeIndex = usize;
 /// Milliseconds since the simulation began.
 pub type Ms = u64;
 
 /// One process of a node's daemon. Events of an earlier process are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Process {
-    pub node: Ix,
+    pub node: NodeIndex,
     pub number: u64,
 }
 
@@ -40,7 +40,7 @@ pub enum Message {
     Answer {
         process: Process,
         sent_ns: u64,
-        answer: HeartbeatAnswer,
+        answer: HeartbeatReply,
     },
     Propose {
         origin: Origin,
@@ -75,8 +75,8 @@ pub struct Origin {
 #[derive(Clone, Debug)]
 pub enum Event {
     Deliver {
-        from: Ix,
-        to: Ix,
+        from: NodeIndex,
+        to: NodeIndex,
         message: Message,
     },
     /// The periodic heartbeat of a daemon.
@@ -89,24 +89,24 @@ pub enum Event {
     GaveUpWaiting(Process, u64),
     /// The shim of a run has finished its exec.
     ShimReady {
-        node: Ix,
+        node: NodeIndex,
         vm: VmId,
         start: u64,
     },
     /// A shim checks its lease.
     LeaseDue {
-        node: Ix,
+        node: NodeIndex,
         vm: VmId,
         start: u64,
     },
     Killed {
-        node: Ix,
+        node: NodeIndex,
         vm: VmId,
         start: u64,
         cause: ExitCause,
     },
     GuestEnds {
-        node: Ix,
+        node: NodeIndex,
         vm: VmId,
         start: u64,
         cause: ExitCause,
@@ -115,7 +115,7 @@ pub enum Event {
     Round {
         process: Process,
         term: u64,
-        round: RoundFor,
+        round: RoundPurpose,
     },
     Commit {
         term: u64,
@@ -124,13 +124,13 @@ pub enum Event {
     Client,
     Operator,
     Fault,
-    Restart(Ix),
+    Restart(NodeIndex),
     Heal,
 }
 
 /// The purpose of a quorum round.
 #[derive(Clone, Debug)]
-pub enum RoundFor {
+pub enum RoundPurpose {
     Grant { asker: Process, sent_ns: u64, beat: Heartbeat },
     Read { asker: Process, id: u64 },
     Tick,
@@ -138,13 +138,13 @@ pub enum RoundFor {
 
 /// Scheduled events.
 #[derive(Debug, Default)]
-pub struct Heap {
+pub struct EventQueue {
     heap: BinaryHeap<Reverse<(Ms, u64)>>,
     events: std::collections::BTreeMap<u64, Event>,
     next: u64,
 }
 
-impl Heap {
+impl EventQueue {
     /// Schedules `event` for the time `at`.
     pub fn push(&mut self, at: Ms, event: Event) {
         self.heap.push(Reverse((at, self.next)));

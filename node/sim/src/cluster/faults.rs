@@ -3,7 +3,7 @@
 
 use holm_node::lease::Holder;
 
-use super::event::{Event, Ix, Ms, Process};
+use super::event::{Event, Ms, NodeIndex, Process};
 use super::node::Daemon;
 use super::sim::{NODES, Sim};
 
@@ -19,7 +19,7 @@ impl Sim {
         }
         self.heap.push(self.now + 500 + self.rng.below(12_000), Event::Fault);
         self.figures.faults += 1;
-        let node = self.rng.below(NODES as u64) as Ix;
+        let node = self.rng.below(NODES as u64) as NodeIndex;
         let long = [300, 2_000, 6_000, 15_000, 40_000][self.rng.below(5) as usize];
         let lasts = 100 + self.rng.below(long);
         match self.rng.below(12) {
@@ -40,7 +40,7 @@ impl Sim {
         }
     }
 
-    fn isolate(&mut self, node: Ix) {
+    fn isolate(&mut self, node: NodeIndex) {
         self.note(|| format!("n{} is cut off", node + 1));
         for peer in (0..NODES).filter(|peer| *peer != node) {
             self.network.cut(node, peer);
@@ -48,7 +48,7 @@ impl Sim {
         }
     }
 
-    fn cut_one_way(&mut self, node: Ix) {
+    fn cut_one_way(&mut self, node: NodeIndex) {
         let peer = (node + 1 + self.rng.below(NODES as u64 - 1) as usize) % NODES;
         self.note(|| format!("nothing passes from n{} to n{}", node + 1, peer + 1));
         self.network.cut(node, peer);
@@ -60,12 +60,12 @@ impl Sim {
         self.network.delay = 1 + self.rng.below(150);
     }
 
-    fn pause(&mut self, node: Ix, lasts: Ms) {
+    fn pause(&mut self, node: NodeIndex, lasts: Ms) {
         self.note(|| format!("n{}'s daemon stops for {lasts} ms", node + 1));
         self.daemons[node].paused_until = self.now + lasts;
     }
 
-    fn freeze(&mut self, node: Ix, lasts: Ms) {
+    fn freeze(&mut self, node: NodeIndex, lasts: Ms) {
         self.note(|| format!("n{} stands still for {lasts} ms", node + 1));
         let until = self.now + lasts;
         self.hosts[node].frozen_until = until;
@@ -76,7 +76,7 @@ impl Sim {
         }
     }
 
-    fn crash(&mut self, node: Ix, lasts: Ms) {
+    fn crash(&mut self, node: NodeIndex, lasts: Ms) {
         if !self.daemons[node].up {
             return;
         }
@@ -86,7 +86,7 @@ impl Sim {
         self.heap.push(self.now + lasts, Event::Restart(node));
     }
 
-    fn power_off(&mut self, node: Ix, lasts: Ms) {
+    fn power_off(&mut self, node: NodeIndex, lasts: Ms) {
         if !self.hosts[node].on {
             return;
         }
@@ -105,7 +105,7 @@ impl Sim {
     }
 
     /// Starts the daemon, after a boot if needed, with a replica of a random age.
-    pub fn restart(&mut self, node: Ix) {
+    pub fn restart(&mut self, node: NodeIndex) {
         if self.daemons[node].up {
             return;
         }

@@ -29,14 +29,14 @@ pub struct Dir {
     pub state: InstanceState,
     pub armed: Option<LeaseId>,
     /// A shim that has not begun its run yet, and holds the directory's lock.
-    pub pending: Option<Pending>,
+    pub pending: Option<StartingShim>,
     /// Number of the start that made the run, by which events of shims name it.
     pub start: u64,
 }
 
 /// A shim between its exec and the start of its VMM.
 #[derive(Clone, Copy, Debug)]
-pub struct Pending {
+pub struct StartingShim {
     pub run: u64,
     pub lease: Option<LeaseId>,
     pub start: u64,

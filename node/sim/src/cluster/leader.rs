@@ -8,9 +8,9 @@ use holm_raft::leases::ledger::Ledger;
 use holm_sched::Facts;
 use uuid::Uuid;
 
-use super::event::{Event, Ix, Message, Ms, Origin, Process, RoundFor};
-use super::log::Pending;
-use super::node::{Lead, Waiting, id};
+use super::event::{Event, Message, Ms, NodeIndex, Origin, Process, RoundPurpose};
+use super::log::UncommittedEntry;
+use super::node::{LeaderState, ReplyTarget, id};
 use super::sim::{Bug, NODES, Sim};
 use super::start;
 
@@ -36,7 +36,7 @@ impl Sim {
         if self.now - since < self.log.patience {
             return;
         }
-        let candidates: Vec<Ix> = (0..NODES).filter(|node| self.has_majority(*node)).collect();
+        let candidates: Vec<NodeIndex> = (0..NODES).filter(|node| self.has_majority(*node)).collect();
         if candidates.is_empty() {
             return;
         }
@@ -45,17 +45,17 @@ impl Sim {
     }
 
     /// Makes `node` the leader, with a part of the entries that its predecessor had appended.
-    pub fn elect(&mut self, node: Ix) {
+    pub fn elect(&mut self, node: NodeIndex) {
         self.log.term += 1;
         self.log.leader = Some(node);
         self.log.leaderless_since = None;
         self.log.patience = 500 + self.rng.below(400);
         self.figures.leaders += 1;
         let inherited = self.rng.below(self.log.pending.len() as u64 + 1) as usize;
-        let inherited: Vec<Pending> = self.log.pending.drain(..inherited).collect();
+        let inherited: Vec<UncommittedEntry> = self.log.pending.drain(..inherited).collect();
         self.log.pending.clear();
         for pending in inherited {
-            self.append_committed(Pending { origin: None, ..pending });
+            self.append_committed(UncommittedEntry { origin: None, ..pending });
         }
         let term = self.log.term;
         self.note(|| format!("n{} is elected for term {term}", node + 1));
@@ -63,7 +63,7 @@ impl Sim {
         daemon.term = term;
         daemon.leader = Some(node);
         daemon.known = self.log.entries.len() as u64;
-        daemon.lead = Some(Lead {
+        daemon.lead = Some(LeaderState {
             term,
             begun_at: None,
             ledger: Ledger::default(),
@@ -81,7 +81,7 @@ impl Sim {
     }
 
     /// Appends an entry to the leader's log. An entry of a process that no longer leads is never seen.
-    pub fn append(&mut self, node: Ix, command: Command, seen: Revision, origin: Option<Origin>) {
+    pub fn append(&mut self, node: NodeIndex, command: Command, seen: Revision, origin: Option<Origin>) {
         let daemon = &self.daemons[node];
         let Some(lead) = &daemon.lead else { return };
         let begins = matches!(command, Command::BeginLeadership(_));
@@ -89,7 +89,7 @@ impl Sim {
             return;
         }
         let entry = start::entry(self.now, seen, "sim", command);
-        self.log.pending.push_back(Pending { entry, origin });
+        self.log.pending.push_back(UncommittedEntry { entry, origin });
         let at = self.now + 2 + self.rng.below(2 * self.network.delay);
         self.heap.push(at, Event::Commit { term: self.log.term });
     }
@@ -111,7 +111,7 @@ impl Sim {
         self.tell_committed(leader);
     }
 
-    fn append_committed(&mut self, pending: Pending) {
+    fn append_committed(&mut self, pending: UncommittedEntry) {
         if let Command::FenceNode(_) = pending.entry.proposal.command {
             self.figures.fences += 1;
         }
@@ -119,7 +119,7 @@ impl Sim {
         self.log.origins.push(pending.origin);
     }
 
-    fn tell_committed(&mut self, leader: Ix) {
+    fn tell_committed(&mut self, leader: NodeIndex) {
         let message = Message::Committed { term: self.log.term, committed: self.daemons[leader].applied };
         for peer in (0..NODES).filter(|peer| *peer != leader) {
             self.send(leader, peer, message.clone());
@@ -127,7 +127,7 @@ impl Sim {
     }
 
     /// Applies the entries that the node knows to be committed, and handles their effects.
-    pub fn apply(&mut self, node: Ix) {
+    pub fn apply(&mut self, node: NodeIndex) {
         if self.daemons[node].lags_until > self.now {
             return;
         }
@@ -150,7 +150,7 @@ impl Sim {
     }
 
     /// The entry at `at`, changed if that bug was planted.
-    fn altered(&self, node: Ix, at: usize) -> Entry {
+    fn altered(&self, node: NodeIndex, at: usize) -> Entry {
         let mut entry = self.log.entries[at].clone();
         if self.has(Bug::ImpureApply) && node == 2 {
             entry.at.0 += 1;
@@ -158,13 +158,13 @@ impl Sim {
         entry
     }
 
-    fn answer(&mut self, node: Ix, origin: Origin, index: u64, reply: Reply) {
+    fn answer(&mut self, node: NodeIndex, origin: Origin, index: u64, reply: Reply) {
         let message = Message::Proposed { origin, index, reply: Box::new(reply) };
         self.send(node, origin.process.node, message);
     }
 
     /// Handles the effects of applied entries on a leader: its own BeginLeadership opens its leadership.
-    pub fn applied_as_leader(&mut self, node: Ix) {
+    pub fn applied_as_leader(&mut self, node: NodeIndex) {
         let now = self.now;
         let daemon = &mut self.daemons[node];
         let leadership = daemon.state.leadership;
@@ -180,7 +180,7 @@ impl Sim {
         let Some(lead) = &self.daemons[node].lead else { return };
         let term = lead.term;
         self.heap.push(self.now + PERIOD, Event::Lead(process));
-        let round = Event::Round { process, term, round: RoundFor::Tick };
+        let round = Event::Round { process, term, round: RoundPurpose::Tick };
         self.heap.push(self.now + 2 * self.network.delay, round);
         let lead = self.daemons[node].lead.as_ref().expect("it was there a moment ago");
         if lead.begun_at.is_none() || !lead.outstanding.is_empty() && lead.outstanding_until > self.now {
@@ -204,7 +204,7 @@ impl Sim {
         }
     }
 
-    fn decide(&mut self, node: Ix, command: Command) {
+    fn decide(&mut self, node: NodeIndex, command: Command) {
         let now_ms = self.leader_ms(node);
         let unasked = self.has(Bug::FenceWithoutWait);
         let waiting = match &command {
@@ -214,9 +214,9 @@ impl Sim {
                 if !lead.ledger.begin_fence(&daemon.state, fence.node, now_ms) && !unasked {
                     return;
                 }
-                Waiting::Fence(fence.leadership, fence.node)
+                ReplyTarget::Fence(fence.leadership, fence.node)
             }
-            _ => Waiting::Controller,
+            _ => ReplyTarget::Controller,
         };
         let name = command.name();
         self.note(|| format!("n{} decides {name}", node + 1));
@@ -227,11 +227,11 @@ impl Sim {
     }
 
     /// Time in milliseconds on the leader's own clock.
-    pub fn leader_ms(&self, node: Ix) -> u64 {
+    pub fn leader_ms(&self, node: NodeIndex) -> u64 {
         self.hosts[node].boot_ns(self.now) / 1_000_000
     }
 
-    fn facts(&mut self, node: Ix) -> Facts {
+    fn facts(&mut self, node: NodeIndex) -> Facts {
         let now_ms = self.leader_ms(node);
         let fence_silent = self.has(Bug::FenceWithoutWait);
         let daemon = &mut self.daemons[node];

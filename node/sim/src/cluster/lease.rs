@@ -4,11 +4,11 @@
 use holm_model::command::{Command, ReportNode, ShortenLease};
 use holm_node::lease::holder::Granted;
 use holm_node::lease::{self};
-use holm_raft::leases::{Grant, Heartbeat, HeartbeatAnswer};
+use holm_raft::leases::{Grant, Heartbeat, HeartbeatReply};
 
-use super::event::{Event, Ix, Message, Process, RoundFor};
+use super::event::{Event, Message, NodeIndex, Process, RoundPurpose};
 use super::host::LeaseFile;
-use super::node::Waiting;
+use super::node::ReplyTarget;
 use super::sim::{Bug, Sim};
 use super::start;
 
@@ -28,7 +28,7 @@ impl Sim {
             self.report_node(node);
         }
         if self.daemons[node].fenced() {
-            self.read(node, Waiting::LookFenced);
+            self.read(node, ReplyTarget::LookFenced);
         }
         self.shorten(node);
         if let Some(leader) = self.daemons[node].leader.filter(|_| reported || holds) {
@@ -38,12 +38,12 @@ impl Sim {
     }
 
     /// After a freeze was called off: makes the lease as short as any other, and then tells the cluster (rule 10).
-    fn shorten(&mut self, node: Ix) {
+    fn shorten(&mut self, node: NodeIndex) {
         let now_ns = self.hosts[node].boot_ns(self.now);
         let daemon = &mut self.daemons[node];
         let me = daemon.id();
         let Some(freeze) = daemon.state.freeze.as_ref().filter(|freeze| freeze.over) else { return };
-        let waits = |waiting: &Waiting| matches!(waiting, Waiting::ShortenLease);
+        let waits = |waiting: &ReplyTarget| matches!(waiting, ReplyTarget::ShortenLease);
         if freeze.short.contains(&me) || daemon.waiting.values().any(waits) {
             return;
         }
@@ -54,11 +54,15 @@ impl Sim {
             self.hosts[node].lease = Some(LeaseFile { id: lease.id, deadline_ns: lease.deadline_ns });
             self.look_at_leases(node);
         }
-        self.propose(node, Command::ShortenLease(ShortenLease { node: me, freeze }), Waiting::ShortenLease);
+        self.propose(
+            node,
+            Command::ShortenLease(ShortenLease { node: me, freeze }),
+            ReplyTarget::ShortenLease,
+        );
     }
 
-    fn report_node(&mut self, node: Ix) {
-        let waits = |waiting: &Waiting| matches!(waiting, Waiting::NodeReport);
+    fn report_node(&mut self, node: NodeIndex) {
+        let waits = |waiting: &ReplyTarget| matches!(waiting, ReplyTarget::NodeReport);
         if self.daemons[node].waiting.values().any(waits) {
             return;
         }
@@ -69,11 +73,11 @@ impl Sim {
             api_addr: start::api_addr(node),
             report: start::report(self.hosts[node].boot),
         });
-        self.propose(node, command, Waiting::NodeReport);
+        self.propose(node, command, ReplyTarget::NodeReport);
     }
 
     /// Delivers a heartbeat to a process that leads, or believes so: it notes the heartbeat and begins a round.
-    pub fn heartbeat(&mut self, to: Ix, asker: Process, sent_ns: u64, beat: Heartbeat) {
+    pub fn heartbeat(&mut self, to: NodeIndex, asker: Process, sent_ns: u64, beat: Heartbeat) {
         let now_ms = self.leader_ms(to);
         let daemon = &mut self.daemons[to];
         let Some(lead) = daemon.lead.as_mut().filter(|lead| lead.begun_at.is_some()) else { return };
@@ -83,39 +87,39 @@ impl Sim {
         let noted = noted.and_then(|()| lead.ledger.note_heartbeat(&daemon.state, of, beat.holds, now_ms));
         let (term, process) = (lead.term, daemon.process);
         if let Err(refusal) = noted {
-            let answer = HeartbeatAnswer::Refused(refusal.to_string());
+            let answer = HeartbeatReply::Refused(refusal.to_string());
             return self.send(to, asker.node, Message::Answer { process: asker, sent_ns, answer });
         }
         let at = self.now + 1 + self.rng.below(2 * self.network.delay);
-        let round = RoundFor::Grant { asker, sent_ns, beat };
+        let round = RoundPurpose::Grant { asker, sent_ns, beat };
         self.heap.push(at, Event::Round { process, term, round });
     }
 
     /// Ends a round: it is complete if this process still leads and a majority hears it.
-    pub fn round(&mut self, process: Process, term: u64, round: RoundFor) {
+    pub fn round(&mut self, process: Process, term: u64, round: RoundPurpose) {
         let node = process.node;
         let complete = self.log.leader == Some(node) && self.log.term == term && self.has_majority(node);
         let now_ms = self.leader_ms(node);
         let unasked = self.has(Bug::GrantWithoutQuorum);
         let Some(lead) = self.daemons[node].lead.as_mut().filter(|lead| lead.term == term) else { return };
         match round {
-            RoundFor::Tick => {
+            RoundPurpose::Tick => {
                 if lead.begun_at.is_some() {
                     lead.ledger.tick(now_ms, complete);
                 }
             }
-            RoundFor::Read { asker, id } if complete && lead.begun_at.is_some() => {
+            RoundPurpose::Read { asker, id } if complete && lead.begun_at.is_some() => {
                 let index = self.log.committed();
                 self.send(node, asker.node, Message::ReadIndex { process: asker, id, index });
             }
-            RoundFor::Grant { asker, sent_ns, beat } if complete || unasked => {
+            RoundPurpose::Grant { asker, sent_ns, beat } if complete || unasked => {
                 self.grant(node, asker, sent_ns, beat);
             }
-            RoundFor::Read { .. } | RoundFor::Grant { .. } => {}
+            RoundPurpose::Read { .. } | RoundPurpose::Grant { .. } => {}
         }
     }
 
-    fn grant(&mut self, node: Ix, asker: Process, sent_ns: u64, beat: Heartbeat) {
+    fn grant(&mut self, node: NodeIndex, asker: Process, sent_ns: u64, beat: Heartbeat) {
         let now_ms = self.leader_ms(node);
         let daemon = &mut self.daemons[node];
         let Some(lead) = &mut daemon.lead else { return };
@@ -126,19 +130,19 @@ impl Sim {
         let answer = match lead.ledger.may_grant(state, of) {
             Ok(()) if same_host => {
                 let ttl_ms = lead.ledger.grant(state, of, now_ms).ttl_ms;
-                HeartbeatAnswer::Granted(Grant { ttl_ms, read_index: daemon.applied })
+                HeartbeatReply::Granted(Grant { ttl_ms, read_index: daemon.applied })
             }
-            Ok(()) => HeartbeatAnswer::Refused("another host".to_owned()),
-            Err(refusal) => HeartbeatAnswer::Refused(refusal.to_string()),
+            Ok(()) => HeartbeatReply::Refused("another host".to_owned()),
+            Err(refusal) => HeartbeatReply::Refused(refusal.to_string()),
         };
         self.send(node, asker.node, Message::Answer { process: asker, sent_ns, answer });
     }
 
     /// Delivers the answer to the node; it counts only for the process that asked.
-    pub fn answered(&mut self, node: Ix, asker: Process, sent_ns: u64, answer: HeartbeatAnswer) {
+    pub fn answered(&mut self, node: NodeIndex, asker: Process, sent_ns: u64, answer: HeartbeatReply) {
         let grant = match answer {
-            HeartbeatAnswer::Granted(grant) => grant,
-            HeartbeatAnswer::Refused(why) => {
+            HeartbeatReply::Granted(grant) => grant,
+            HeartbeatReply::Refused(why) => {
                 return self.note(|| format!("n{} gets no lease: {why}", node + 1));
             }
         };
@@ -166,7 +170,7 @@ impl Sim {
     }
 
     /// Permissions under the lease, with the present replica.
-    pub fn standing_of_lease(&self, node: Ix) -> lease::Standing {
+    pub fn standing_of_lease(&self, node: NodeIndex) -> lease::Standing {
         let daemon = &self.daemons[node];
         let now_ns = self.hosts[node].boot_ns(self.now);
         match daemon.holder.lease().filter(|lease| lease.lives(now_ns)) {

@@ -6,11 +6,11 @@ use std::collections::VecDeque;
 
 use holm_model::{Entry, State};
 
-use super::event::{Ix, Ms, Origin};
+use super::event::{Ms, NodeIndex, Origin};
 
 /// An entry that the leader has appended but no majority has yet.
 #[derive(Debug)]
-pub struct Pending {
+pub struct UncommittedEntry {
     pub entry: Entry,
     pub origin: Option<Origin>,
 }
@@ -24,8 +24,8 @@ pub struct Log {
     /// The state after each entry that any replica has applied; the first is the empty state.
     pub states: Vec<State>,
     pub term: u64,
-    pub leader: Option<Ix>,
-    pub pending: VecDeque<Pending>,
+    pub leader: Option<NodeIndex>,
+    pub pending: VecDeque<UncommittedEntry>,
     /// Time since which there is no leader that reaches a majority.
     pub leaderless_since: Option<Ms>,
     /// How long followers wait before the next election.

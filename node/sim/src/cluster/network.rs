@@ -1,7 +1,7 @@
 //! The network between the nodes: each direction of each link can be cut; messages are late, lost, repeated, and
 //! overtake each other.
 
-use super::event::{Ix, Ms};
+use super::event::{Ms, NodeIndex};
 use crate::rng::Rng;
 
 /// Links and their faults.
@@ -22,7 +22,7 @@ impl Network {
     }
 
     /// Cuts the link from `from` to `to`.
-    pub fn cut(&mut self, from: Ix, to: Ix) {
+    pub fn cut(&mut self, from: NodeIndex, to: NodeIndex) {
         self.cut[from][to] = true;
     }
 
@@ -39,12 +39,12 @@ impl Network {
     }
 
     /// Whether both nodes can hear each other.
-    pub fn joined(&self, a: Ix, b: Ix) -> bool {
+    pub fn joined(&self, a: NodeIndex, b: NodeIndex) -> bool {
         !self.cut[a][b] && !self.cut[b][a]
     }
 
     /// Arrival times of a message sent now: none if it is lost, several if it is repeated.
-    pub fn arrivals(&self, from: Ix, to: Ix, now: Ms, rng: &mut Rng) -> Vec<Ms> {
+    pub fn arrivals(&self, from: NodeIndex, to: NodeIndex, now: Ms, rng: &mut Rng) -> Vec<Ms> {
         if self.cut[from][to] || from != to && rng.percent(self.loss) {
             return Vec::new();
         }

@@ -8,7 +8,7 @@ use holm_node::agent::plan::Step;
 use holm_node::lease::Holder;
 use holm_raft::leases::ledger::Ledger;
 
-use super::event::{Ix, Ms, Process};
+use super::event::{Ms, NodeIndex, Process};
 
 /// A daemon's process, or the state of the last one.
 #[derive(Debug)]
@@ -24,16 +24,16 @@ pub struct Daemon {
     /// The highest index that it knows to be committed.
     pub known: u64,
     pub term: u64,
-    pub leader: Option<Ix>,
+    pub leader: Option<NodeIndex>,
     pub caught_up: bool,
     pub holder: Holder,
     /// Workers, by VM.
     pub workers: BTreeMap<VmId, Worker>,
-    pub waiting: BTreeMap<u64, Waiting>,
+    pub waiting: BTreeMap<u64, ReplyTarget>,
     /// Reads that wait for an index to be applied.
     pub reads: Vec<(u64, u64)>,
     pub next_id: u64,
-    pub lead: Option<Lead>,
+    pub lead: Option<LeaderState>,
 }
 
 /// The worker of one VM.
@@ -58,7 +58,7 @@ pub const BACKOFF: Ms = 250;
 
 /// The purpose for which an answer is awaited.
 #[derive(Clone, Debug)]
-pub enum Waiting {
+pub enum ReplyTarget {
     /// A worker's report or release.
     Worker(VmId),
     NodeReport,
@@ -78,7 +78,7 @@ pub enum Waiting {
 
 /// A leadership, as the process believes it.
 #[derive(Debug)]
-pub struct Lead {
+pub struct LeaderState {
     pub term: u64,
     /// Time at which its own BeginLeadership was applied.
     pub begun_at: Option<Ms>,
@@ -126,6 +126,6 @@ impl Daemon {
 }
 
 /// The product's id of node `ix`.
-pub fn id(ix: Ix) -> NodeId {
+pub fn id(ix: NodeIndex) -> NodeId {
     NodeId(ix as u64 + 1)
 }

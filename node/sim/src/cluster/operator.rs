@@ -5,8 +5,8 @@ use holm_model::command::{
 };
 use holm_model::node::DrainPinned;
 
-use super::event::{Event, Ix};
-use super::node::{Waiting, id};
+use super::event::{Event, NodeIndex};
+use super::node::{ReplyTarget, id};
 use super::sim::{NODES, Sim};
 
 impl Sim {
@@ -16,7 +16,8 @@ impl Sim {
             return;
         }
         self.heap.push(self.now + 2_000 + self.rng.below(15_000), Event::Operator);
-        let (through, node) = (self.rng.below(NODES as u64) as Ix, self.rng.below(NODES as u64) as Ix);
+        let (through, node) =
+            (self.rng.below(NODES as u64) as NodeIndex, self.rng.below(NODES as u64) as NodeIndex);
         if !self.runs(through) {
             return;
         }
@@ -35,10 +36,10 @@ impl Sim {
         DrainRequest { stop_timeout_s: 5, pinned }
     }
 
-    fn order(&mut self, through: Ix, command: Command) {
+    fn order(&mut self, through: NodeIndex, command: Command) {
         let name = command.name();
         self.note(|| format!("the operator asks n{} for {name}", through + 1));
-        self.propose(through, command, Waiting::Operator);
+        self.propose(through, command, ReplyTarget::Operator);
     }
 
     /// Ends all remaining drains, cordons and freezes, and repeats that until none is left.
@@ -60,15 +61,15 @@ impl Sim {
     }
 }
 
-fn enabled(node: Ix, enabled: bool) -> Command {
+fn enabled(node: NodeIndex, enabled: bool) -> Command {
     Command::SetNodeEnabled(SetNodeEnabled { node: id(node), enabled, reason: None, expected: None })
 }
 
-fn drain(node: Ix, drain: Option<DrainRequest>) -> Command {
+fn drain(node: NodeIndex, drain: Option<DrainRequest>) -> Command {
     Command::SetNodeDrain(SetNodeDrain { node: id(node), drain, expected: None })
 }
 
-fn maintenance(node: Ix, on: bool, drain: Option<DrainRequest>) -> Command {
+fn maintenance(node: NodeIndex, on: bool, drain: Option<DrainRequest>) -> Command {
     let drain = drain.filter(|_| on);
     Command::SetNodeMaintenance(SetNodeMaintenance {
         node: id(node),

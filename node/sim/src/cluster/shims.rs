@@ -3,7 +3,7 @@
 use holm_model::VmId;
 use holm_vmm::hypervisor::{ExitCause, InstanceState};
 
-use super::event::{Event, Ix, Ms};
+use super::event::{Event, Ms, NodeIndex};
 use super::host;
 use super::sim::{Bug, Sim};
 
@@ -12,7 +12,7 @@ const KILL: Ms = 800;
 
 impl Sim {
     /// Ends the exec of a shim: it checks the permission once more, under the lock, and begins the run or ends.
-    pub fn shim_ready(&mut self, node: Ix, vm: VmId, start: u64) {
+    pub fn shim_ready(&mut self, node: NodeIndex, vm: VmId, start: u64) {
         let (now, boot) = (self.now, self.hosts[node].boot);
         let Some(dir) = self.hosts[node].dirs.get(&vm) else { return };
         let Some(pending) = dir.pending.filter(|pending| pending.start == start) else { return };
@@ -58,7 +58,7 @@ impl Sim {
     }
 
     /// Tells the daemon, if it runs, whether the shim began the run.
-    fn tell(&mut self, node: Ix, vm: VmId, well: bool) {
+    fn tell(&mut self, node: NodeIndex, vm: VmId, well: bool) {
         if self.hosts[node].on && self.daemons[node].up {
             self.done(node, vm, well);
         }
@@ -66,7 +66,7 @@ impl Sim {
 
     /// Lets a shim check its lease: if the lease is live, the shim checks again at its deadline; if it has ended, the
     /// VM ends soon.
-    pub fn lease_due(&mut self, node: Ix, vm: VmId, start: u64) {
+    pub fn lease_due(&mut self, node: NodeIndex, vm: VmId, start: u64) {
         let host = &self.hosts[node];
         let Some(dir) = host.dirs.get(&vm).filter(|dir| dir.start == start && host::alive(&dir.state)) else {
             return;
@@ -89,7 +89,7 @@ impl Sim {
     }
 
     /// Lets every shim of `node` check its lease, because there is another one.
-    pub fn look_at_leases(&mut self, node: Ix) {
+    pub fn look_at_leases(&mut self, node: NodeIndex) {
         let due: Vec<(VmId, u64)> = self.hosts[node].dirs.iter().map(|(vm, dir)| (*vm, dir.start)).collect();
         for (vm, start) in due {
             self.heap.push(self.now, Event::LeaseDue { node, vm, start });
@@ -97,7 +97,7 @@ impl Sim {
     }
 
     /// Ends a run.
-    pub fn ended(&mut self, node: Ix, vm: VmId, start: u64, cause: ExitCause) {
+    pub fn ended(&mut self, node: NodeIndex, vm: VmId, start: u64, cause: ExitCause) {
         let Some(dir) = self.hosts[node].dirs.get_mut(&vm) else { return };
         if dir.start != start || !host::alive(&dir.state) {
             return;

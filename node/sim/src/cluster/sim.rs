@@ -8,12 +8,12 @@ use holm_sched::Controller;
 use uuid::Uuid;
 
 use super::client::Client;
-use super::event::{Event, Heap, Ix, Message, Ms, Process};
-use super::figures::Figures;
+use super::event::{Event, EventQueue, Message, Ms, NodeIndex, Process};
 use super::host::Host;
 use super::log::Log;
 use super::network::Network;
 use super::node::Daemon;
+use super::statistics::Statistics;
 use crate::rng::Rng;
 
 /// Number of nodes of the cluster.
@@ -58,13 +58,13 @@ pub struct Outcome {
     pub violation: Option<String>,
     /// Lines of the trace, if requested.
     pub trace: String,
-    pub figures: Figures,
+    pub figures: Statistics,
 }
 
 /// The whole state of the simulation.
 pub struct Sim {
     pub now: Ms,
-    pub heap: Heap,
+    pub heap: EventQueue,
     pub rng: Rng,
     pub options: Options,
     pub network: Network,
@@ -76,7 +76,7 @@ pub struct Sim {
     pub healed_at: Option<Ms>,
     pub boots: u128,
     pub starts: u64,
-    pub figures: Figures,
+    pub figures: Statistics,
     pub violation: Option<String>,
     pub trace: String,
 }
@@ -108,7 +108,7 @@ impl Sim {
             .collect();
         Self {
             now: 0,
-            heap: Heap::default(),
+            heap: EventQueue::default(),
             network: Network::new(NODES),
             log: Log::new(),
             hosts,
@@ -118,7 +118,7 @@ impl Sim {
             healed_at: None,
             boots: NODES as u128 + 1,
             starts: 0,
-            figures: Figures::default(),
+            figures: Statistics::default(),
             violation: None,
             trace: String::new(),
             rng,
@@ -142,7 +142,7 @@ impl Sim {
     }
 
     /// Schedules the periodic tasks of a daemon that has just started.
-    pub fn wake_daemon(&mut self, node: Ix) {
+    pub fn wake_daemon(&mut self, node: NodeIndex) {
         let process = self.daemons[node].process;
         let at = self.now + self.rng.below(200);
         self.heap.push(at, Event::Beat(process));
@@ -187,25 +187,25 @@ impl Sim {
     }
 
     /// Whether the daemon of `node` runs and is not paused.
-    pub fn runs(&self, node: Ix) -> bool {
+    pub fn runs(&self, node: NodeIndex) -> bool {
         let daemon = &self.daemons[node];
         self.hosts[node].on && daemon.up && self.awake_at(node) <= self.now
     }
 
     /// Time at which a paused daemon continues.
-    fn awake_at(&self, node: Ix) -> Ms {
+    fn awake_at(&self, node: NodeIndex) -> Ms {
         self.daemons[node].paused_until.max(self.hosts[node].frozen_until)
     }
 
     /// Whether `node` and a majority, itself included, hear each other.
-    pub fn has_majority(&self, node: Ix) -> bool {
+    pub fn has_majority(&self, node: NodeIndex) -> bool {
         let peers = (0..NODES).filter(|peer| *peer != node);
         let joined = peers.filter(|peer| self.runs(*peer) && self.network.joined(node, *peer)).count();
         self.runs(node) && joined + 1 > NODES / 2
     }
 
     /// Sends a message on its way.
-    pub fn send(&mut self, from: Ix, to: Ix, message: Message) {
+    pub fn send(&mut self, from: NodeIndex, to: NodeIndex, message: Message) {
         for at in self.network.arrivals(from, to, self.now, &mut self.rng) {
             self.heap.push(at, Event::Deliver { from, to, message: message.clone() });
         }
@@ -271,7 +271,7 @@ impl Sim {
 
     /// Checks that a VM does not run on two hosts.
     pub fn look_for_two(&mut self, vm: VmId) {
-        let on: Vec<Ix> = (0..NODES).filter(|node| self.hosts[*node].runs(vm, self.now)).collect();
+        let on: Vec<NodeIndex> = (0..NODES).filter(|node| self.hosts[*node].runs(vm, self.now)).collect();
         if on.len() > 1 {
             let on: Vec<String> = on.iter().map(|node| format!("n{}", node + 1)).collect();
             self.violate(format!("VM {} runs on {}", short(vm), on.join(" and ")));

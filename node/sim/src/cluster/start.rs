@@ -12,7 +12,7 @@ use holm_model::{
 };
 use uuid::Uuid;
 
-use super::event::{Ix, Ms};
+use super::event::{Ms, NodeIndex};
 use super::sim::NODES;
 
 /// The beginning of the simulation, by wall clocks.
@@ -77,15 +77,15 @@ pub fn entry(now: Ms, seen: Revision, actor: &str, command: Command) -> Entry {
     Entry::new(stamp(now), Proposal { key: None, seen, actor, command })
 }
 
-fn add_node(node: Ix) -> AddNode {
+fn add_node(node: NodeIndex) -> AddNode {
     AddNode { name: format!("n{}", node + 1), peer_addr: peer_addr(node), api_addr: api_addr(node) }
 }
 
-pub fn peer_addr(node: Ix) -> String {
+pub fn peer_addr(node: NodeIndex) -> String {
     format!("10.0.0.{}:7000", node + 1)
 }
 
-pub fn api_addr(node: Ix) -> String {
+pub fn api_addr(node: NodeIndex) -> String {
     format!("10.0.0.{}:8080", node + 1)
 }
 

@@ -2,55 +2,55 @@
 
 use std::fmt;
 
-use super::replicated::{Availability, NodeIx};
+use super::replicated::{Availability, NodeIndex};
 
 /// One step. Nodes are numbered 0 and 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
     Tick,
-    Elect(NodeIx),
-    CommitBegin(NodeIx),
-    BeginRound(NodeIx),
-    ConfirmRound(NodeIx),
-    SendGrant(NodeIx, NodeIx),
-    DecideFence(NodeIx, NodeIx),
-    DecidePlace(NodeIx, NodeIx),
+    Elect(NodeIndex),
+    CommitBegin(NodeIndex),
+    BeginRound(NodeIndex),
+    ConfirmRound(NodeIndex),
+    SendGrant(NodeIndex, NodeIndex),
+    DecideFence(NodeIndex, NodeIndex),
+    DecidePlace(NodeIndex, NodeIndex),
     Commit(usize),
     Lose(usize),
     Request(Availability),
     Freeze,
-    Evacuate(NodeIx),
-    SendHeartbeat(NodeIx),
-    DeliverHeartbeat(NodeIx, usize, NodeIx),
-    DeliverGrant(NodeIx, usize),
-    Apply(NodeIx),
-    DecideStart(NodeIx),
-    Exec(NodeIx),
-    ShimStarts(NodeIx),
-    VmmExits(NodeIx),
-    ShimDies(NodeIx),
-    Stop(NodeIx),
-    MarkReleased(NodeIx),
-    ProposeRelease(NodeIx),
-    ProposeBuildFailed(NodeIx),
-    ForgetMark(NodeIx),
-    DeleteDirectory(NodeIx),
-    Arm(NodeIx),
-    ReportFailover(NodeIx),
-    ReportPinned(NodeIx),
-    Disarm(NodeIx),
-    Unbind(NodeIx),
-    ReportClean(NodeIx),
-    Crash(NodeIx),
-    Restart(NodeIx, u8),
-    PowerOff(NodeIx),
-    PowerOn(NodeIx),
-    Pause(NodeIx),
-    Resume(NodeIx),
-    PauseShim(NodeIx),
-    ResumeShim(NodeIx),
-    FreezeMachine(NodeIx),
-    ThawMachine(NodeIx),
+    Evacuate(NodeIndex),
+    SendHeartbeat(NodeIndex),
+    DeliverHeartbeat(NodeIndex, usize, NodeIndex),
+    DeliverGrant(NodeIndex, usize),
+    Apply(NodeIndex),
+    DecideStart(NodeIndex),
+    Exec(NodeIndex),
+    ShimStarts(NodeIndex),
+    VmmExits(NodeIndex),
+    ShimDies(NodeIndex),
+    Stop(NodeIndex),
+    MarkReleased(NodeIndex),
+    ProposeRelease(NodeIndex),
+    ProposeBuildFailed(NodeIndex),
+    ForgetMark(NodeIndex),
+    DeleteDirectory(NodeIndex),
+    Arm(NodeIndex),
+    ReportFailover(NodeIndex),
+    ReportPinned(NodeIndex),
+    Disarm(NodeIndex),
+    Unbind(NodeIndex),
+    ReportClean(NodeIndex),
+    Crash(NodeIndex),
+    Restart(NodeIndex, u8),
+    PowerOff(NodeIndex),
+    PowerOn(NodeIndex),
+    Pause(NodeIndex),
+    Resume(NodeIndex),
+    PauseShim(NodeIndex),
+    ResumeShim(NodeIndex),
+    FreezeMachine(NodeIndex),
+    ThawMachine(NodeIndex),
 }
 
 impl Action {
@@ -71,8 +71,8 @@ impl Action {
         all
     }
 
-    fn of_node(node: NodeIx) -> Vec<Action> {
-        let plain: [fn(NodeIx) -> Action; 32] = [
+    fn of_node(node: NodeIndex) -> Vec<Action> {
+        let plain: [fn(NodeIndex) -> Action; 32] = [
             Self::Elect,
             Self::CommitBegin,
             Self::BeginRound,
@@ -147,7 +147,7 @@ impl Action {
 }
 
 /// Name of a node, A or B.
-pub fn name(node: NodeIx) -> char {
+pub fn name(node: NodeIndex) -> char {
     if node == 0 { 'A' } else { 'B' }
 }
 

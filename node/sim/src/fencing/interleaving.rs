@@ -5,10 +5,10 @@ use super::action::Action;
 use super::piece::{
     beat, catch_up, commit, fence, grant, lead, lease, place, run, start, ticks, to_failover, unfence,
 };
-use super::replicated::{Availability, NodeIx};
+use super::replicated::{Availability, NodeIndex};
 
-const A: NodeIx = 0;
-const B: NodeIx = 1;
+const A: NodeIndex = 0;
+const B: NodeIndex = 1;
 
 /// The rules that must be left out, the VM's requested availability, and the steps; impossible steps are skipped.
 pub type Interleaving = (&'static str, Availability, Vec<Action>);
@@ -79,7 +79,7 @@ fn given_back() -> Vec<Action> {
     [lead(A), place(B, A), lease(B, A), catch_up(B), release, commit(), catch_up(A)].concat()
 }
 
-fn set_back(node: NodeIx, entries: u8) -> Vec<Action> {
+fn set_back(node: NodeIndex, entries: u8) -> Vec<Action> {
     vec![Action::Crash(node), Action::Restart(node, entries)]
 }
 

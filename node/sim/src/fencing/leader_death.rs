@@ -52,7 +52,7 @@ impl Times {
     fn gap(&self, phase: u64, leaderless: u64) -> u64 {
         let dies = 10 * self.heartbeat + phase;
         let serves = dies + leaderless + self.begin;
-        let mut waiting: Vec<Beat> = Vec::new();
+        let mut waiting: Vec<SentHeartbeat> = Vec::new();
         let (mut granted, mut longest) = (0, 0);
         for now in (0..serves + 10 * self.heartbeat).step_by(STEP as usize) {
             for beat in waiting.iter().filter(|beat| beat.granted && beat.until <= now) {
@@ -64,7 +64,7 @@ impl Times {
                 // vain.
                 let heard = now + self.answer <= dies || now >= serves;
                 let until = now + if heard { self.answer } else { self.patience };
-                waiting.push(Beat { sent: now, until, granted: heard });
+                waiting.push(SentHeartbeat { sent: now, until, granted: heard });
             }
             longest = longest.max(now - granted);
         }
@@ -75,7 +75,7 @@ impl Times {
 /// Step in which times are tried.
 const STEP: u64 = 50;
 
-struct Beat {
+struct SentHeartbeat {
     sent: u64,
     until: u64,
     granted: bool,

@@ -1,15 +1,15 @@
 //! Steps of a process that leads or believes so: begin, rounds, grants, fences, placements; and the fate of proposals.
 
-use super::replicated::{Command, NodeIx};
+use super::replicated::{Command, NodeIndex};
 use super::rule::{Rule, Rules};
 use super::time::Timing;
-use super::world::{Disabled, Grant, Lead, MESSAGES, Round, Step, World};
+use super::world::{Disabled, Grant, LeaderState, MESSAGES, Round, Step, World};
 
 impl World {
     /// Elects `node`. The previous leader believes to lead until it hears of that.
-    pub(super) fn elect(&mut self, node: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn elect(&mut self, node: NodeIndex, rules: Rules, timing: &Timing) -> Step {
         possible(self.nodes[node].daemon_runs() && !self.is_elected(node))?;
-        let mut lead = Lead::elected(self.replica(node).revision, timing);
+        let mut lead = LeaderState::elected(self.replica(node).revision, timing);
         if !rules.on(Rule::BeginLeadership) {
             lead.begun = true;
             lead.leadership = Some(self.truth().leadership);
@@ -21,7 +21,7 @@ impl World {
 
     /// Commits the elected process' own entry; proposals of its predecessors are lost by then, unless their proposer
     /// may lead once more.
-    pub(super) fn commit_begin(&mut self, node: NodeIx, rules: Rules) -> Step {
+    pub(super) fn commit_begin(&mut self, node: NodeIndex, rules: Rules) -> Step {
         possible(self.is_elected(node) && rules.on(Rule::BeginLeadership))?;
         possible(self.leads[node].as_ref().is_some_and(|lead| lead.leadership.is_none()))?;
         self.commit(Command::BeginLeadership, rules);
@@ -32,7 +32,7 @@ impl World {
     }
 
     /// Called when `node` has applied an entry: its own BeginLeadership opens its leadership.
-    pub(super) fn applied_as_leader(&mut self, node: NodeIx) {
+    pub(super) fn applied_as_leader(&mut self, node: NodeIndex) {
         let applied = self.nodes[node].applied;
         let freeze = self.replica(node).freeze;
         let Some(lead) = self.leads[node].as_mut() else { return };
@@ -54,7 +54,7 @@ impl World {
 
     /// Begins a quorum round. The read index is the commit index as the process knows it: once its own BeginLeadership
     /// is committed that is everything; without that rule it may be less than its own log holds.
-    pub(super) fn begin_round(&mut self, node: NodeIx, rules: Rules) -> Step {
+    pub(super) fn begin_round(&mut self, node: NodeIndex, rules: Rules) -> Step {
         possible(rules.on(Rule::QuorumBackedGrant))?;
         let lead = self.serving(node)?;
         possible(lead.inbox.iter().any(Option::is_some))?;
@@ -65,7 +65,7 @@ impl World {
 
     /// A quorum answers the round, which it does only for the process elected last. The process itself may be paused
     /// meanwhile.
-    pub(super) fn confirm_round(&mut self, node: NodeIx) -> Step {
+    pub(super) fn confirm_round(&mut self, node: NodeIndex) -> Step {
         possible(self.is_elected(node))?;
         let round = self.lead(node)?.round.as_mut().ok_or(Disabled)?;
         possible(!round.confirmed)?;
@@ -73,7 +73,13 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn send_grant(&mut self, node: NodeIx, to: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn send_grant(
+        &mut self,
+        node: NodeIndex,
+        to: NodeIndex,
+        rules: Rules,
+        timing: &Timing,
+    ) -> Step {
         let state = self.replica(node);
         let fenced = state.fenced[to].is_some() && rules.on(Rule::GrantChecksAgain);
         let frozen = state.freeze.is_some() && rules.on(Rule::FreezeFromSend);
@@ -91,7 +97,13 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn decide_fence(&mut self, node: NodeIx, of: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn decide_fence(
+        &mut self,
+        node: NodeIndex,
+        of: NodeIndex,
+        rules: Rules,
+        timing: &Timing,
+    ) -> Step {
         let state = self.replica(node);
         possible(state.fenced[of].is_none())?;
         let frozen = state.freeze.is_some();
@@ -105,7 +117,7 @@ impl World {
         self.propose(Some(node), Command::Fence { node: of, leadership })
     }
 
-    pub(super) fn decide_place(&mut self, node: NodeIx, on: NodeIx, rules: Rules) -> Step {
+    pub(super) fn decide_place(&mut self, node: NodeIndex, on: NodeIndex, rules: Rules) -> Step {
         let state = self.replica(node);
         let (fenced, claim) = (state.fenced[on].is_some(), state.claim);
         let lead = self.serving(node)?;
@@ -144,20 +156,20 @@ impl World {
         Ok(())
     }
 
-    fn lead(&mut self, node: NodeIx) -> Result<&mut Lead, Disabled> {
+    fn lead(&mut self, node: NodeIndex) -> Result<&mut LeaderState, Disabled> {
         self.leads[node].as_mut().ok_or(Disabled)
     }
 
     /// The leader's memory, if its process runs and may serve.
-    fn serving(&mut self, node: NodeIx) -> Result<&mut Lead, Disabled> {
+    fn serving(&mut self, node: NodeIndex) -> Result<&mut LeaderState, Disabled> {
         possible(self.nodes[node].daemon_runs())?;
         self.leads[node].as_mut().filter(|lead| lead.begun).ok_or(Disabled)
     }
 }
 
-impl Lead {
+impl LeaderState {
     /// The heartbeat of `from` that a grant may answer now, which it uses up, and the read index to send.
-    fn answerable(&mut self, from: NodeIx, rules: Rules) -> Option<(super::world::Heartbeat, u8)> {
+    fn answerable(&mut self, from: NodeIndex, rules: Rules) -> Option<(super::world::Heartbeat, u8)> {
         if !rules.on(Rule::QuorumBackedGrant) {
             return self.inbox[from].take().map(|heartbeat| (heartbeat, self.known));
         }

@@ -1,13 +1,13 @@
 //! One node of the model: its daemon, the VM's directory, the shim, and the lease file; and the effects of a tick of
 //! the clock on them.
 
-use super::replicated::{Availability, Replicated};
+use super::replicated::{Availability, ReplicatedState};
 use super::rule::{Rule, Rules};
 use super::time::Timing;
 
 /// A start that the daemon has decided on but not made yet: it fetches the image, waits for a slot …
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Starting {
+pub struct PendingStart {
     pub epoch: u8,
 }
 
@@ -63,7 +63,7 @@ pub struct Node {
     pub applied: u8,
     /// The greatest read index in a grant to this process.
     pub read_index: Option<u8>,
-    pub starting: Option<Starting>,
+    pub starting: Option<PendingStart>,
     /// The epoch that this process is giving back.
     pub releasing: Option<u8>,
     pub lease: Option<Lease>,
@@ -129,7 +129,7 @@ impl Node {
 
     /// Whether the VM must not outlive the lease, as far as this node knows: the record says so, or is about to; or the
     /// directory does, whatever the record.
-    pub fn must_arm(&self, record: &Replicated, rules: Rules) -> bool {
+    pub fn must_arm(&self, record: &ReplicatedState, rules: Rules) -> bool {
         let recorded =
             record.effective == Availability::Failover || record.requested == Availability::Failover;
         let bound = self.directory.is_some_and(|directory| directory.bound);

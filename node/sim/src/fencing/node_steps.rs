@@ -1,14 +1,14 @@
 //! Steps of a node's daemon: heartbeats, leases, starts, stops, releases, directories, availability.
 
 use super::leader_steps::possible;
-use super::node::{Directory, Lease, Node, Shim, Starting};
-use super::replicated::{Availability, Claim, Command, NodeIx};
+use super::node::{Directory, Lease, Node, PendingStart, Shim};
+use super::replicated::{Availability, Claim, Command, NodeIndex};
 use super::rule::{Rule, Rules};
 use super::time::Timing;
 use super::world::{Disabled, Heartbeat, MESSAGES, Step, Violation, World};
 
 impl World {
-    pub(super) fn send_heartbeat(&mut self, n: NodeIx) -> Step {
+    pub(super) fn send_heartbeat(&mut self, n: NodeIndex) -> Step {
         possible(self.nodes[n].daemon_runs())?;
         let heartbeats = &mut self.heartbeats[n];
         let heartbeat = Heartbeat { process: self.nodes[n].process, age: 0 };
@@ -21,7 +21,7 @@ impl World {
     }
 
     /// Delivers a heartbeat, which stays on the wire and may arrive again.
-    pub(super) fn deliver_heartbeat(&mut self, n: NodeIx, slot: usize, to: NodeIx) -> Step {
+    pub(super) fn deliver_heartbeat(&mut self, n: NodeIndex, slot: usize, to: NodeIndex) -> Step {
         possible(self.nodes[to].daemon_runs())?;
         let heartbeat = *self.heartbeats[n].get(slot).ok_or(Disabled)?;
         let lead = self.leads[to].as_mut().ok_or(Disabled)?;
@@ -31,7 +31,7 @@ impl World {
     }
 
     /// Delivers a grant, which stays on the wire and may arrive again.
-    pub(super) fn deliver_grant(&mut self, n: NodeIx, slot: usize, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn deliver_grant(&mut self, n: NodeIndex, slot: usize, rules: Rules, timing: &Timing) -> Step {
         let grant = *self.grants[n].get(slot).ok_or(Disabled)?;
         let node = &mut self.nodes[n];
         let sender = grant.heartbeat.process == node.process || !rules.on(Rule::GrantToItsSender);
@@ -45,7 +45,7 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn apply(&mut self, n: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn apply(&mut self, n: NodeIndex, rules: Rules, timing: &Timing) -> Step {
         let node = &mut self.nodes[n];
         possible(node.daemon_runs() && (node.applied as usize) + 1 < self.log.len())?;
         node.applied += 1;
@@ -61,7 +61,7 @@ impl World {
     }
 
     /// Whether the agent may start the VM now: returns its epoch, and the lease that it needs.
-    fn may_start(&self, n: NodeIx, rules: Rules, timing: &Timing) -> Result<(u8, Option<u8>), Disabled> {
+    fn may_start(&self, n: NodeIndex, rules: Rules, timing: &Timing) -> Result<(u8, Option<u8>), Disabled> {
         let (node, record) = (&self.nodes[n], self.replica(n));
         let epoch = record.epoch_on(n).ok_or(Disabled)?;
         possible(node.daemon_runs() && node.seen_absent(rules))?;
@@ -83,14 +83,14 @@ impl World {
         Ok((epoch, None))
     }
 
-    pub(super) fn decide_start(&mut self, n: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn decide_start(&mut self, n: NodeIndex, rules: Rules, timing: &Timing) -> Step {
         possible(self.nodes[n].starting.is_none())?;
         let (epoch, _) = self.may_start(n, rules, timing)?;
-        self.nodes[n].starting = Some(Starting { epoch });
+        self.nodes[n].starting = Some(PendingStart { epoch });
         Ok(())
     }
 
-    pub(super) fn exec(&mut self, n: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn exec(&mut self, n: NodeIndex, rules: Rules, timing: &Timing) -> Step {
         possible(self.nodes[n].daemon_runs())?;
         let starting = self.nodes[n].starting.ok_or(Disabled)?;
         self.nodes[n].starting = None;
@@ -112,7 +112,7 @@ impl World {
     }
 
     /// Stops a VMM that is not the node's own, or no longer, by its replica.
-    pub(super) fn stop(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn stop(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let node = &self.nodes[n];
         let shim = node.shim.filter(|shim| shim.running).ok_or(Disabled)?;
         possible(node.daemon_runs() && self.replica(n).epoch_on(n) != Some(shim.epoch))?;
@@ -125,7 +125,7 @@ impl World {
     }
 
     /// Gives the node's claim back: after a failed build, or for a drain.
-    pub(super) fn mark_released(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn mark_released(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let (node, record) = (&self.nodes[n], self.replica(n));
         let epoch = record.epoch_on(n).ok_or(Disabled)?;
         possible(node.daemon_runs() && node.seen_absent(rules) && node.starting.is_none())?;
@@ -139,7 +139,7 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn propose_release(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn propose_release(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let node = &self.nodes[n];
         let epoch = self.replica(n).epoch_on(n).ok_or(Disabled)?;
         possible(node.daemon_runs() && node.seen_absent(rules) && node.starting.is_none())?;
@@ -151,7 +151,7 @@ impl World {
     }
 
     /// Without rule 1a a report of failure frees the claim, and the agent tries again.
-    pub(super) fn propose_build_failed(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn propose_build_failed(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let node = &self.nodes[n];
         let epoch = self.replica(n).epoch_on(n).ok_or(Disabled)?;
         possible(!rules.on(Rule::ClaimEndsByRelease) && node.daemon_runs() && node.shim.is_none())?;
@@ -159,7 +159,7 @@ impl World {
         self.propose(None, Command::BuildFailed(Claim { node: n, epoch }))
     }
 
-    pub(super) fn delete_directory(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn delete_directory(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let directory = self.deletable(n, rules)?;
         let alive = self.nodes[n].shim.is_some_and(|shim| shim.running && shim.epoch == directory.epoch);
         if self.truth().epoch_on(n) == Some(directory.epoch) || alive {
@@ -170,7 +170,7 @@ impl World {
     }
 
     /// Without rule 14b the files are removed one by one, the mark before the rest.
-    pub(super) fn forget_mark(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn forget_mark(&mut self, n: NodeIndex, rules: Rules) -> Step {
         possible(!rules.on(Rule::DirectoryLeavesWhole))?;
         let directory = self.deletable(n, rules)?;
         possible(directory.released)?;
@@ -178,7 +178,7 @@ impl World {
         Ok(())
     }
 
-    fn deletable(&self, n: NodeIx, rules: Rules) -> Result<Directory, Disabled> {
+    fn deletable(&self, n: NodeIndex, rules: Rules) -> Result<Directory, Disabled> {
         let node = &self.nodes[n];
         let directory = node.directory.ok_or(Disabled)?;
         possible(node.daemon_runs() && node.starting.is_none())?;
@@ -190,7 +190,7 @@ impl World {
     }
 
     /// Arms a running shim because the user asks for failover.
-    pub(super) fn arm(&mut self, n: NodeIx) -> Step {
+    pub(super) fn arm(&mut self, n: NodeIndex) -> Step {
         let record = self.replica(n);
         let asked = record.requested == Availability::Failover;
         let epoch = record.epoch_on(n).ok_or(Disabled)?;
@@ -203,7 +203,7 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn report_failover(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn report_failover(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let record = self.replica(n).clone();
         let epoch = record.epoch_on(n).ok_or(Disabled)?;
         let node = &mut self.nodes[n];
@@ -223,7 +223,7 @@ impl World {
         self.propose(None, Command::Report { claim, availability, request })
     }
 
-    pub(super) fn report_pinned(&mut self, n: NodeIx) -> Step {
+    pub(super) fn report_pinned(&mut self, n: NodeIndex) -> Step {
         let record = self.replica(n);
         let epoch = record.epoch_on(n).ok_or(Disabled)?;
         possible(self.nodes[n].daemon_runs())?;
@@ -233,7 +233,7 @@ impl World {
         self.propose(None, Command::Report { claim, availability, request })
     }
 
-    pub(super) fn disarm(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn disarm(&mut self, n: NodeIndex, rules: Rules) -> Step {
         self.may_free(n, rules)?;
         let shim = self.nodes[n].shim.as_mut().filter(|shim| shim.running && !shim.paused).ok_or(Disabled)?;
         possible(shim.armed.is_some() && shim.doom.is_none())?;
@@ -242,14 +242,14 @@ impl World {
     }
 
     /// Removes the mark by which runs from this directory need a lease.
-    pub(super) fn unbind(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn unbind(&mut self, n: NodeIndex, rules: Rules) -> Step {
         self.may_free(n, rules)?;
         let directory = self.nodes[n].directory.as_mut().filter(|directory| directory.bound);
         directory.ok_or(Disabled)?.bound = false;
         Ok(())
     }
 
-    fn may_free(&self, n: NodeIx, rules: Rules) -> Step {
+    fn may_free(&self, n: NodeIndex, rules: Rules) -> Step {
         let (node, record) = (&self.nodes[n], self.replica(n));
         possible(node.daemon_runs() && record.epoch_on(n).is_some())?;
         possible(record.requested == Availability::Pinned)?;
@@ -258,7 +258,7 @@ impl World {
     }
 
     /// Reports that a fenced node runs none of the VMs that it lost.
-    pub(super) fn report_clean(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn report_clean(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let (node, record) = (&self.nodes[n], self.replica(n));
         possible(node.daemon_runs() && self.truth().fenced[n].is_some())?;
         if rules.on(Rule::UnfenceAfterReport) {

@@ -2,11 +2,11 @@
 //! skipped, so a sequence need not know in which slot a message is.
 
 use super::action::Action;
-use super::replicated::{Availability, NodeIx};
+use super::replicated::{Availability, NodeIndex};
 use super::world::{MESSAGES, PROPOSALS};
 
 /// `node` applies all committed entries.
-pub fn catch_up(node: NodeIx) -> Vec<Action> {
+pub fn catch_up(node: NodeIndex) -> Vec<Action> {
     vec![Action::Apply(node); 24]
 }
 
@@ -16,55 +16,55 @@ pub fn commit() -> Vec<Action> {
 }
 
 /// `leader` is elected and serves.
-pub fn lead(leader: NodeIx) -> Vec<Action> {
+pub fn lead(leader: NodeIndex) -> Vec<Action> {
     [vec![Action::Elect(leader), Action::CommitBegin(leader)], catch_up(leader)].concat()
 }
 
 /// A heartbeat of `node` reaches `leader`.
-pub fn beat(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+pub fn beat(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     let arrive = (0..MESSAGES).map(|slot| Action::DeliverHeartbeat(node, slot, leader));
     [Action::SendHeartbeat(node)].into_iter().chain(arrive).collect()
 }
 
 /// `leader` sends all grants that it may, and they arrive.
-pub fn grant(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+pub fn grant(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     let arrive = (0..MESSAGES).rev().map(|slot| Action::DeliverGrant(node, slot));
     [Action::SendGrant(leader, node)].into_iter().chain(arrive).collect()
 }
 
 /// `node` gets a lease, or a longer one.
-pub fn lease(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+pub fn lease(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     let round = vec![Action::BeginRound(leader), Action::ConfirmRound(leader)];
     [beat(node, leader), round, grant(node, leader)].concat()
 }
 
 /// The leader places the VM on `node`.
-pub fn place(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+pub fn place(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     [vec![Action::DecidePlace(leader, node)], commit(), catch_up(leader)].concat()
 }
 
 /// `node` starts the VM, as far as its replica allows.
-pub fn start(node: NodeIx) -> Vec<Action> {
+pub fn start(node: NodeIndex) -> Vec<Action> {
     vec![Action::DecideStart(node), Action::Exec(node), Action::ShimStarts(node)]
 }
 
 /// The leader fences `node`.
-pub fn fence(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+pub fn fence(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     [vec![Action::DecideFence(leader, node)], commit(), catch_up(leader)].concat()
 }
 
 /// The VM is placed on `node`, which starts it.
-pub fn run(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+pub fn run(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     [place(node, leader), lease(node, leader), catch_up(node), start(node)].concat()
 }
 
 /// `node` reports that no lost VM is alive, and is unfenced.
-pub fn unfence(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+pub fn unfence(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     [catch_up(node), vec![Action::ReportClean(node)], commit(), catch_up(leader)].concat()
 }
 
 /// The user asks for failover, and `node` binds the VM.
-pub fn to_failover(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+pub fn to_failover(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     let request = vec![Action::Request(Availability::Failover)];
     let report = vec![Action::Arm(node), Action::ReportFailover(node)];
     [request, catch_up(node), lease(node, leader), report].concat()

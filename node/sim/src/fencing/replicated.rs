@@ -4,7 +4,7 @@
 use super::rule::{Rule, Rules};
 
 /// One of the two nodes, 0 or 1; printed as A and B.
-pub type NodeIx = usize;
+pub type NodeIndex = usize;
 
 /// The fate of the VM when its node is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -16,13 +16,13 @@ pub enum Availability {
 /// The VM's allocation on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Claim {
-    pub node: NodeIx,
+    pub node: NodeIndex,
     pub epoch: u8,
 }
 
 /// The replicated state after some entry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Replicated {
+pub struct ReplicatedState {
     /// Number of entries applied so far.
     pub revision: u8,
     /// The revision of the latest `BeginLeadership`.
@@ -44,18 +44,18 @@ pub struct Replicated {
 pub enum Command {
     BeginLeadership,
     Place {
-        node: NodeIx,
+        node: NodeIndex,
         leadership: u8,
     },
     Fence {
-        node: NodeIx,
+        node: NodeIndex,
         leadership: u8,
     },
     Released(Claim),
     /// Frees the claim, if rule 1a is left out.
     BuildFailed(Claim),
     Unfence {
-        node: NodeIx,
+        node: NodeIndex,
         seen: u8,
     },
     Request(Availability),
@@ -65,12 +65,12 @@ pub enum Command {
         request: u8,
     },
     Evacuate {
-        node: NodeIx,
+        node: NodeIndex,
     },
     Freeze,
 }
 
-impl Replicated {
+impl ReplicatedState {
     /// The state before the first entry.
     pub fn new(availability: Availability) -> Self {
         Self {
@@ -138,7 +138,7 @@ impl Replicated {
     }
 
     /// The epoch of the VM's claim on `node`.
-    pub fn epoch_on(&self, node: NodeIx) -> Option<u8> {
+    pub fn epoch_on(&self, node: NodeIndex) -> Option<u8> {
         self.claim.filter(|claim| claim.node == node).map(|claim| claim.epoch)
     }
 
@@ -146,7 +146,7 @@ impl Replicated {
         leadership == self.leadership || !rules.on(Rule::CommandsCarryLeadership)
     }
 
-    fn fence(&mut self, node: NodeIx, rules: Rules) {
+    fn fence(&mut self, node: NodeIndex, rules: Rules) {
         self.fenced[node] = Some(self.revision);
         let spared = self.effective == Availability::Pinned && rules.on(Rule::FenceSparesPinned);
         if self.epoch_on(node).is_some() && !spared {

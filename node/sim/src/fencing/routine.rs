@@ -5,7 +5,7 @@
 use super::action::Action;
 use super::interleaving;
 use super::piece;
-use super::replicated::{Availability, NodeIx};
+use super::replicated::{Availability, NodeIndex};
 use super::world::World;
 use crate::rng::Rng;
 
@@ -15,12 +15,12 @@ pub const KINDS: u64 = 17;
 /// The steps of routine number `kind`, mostly about the node that has the VM and the process that leads. Steps that
 /// turn out to be impossible have to be skipped.
 pub fn draw(kind: u64, world: &World, rng: &mut Rng) -> Vec<Action> {
-    let any = rng.below(2) as NodeIx;
-    let believers: Vec<NodeIx> = (0..2).filter(|node| world.leads[*node].is_some()).collect();
+    let any = rng.below(2) as NodeIndex;
+    let believers: Vec<NodeIndex> = (0..2).filter(|node| world.leads[*node].is_some()).collect();
     let believer = believers.get(rng.below(believers.len().max(1) as u64) as usize).copied();
     let leader = world.elected.filter(|_| rng.percent(70)).or(believer).unwrap_or(any);
     let owner = world.truth().claim.map(|claim| claim.node);
-    let node = owner.filter(|_| rng.percent(70)).unwrap_or(rng.below(2) as NodeIx);
+    let node = owner.filter(|_| rng.percent(70)).unwrap_or(rng.below(2) as NodeIndex);
     let mut steps = match kind {
         0 => piece::lead(any),
         1 | 2 => piece::lease(node, leader),
@@ -45,7 +45,7 @@ pub fn draw(kind: u64, world: &World, rng: &mut Rng) -> Vec<Action> {
 }
 
 /// Ends every fault of `node`.
-fn recover(node: NodeIx, rng: &mut Rng) -> Vec<Action> {
+fn recover(node: NodeIndex, rng: &mut Rng) -> Vec<Action> {
     let up = vec![
         Action::PowerOn(node),
         Action::ThawMachine(node),
@@ -57,38 +57,38 @@ fn recover(node: NodeIx, rng: &mut Rng) -> Vec<Action> {
 }
 
 /// Leadership moves to the other process, which grants `node` a lease, and returns.
-fn there_and_back(node: NodeIx, leader: NodeIx) -> Vec<Action> {
+fn there_and_back(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     [piece::lead(1 - leader), piece::lease(node, 1 - leader), piece::lead(leader)].concat()
 }
 
 /// `node` applies committed entries, mostly all of them.
-fn catch_up(node: NodeIx, rng: &mut Rng) -> Vec<Action> {
+fn catch_up(node: NodeIndex, rng: &mut Rng) -> Vec<Action> {
     let entries = if rng.percent(70) { 24 } else { rng.below(4) as usize };
     vec![Action::Apply(node); entries]
 }
 
-fn start(node: NodeIx, rng: &mut Rng) -> Vec<Action> {
+fn start(node: NodeIndex, rng: &mut Rng) -> Vec<Action> {
     [catch_up(node, rng), piece::start(node)].concat()
 }
 
-fn fence(node: NodeIx, leader: NodeIx, rng: &mut Rng) -> Vec<Action> {
+fn fence(node: NodeIndex, leader: NodeIndex, rng: &mut Rng) -> Vec<Action> {
     let wait = vec![Action::Tick; rng.below(7) as usize];
     [wait, piece::fence(node, leader), piece::place(1 - node, leader)].concat()
 }
 
 /// `node` is fenced, and the VM started on the other node.
-fn failover(node: NodeIx, leader: NodeIx, rng: &mut Rng) -> Vec<Action> {
+fn failover(node: NodeIndex, leader: NodeIndex, rng: &mut Rng) -> Vec<Action> {
     let other = 1 - node;
     [fence(node, leader, rng), piece::lease(other, leader), start(other, rng)].concat()
 }
 
-fn release(node: NodeIx) -> Vec<Action> {
+fn release(node: NodeIndex) -> Vec<Action> {
     let mut steps = vec![Action::MarkReleased(node), Action::ProposeRelease(node)];
     steps.extend(piece::commit());
     steps
 }
 
-fn availability(node: NodeIx, leader: NodeIx, rng: &mut Rng) -> Vec<Action> {
+fn availability(node: NodeIndex, leader: NodeIndex, rng: &mut Rng) -> Vec<Action> {
     if rng.percent(60) {
         return [piece::to_failover(node, leader), piece::commit()].concat();
     }
@@ -98,12 +98,12 @@ fn availability(node: NodeIx, leader: NodeIx, rng: &mut Rng) -> Vec<Action> {
     [request, catch_up(node, rng), report, catch_up(node, rng), free].concat()
 }
 
-fn unfence(node: NodeIx, rng: &mut Rng) -> Vec<Action> {
+fn unfence(node: NodeIndex, rng: &mut Rng) -> Vec<Action> {
     let report = vec![Action::Stop(node), Action::ReportClean(node)];
     [catch_up(node, rng), report, piece::commit()].concat()
 }
 
-fn restart(node: NodeIx, rng: &mut Rng) -> Vec<Action> {
+fn restart(node: NodeIndex, rng: &mut Rng) -> Vec<Action> {
     let mut steps = match rng.below(3) {
         0 if rng.percent(30) => vec![Action::PowerOff(node), Action::Evacuate(node), Action::PowerOn(node)],
         0 => vec![Action::PowerOff(node), Action::PowerOn(node)],
@@ -121,7 +121,7 @@ pub fn opening(every: &[Action], rng: &mut Rng) -> (Availability, Vec<Action>) {
     let known = interleaving::every();
     if rng.percent(40) {
         let availability = if rng.percent(60) { Availability::Failover } else { Availability::Pinned };
-        let (leader, node) = (rng.below(2) as NodeIx, rng.below(2) as NodeIx);
+        let (leader, node) = (rng.below(2) as NodeIndex, rng.below(2) as NodeIndex);
         return (availability, [piece::lead(leader), piece::run(node, leader)].concat());
     }
     let (_, availability, mut steps) = known[rng.below(known.len() as u64) as usize].clone();

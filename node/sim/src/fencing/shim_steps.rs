@@ -1,14 +1,14 @@
 //! Steps of shims, and faults of a machine: starts, exits, kills, pauses, crashes, power cuts.
 
 use super::leader_steps::possible;
-use super::replicated::{Command, NodeIx};
+use super::replicated::{Command, NodeIndex};
 use super::rule::{Rule, Rules};
 use super::time::Timing;
-use super::world::{Disabled, Lead, Step, Violation, World};
+use super::world::{Disabled, LeaderState, Step, Violation, World};
 
 impl World {
     /// Lets the shim, after its exec, check the lease and start the VMM, or end.
-    pub(super) fn shim_starts(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn shim_starts(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let node = &self.nodes[n];
         let shim = node.shim.filter(|shim| !shim.running && !shim.paused).ok_or(Disabled)?;
         possible(node.on && !node.frozen)?;
@@ -27,11 +27,11 @@ impl World {
     }
 
     /// Ends the VMM and its shim: the guest powers off, the VMM crashes, or the shim gives up.
-    pub(super) fn vmm_exits(&mut self, n: NodeIx) -> Step {
+    pub(super) fn vmm_exits(&mut self, n: NodeIndex) -> Step {
         possible(!self.nodes[n].frozen && self.nodes[n].shim.take().is_some())
     }
 
-    pub(super) fn shim_dies(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn shim_dies(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let node = &mut self.nodes[n];
         let shim = node.shim.as_mut().filter(|shim| shim.running && !shim.orphaned).ok_or(Disabled)?;
         shim.orphaned = true;
@@ -43,7 +43,7 @@ impl World {
     }
 
     /// Kills the daemon. Its replica, its grants and its leadership were in memory.
-    pub(super) fn crash(&mut self, n: NodeIx) -> Step {
+    pub(super) fn crash(&mut self, n: NodeIndex) -> Step {
         let node = &mut self.nodes[n];
         possible(node.on && node.up && !node.frozen && !node.shim_paused())?;
         node.up = false;
@@ -51,7 +51,7 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn restart(&mut self, n: NodeIx, back: u8, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn restart(&mut self, n: NodeIndex, back: u8, rules: Rules, timing: &Timing) -> Step {
         let node = &mut self.nodes[n];
         possible(node.on && !node.up && !node.frozen && back <= node.applied)?;
         node.up = true;
@@ -60,7 +60,7 @@ impl World {
         node.applied -= back;
         // Without rule 4 a restarted leader keeps its term and believes itself ready.
         if !rules.on(Rule::BeginLeadership) && self.elected == Some(n) {
-            let mut lead = Lead::elected(self.replica(n).revision, timing);
+            let mut lead = LeaderState::elected(self.replica(n).revision, timing);
             lead.begun = true;
             lead.leadership = Some(self.truth().leadership);
             self.leads[n] = Some(lead);
@@ -68,7 +68,7 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn power_off(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn power_off(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let node = &mut self.nodes[n];
         possible(node.on)?;
         node.on = false;
@@ -84,7 +84,7 @@ impl World {
 
     /// Boots the machine; the daemon is started separately. Its clock begins at zero, so a deadline of the last boot,
     /// if the node believes it, is that much further off.
-    pub(super) fn power_on(&mut self, n: NodeIx, timing: &Timing) -> Step {
+    pub(super) fn power_on(&mut self, n: NodeIndex, timing: &Timing) -> Step {
         let node = &mut self.nodes[n];
         possible(!node.on)?;
         node.on = true;
@@ -96,7 +96,7 @@ impl World {
     }
 
     /// The operator correctly confirms that a machine is off.
-    pub(super) fn evacuate(&mut self, n: NodeIx, rules: Rules) -> Step {
+    pub(super) fn evacuate(&mut self, n: NodeIndex, rules: Rules) -> Step {
         possible(!self.nodes[n].on && self.truth().epoch_on(n).is_some())?;
         possible(self.elected.is_some_and(|leader| leader != n && self.nodes[leader].daemon_runs()))?;
         self.nodes[n].evacuated = true;
@@ -104,14 +104,14 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn pause(&mut self, n: NodeIx) -> Step {
+    pub(super) fn pause(&mut self, n: NodeIndex) -> Step {
         let node = &mut self.nodes[n];
         possible(node.daemon_runs() && !node.shim_paused())?;
         node.paused = true;
         Ok(())
     }
 
-    pub(super) fn resume(&mut self, n: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn resume(&mut self, n: NodeIndex, rules: Rules, timing: &Timing) -> Step {
         let node = &mut self.nodes[n];
         possible(node.paused && !node.frozen)?;
         node.paused = false;
@@ -120,7 +120,7 @@ impl World {
     }
 
     /// Pauses the shim while the daemon runs: an operator who stops both by hand is beyond the rules.
-    pub(super) fn pause_shim(&mut self, n: NodeIx) -> Step {
+    pub(super) fn pause_shim(&mut self, n: NodeIndex) -> Step {
         let node = &mut self.nodes[n];
         possible(node.daemon_runs())?;
         let shim = node.shim.as_mut().filter(|shim| !shim.orphaned && !shim.paused).ok_or(Disabled)?;
@@ -128,7 +128,7 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn resume_shim(&mut self, n: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn resume_shim(&mut self, n: NodeIndex, rules: Rules, timing: &Timing) -> Step {
         let node = &mut self.nodes[n];
         let shim = node.shim.as_mut().filter(|shim| shim.paused).ok_or(Disabled)?;
         shim.paused = false;
@@ -136,7 +136,7 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn freeze_machine(&mut self, n: NodeIx) -> Step {
+    pub(super) fn freeze_machine(&mut self, n: NodeIndex) -> Step {
         possible(self.nodes[n].on && !self.nodes[n].frozen)?;
         self.nodes[n].frozen = true;
         Ok(())
@@ -144,14 +144,14 @@ impl World {
 
     /// Unfreezes the machine. The clock went on meanwhile, and the shim's timer comes first: the page assumes that
     /// nothing runs before it.
-    pub(super) fn thaw_machine(&mut self, n: NodeIx, rules: Rules, timing: &Timing) -> Step {
+    pub(super) fn thaw_machine(&mut self, n: NodeIndex, rules: Rules, timing: &Timing) -> Step {
         possible(self.nodes[n].frozen)?;
         self.nodes[n].frozen = false;
         self.nodes[n].enforce(rules, timing);
         Ok(())
     }
 
-    fn forget_process(&mut self, n: NodeIx) {
+    fn forget_process(&mut self, n: NodeIndex) {
         let node = &mut self.nodes[n];
         node.paused = false;
         node.starting = None;

@@ -17,7 +17,7 @@ const LENGTH: usize = 250;
 
 /// A violation that a walk found, with the steps that lead to it from an empty cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct Counterexample {
     pub availability: Availability,
     pub actions: Vec<Action>,
     pub violation: Violation,
@@ -26,7 +26,7 @@ pub struct Finding {
 }
 
 /// Makes `steps` steps in all, in walks that follow from `seed`; returns the first violation, if there is one.
-pub fn walk(rules: Rules, seed: u64, steps: u64) -> Option<Finding> {
+pub fn walk(rules: Rules, seed: u64, steps: u64) -> Option<Counterexample> {
     let every = Action::every();
     let mut rng = Rng::new(seed);
     let mut taken = 0;
@@ -35,7 +35,7 @@ pub fn walk(rules: Rules, seed: u64, steps: u64) -> Option<Finding> {
         let one = one_walk(rules, availability, opening, &every, &mut rng);
         taken += one.0.len() as u64;
         if let (actions, Some(violation)) = one {
-            return Some(Finding { availability, actions, violation, steps: taken });
+            return Some(Counterexample { availability, actions, violation, steps: taken });
         }
     }
     None
@@ -48,7 +48,7 @@ fn one_walk(
     every: &[Action],
     rng: &mut Rng,
 ) -> (Vec<Action>, Option<Violation>) {
-    let bag = Bag::draw(every, rng);
+    let bag = WeightedSteps::draw(every, rng);
     let mut walk = Walk { rules, world: World::new(availability), actions: Vec::new(), misses: 0 };
     for action in opening {
         if let Some(violation) = walk.try_step(action) {
@@ -101,14 +101,14 @@ impl Walk {
 }
 
 /// Steps and routines of a walk, each as often as it is likely.
-struct Bag {
+struct WeightedSteps {
     steps: Vec<Action>,
     routines: Vec<u64>,
     /// Share of routines, as opposed to single steps, in percent.
     routinely: u64,
 }
 
-impl Bag {
+impl WeightedSteps {
     fn draw(every: &[Action], rng: &mut Rng) -> Self {
         let mut steps = vec![Action::Tick];
         for action in every {
@@ -160,7 +160,7 @@ pub fn replay(
 
 /// Removes every step that the finding does not need.
 #[must_use]
-pub fn shrink(rules: Rules, finding: &Finding) -> Finding {
+pub fn shrink(rules: Rules, finding: &Counterexample) -> Counterexample {
     let mut best = finding.clone();
     let mut chunk = best.actions.len() / 2;
     while chunk > 0 {

@@ -8,7 +8,7 @@
 
 use super::action::Action;
 use super::node::Node;
-use super::replicated::{Availability, Command, NodeIx, Replicated};
+use super::replicated::{Availability, Command, NodeIndex, ReplicatedState};
 use super::rule::{Rule, Rules};
 use super::time::Timing;
 
@@ -40,7 +40,7 @@ pub struct Grant {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Proposal {
     /// The leading node whose controller made the command; None for a node's own report.
-    pub controller: Option<NodeIx>,
+    pub controller: Option<NodeIndex>,
     /// Whether the proposing process has ended: the proposal can then only be inherited.
     pub orphan: bool,
     pub command: Command,
@@ -57,7 +57,7 @@ pub struct Round {
 
 /// Memory of a process that believes to lead.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Lead {
+pub struct LeaderState {
     /// The revision of its `BeginLeadership`, once committed.
     pub leadership: Option<u8>,
     /// Whether its own `BeginLeadership` is applied, so that it serves.
@@ -82,11 +82,11 @@ pub enum Violation {
     /// The VM runs on two nodes.
     TwoVmms,
     /// A VMM was started for a claim that had ended.
-    EndedEpochStarted { node: NodeIx, epoch: u8 },
+    EndedEpochStarted { node: NodeIndex, epoch: u8 },
     /// A disk was deleted while its claim stood or its VMM ran.
-    DiskDeleted { node: NodeIx },
+    DiskDeleted { node: NodeIndex },
     /// A VMM whose claim stands was stopped as if the claim had ended.
-    OwnedVmmStopped { node: NodeIx },
+    OwnedVmmStopped { node: NodeIndex },
 }
 
 /// The step is not possible in this state.
@@ -100,10 +100,10 @@ pub type Step = Result<(), Disabled>;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct World {
     /// The state after each committed entry; the first is the state before any.
-    pub(super) log: Vec<Replicated>,
+    pub(super) log: Vec<ReplicatedState>,
     /// The node elected last.
-    pub(super) elected: Option<NodeIx>,
-    pub(super) leads: [Option<Lead>; 2],
+    pub(super) elected: Option<NodeIndex>,
+    pub(super) leads: [Option<LeaderState>; 2],
     pub(super) nodes: [Node; 2],
     pub(super) proposals: Vec<Proposal>,
     pub(super) heartbeats: [Vec<Heartbeat>; 2],
@@ -115,7 +115,7 @@ impl World {
     /// An empty cluster whose VM has the requested `availability`.
     pub fn new(availability: Availability) -> Self {
         Self {
-            log: vec![Replicated::new(availability)],
+            log: vec![ReplicatedState::new(availability)],
             elected: None,
             leads: [None, None],
             nodes: [Node::default(), Node::default()],
@@ -137,17 +137,17 @@ impl World {
     }
 
     /// The latest committed state, which every replica reaches in the end.
-    pub(super) fn truth(&self) -> &Replicated {
+    pub(super) fn truth(&self) -> &ReplicatedState {
         self.log.last().expect("the log begins with the empty state")
     }
 
     /// The state as `node`'s replica shows it.
-    pub(super) fn replica(&self, node: NodeIx) -> &Replicated {
+    pub(super) fn replica(&self, node: NodeIndex) -> &ReplicatedState {
         &self.log[self.nodes[node].applied as usize]
     }
 
     /// Whether the process on `node` is the one elected last.
-    pub(super) fn is_elected(&self, node: NodeIx) -> bool {
+    pub(super) fn is_elected(&self, node: NodeIndex) -> bool {
         self.elected == Some(node) && self.leads[node].is_some()
     }
 
@@ -161,7 +161,7 @@ impl World {
         }
     }
 
-    pub(super) fn propose(&mut self, controller: Option<NodeIx>, command: Command) -> Step {
+    pub(super) fn propose(&mut self, controller: Option<NodeIndex>, command: Command) -> Step {
         let proposal = Proposal { controller, orphan: false, command };
         if self.proposals.len() == PROPOSALS || self.proposals.contains(&proposal) {
             return Err(Disabled);
@@ -194,7 +194,7 @@ impl World {
     }
 }
 
-impl Lead {
+impl LeaderState {
     /// The memory of a process that has just been elected.
     pub fn elected(known: u8, timing: &Timing) -> Self {
         Self {

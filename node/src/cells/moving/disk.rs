@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
-use holm_api::{BackupNews, BackupPart, BackupParts, BeginRestore, VmBackup, header as holm};
+use holm_api::{BackupPart, BackupParts, BackupProgress, BeginRestore, VmBackup, header as holm};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HOST};
@@ -34,7 +34,7 @@ impl Source {
     async fn next(&mut self) -> io::Result<BackupPart> {
         loop {
             match self.parts.next_part() {
-                Ok(Some(BackupPart::News(BackupNews::Failed { detail, .. }))) | Err(detail) => {
+                Ok(Some(BackupPart::News(BackupProgress::Failed { detail, .. }))) | Err(detail) => {
                     return Err(self.fail(detail));
                 }
                 Ok(Some(part)) => return Ok(part),
@@ -55,7 +55,7 @@ impl Source {
     async fn record(&mut self) -> io::Result<VmBackup> {
         loop {
             match self.next().await? {
-                BackupPart::News(BackupNews::Vm(record)) => return Ok(*record),
+                BackupPart::News(BackupProgress::Vm(record)) => return Ok(*record),
                 BackupPart::News(_) => {}
                 BackupPart::Disk(_) => return Err(self.fail("the disk came before the record".to_owned())),
             }
@@ -103,8 +103,8 @@ impl Speaker {
                 loop {
                     match source.next().await? {
                         BackupPart::Disk(bytes) => return Ok(Some((Bytes::from(bytes), (source, copied)))),
-                        BackupPart::News(BackupNews::End) => return Ok::<_, io::Error>(None),
-                        BackupPart::News(BackupNews::Sent { done_bytes }) => {
+                        BackupPart::News(BackupProgress::End) => return Ok::<_, io::Error>(None),
+                        BackupPart::News(BackupProgress::Sent { done_bytes }) => {
                             copied.done.store(done_bytes, Ordering::Relaxed);
                         }
                         BackupPart::News(_) => {}

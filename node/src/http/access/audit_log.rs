@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use futures::future::join_all;
-use holm_api::{AuditLog, AuditQuery, AuditRecord, Code, Timestamp, Unanswered, header as holm};
+use holm_api::{AuditLog, AuditQuery, AuditRecord, Code, Timestamp, UnreachableNode, header as holm};
 use holm_model::node::Node;
 use holm_model::reply::Kind;
 
@@ -109,7 +109,7 @@ async fn ask(
     node: &Node,
     caller: &Caller,
     uri: &Uri,
-) -> std::result::Result<AuditLog, Unanswered> {
+) -> std::result::Result<AuditLog, UnreachableNode> {
     let target = uri.path_and_query().map_or(uri.path(), |target| target.as_str());
     let headers = [
         (holm::FORWARDED_BY, app.raft.node_id().0.into()),
@@ -119,7 +119,7 @@ async fn ask(
     let answer = peer::read_json(app.raft.trust(), node.id, &node.api_addr, target, headers);
     let answer = tokio::time::timeout(ANSWER, answer).await;
     let answer = answer.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
-    answer.map_err(|error| Unanswered { node: node.name.clone(), reason: error.to_string() })
+    answer.map_err(|error| UnreachableNode { node: node.name.clone(), reason: error.to_string() })
 }
 
 fn shown(record: Record, node: &str) -> AuditRecord {

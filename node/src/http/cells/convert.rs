@@ -9,14 +9,14 @@ use crate::ops::timestamp;
 pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
     let summary = cell.summary.clone().unwrap_or_default();
     let coming = state.cells.pending_in(Some(cell.id)).filter(|vm| vm.reported.0 == 0);
-    let room = |amounts: Amounts| api::cell::Room {
+    let room = |amounts: Amounts| api::cell::FreeCapacity {
         vcpus: amounts.vcpus,
         memory_mib: amounts.memory_mib,
         disk_gib: amounts.disk_gib,
     };
     let zones = summary.zones.into_iter();
     let zones = zones
-        .map(|(name, zone)| (name, api::ZoneRoom { free: room(zone.free), largest: room(zone.largest) }));
+        .map(|(name, zone)| (name, api::ZoneCapacity { free: room(zone.free), largest: room(zone.largest) }));
     api::Cell {
         id: cell.id.0,
         name: cell.name.clone(),

@@ -3,7 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{
-    Checkpoint, Cluster, ClusterRecovery, Code, Laggard, Member, ReadQuery, UnreportedNode, Upgrade,
+    Checkpoint, Cluster, ClusterRecovery, Code, Member, ReadQuery, UnreportedNode, Upgrade, UpgradeBlocker,
 };
 use holm_model::command::RaiseVersion;
 use holm_model::generation::advice_for_unreported;
@@ -58,8 +58,10 @@ async fn next_version(app: &App, state: &Model) -> Option<Upgrade> {
         return None;
     }
     let laggards = app.raft.laggards(CLUSTER_VERSION).await;
-    let laggard =
-        |laggard: &holm_raft::Laggard| Laggard { node: laggard.name.clone(), message: laggard.to_string() };
+    let laggard = |laggard: &holm_raft::UpgradeBlocker| UpgradeBlocker {
+        node: laggard.name.clone(),
+        message: laggard.to_string(),
+    };
     Some(Upgrade { version: CLUSTER_VERSION, waits_for: laggards.iter().map(laggard).collect() })
 }
 

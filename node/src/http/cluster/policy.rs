@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::{BeginFreeze, Bounded, ClusterPolicy, Code, Freeze, PatchClusterPolicy, ReadQuery};
+use holm_api::{BeginFreeze, BoundedValue, ClusterPolicy, Code, Freeze, PatchClusterPolicy, ReadQuery};
 use holm_model::cluster_policy::{
     self, AUTOSTART_WAIT_MS_MAX, FAILOVER_NODES_MIN, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, MARGIN_MS_MAX,
     MARGIN_MS_MIN,
@@ -123,7 +123,7 @@ fn shown(state: &Model) -> ClusterPolicy {
         longest_ttl_ms,
         revision,
     } = state.policy;
-    let bounded = |value, least, most| Bounded { value, least, most };
+    let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {
         lease_ttl_ms: bounded(lease_ttl_ms, LEASE_TTL_MS_MIN, LEASE_TTL_MS_MAX),
         margin_ms: bounded(margin_ms, MARGIN_MS_MIN, MARGIN_MS_MAX),

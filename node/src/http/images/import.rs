@@ -10,7 +10,7 @@ use futures::StreamExt;
 use holm_api::{Code, CreateImageQuery, Image, header as holm};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, ImageId, Reason, State as Model, command, image, limits};
-use holm_vmm::image_store::{self, Turn, Upload, Verified};
+use holm_vmm::image_store::{self, Upload, UploadLock, VerifiedUpload};
 use uuid::Uuid;
 
 use super::convert;
@@ -92,7 +92,7 @@ struct Import {
 enum Source {
     Body(Body),
     /// A file that was uploaded in parts; none if this node does not have it.
-    Sent(Option<Turn>),
+    Sent(Option<UploadLock>),
 }
 
 /// The query of an import; only `property` may be repeated.
@@ -186,7 +186,7 @@ async fn import_once(app: &App, import: &Import, source: Source) -> Result<(Acce
     let _import = app.imports.begin(&verified.stored().sha256);
     let inspected = inspect(app, &import.query, verified).await?;
     let Inspected { verified, kind, disk, properties, warnings } = inspected;
-    let stored = Verified::store(verified).await.map_err(store_failure)?;
+    let stored = VerifiedUpload::store(verified).await.map_err(store_failure)?;
     // Properties from the request override those found in the file.
     let properties: BTreeMap<_, _> = properties.into_iter().chain(import.properties.clone()).collect();
     let id = ImageId(Uuid::now_v7());

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use holm_api::{Code, CreateImageQuery};
 use holm_model::image::{ImageDisk, ImageKind};
-use holm_vmm::disk_image::{Format, GuestOs, Made, Refusal, guest_os};
+use holm_vmm::disk_image::{Format, GuestOs, PreparedDisk, Refusal, guest_os};
 use holm_vmm::image_check;
-use holm_vmm::image_store::{self, Verified};
+use holm_vmm::image_store::{self, VerifiedUpload};
 
 use super::import::store_failure;
 use crate::app::{App, chain};
@@ -19,7 +19,7 @@ const PAX_SPARSE_SINCE: u32 = 6;
 
 /// An uploaded file that is ready to become an image.
 pub(super) struct Inspected {
-    pub verified: Verified,
+    pub verified: VerifiedUpload,
     pub kind: ImageKind,
     pub disk: Option<ImageDisk>,
     /// Properties found in the file.
@@ -29,7 +29,11 @@ pub(super) struct Inspected {
 }
 
 /// Inspects an upload. A refused one is removed.
-pub(super) async fn inspect(app: &App, query: &CreateImageQuery, verified: Verified) -> Result<Inspected> {
+pub(super) async fn inspect(
+    app: &App,
+    query: &CreateImageQuery,
+    verified: VerifiedUpload,
+) -> Result<Inspected> {
     let kind = query.kind;
     let state = &app.raft.state().state;
     let (records_disks, reads_pax_sparse) =
@@ -100,7 +104,7 @@ pub(super) async fn inspect(app: &App, query: &CreateImageQuery, verified: Verif
     looked_at.await.map_err(|error| Failure::new(Code::Internal, error.to_string()))?
 }
 
-fn record(made: &Made, sha256: &str) -> ImageDisk {
+fn record(made: &PreparedDisk, sha256: &str) -> ImageDisk {
     let packed: Vec<String> = made.disk.packed.iter().map(ToString::to_string).collect();
     ImageDisk {
         format: made.disk.format.to_string(),

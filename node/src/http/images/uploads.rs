@@ -4,7 +4,7 @@
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use holm_api::{Code, Upload, UploadQuery};
-use holm_vmm::image_store::Turn;
+use holm_vmm::image_store::UploadLock;
 use uuid::Uuid;
 
 use super::import::{Cut, fill, store_failure};
@@ -32,7 +32,7 @@ fn unknown(id: &str) -> Failure {
         .hint("send the file from its beginning")
 }
 
-fn upload(turn: &mut Turn, id: &str) -> Result<Upload> {
+fn upload(turn: &mut UploadLock, id: &str) -> Result<Upload> {
     let received_bytes = turn.upload().and_then(|upload| upload.received_bytes());
     received_bytes.map(|received_bytes| Upload { received_bytes }).ok_or_else(|| unknown(id))
 }

@@ -7,7 +7,7 @@ use holm_model::node::{Fence, Node};
 use holm_model::vm::{Availability, Vm};
 use holm_model::{self as model, NodeId, ResourceClass, State};
 use holm_raft::{Load, RaftStatus};
-use holm_sched::drain_outlook::{self, Left, Next, Outlook, may_run};
+use holm_sched::drain_outlook::{self, DrainAction, DrainOutlook, RemainingVm, may_run};
 
 use crate::agent::load;
 use crate::http::placement::convert::{host_reason, taint, thousandths};
@@ -224,25 +224,25 @@ pub fn node_drain(state: &State, node: &Node) -> Option<api::NodeDrain> {
     })
 }
 
-pub fn left_vm<'a>(state: &State, outlook: &Outlook<'a>, left: &Left<'a>) -> api::LeftVm {
+pub fn left_vm<'a>(state: &State, outlook: &DrainOutlook<'a>, left: &RemainingVm<'a>) -> api::RemainingVm {
     let next = match left.next {
-        Next::Leaving => api::NextForVm::Leaving,
-        Next::Moves { .. } => api::NextForVm::Moves,
-        Next::Stuck => api::NextForVm::Stuck,
-        Next::Stopping => api::NextForVm::Stopping,
-        Next::Stops => api::NextForVm::Stops,
-        Next::Kept => api::NextForVm::Kept,
+        DrainAction::Leaving => api::DrainAction::Leaving,
+        DrainAction::Moves { .. } => api::DrainAction::Moves,
+        DrainAction::Stuck => api::DrainAction::Stuck,
+        DrainAction::Stopping => api::DrainAction::Stopping,
+        DrainAction::Stops => api::DrainAction::Stops,
+        DrainAction::Kept => api::DrainAction::Kept,
     };
     let refusals = match left.next {
-        Next::Stuck => {
+        DrainAction::Stuck => {
             outlook.reasons(left).refusals.iter().map(|reason| host_reason(state, reason)).collect()
         }
         _ => Vec::new(),
     };
     let to = match left.next {
-        Next::Moves { to } => Some(node_name(state, to)),
+        DrainAction::Moves { to } => Some(node_name(state, to)),
         _ => None,
     };
     let availability = left.vm.spec.availability;
-    api::LeftVm { name: vm_name(state, left.vm.id), id: left.vm.id.0, availability, next, to, refusals }
+    api::RemainingVm { name: vm_name(state, left.vm.id), id: left.vm.id.0, availability, next, to, refusals }
 }

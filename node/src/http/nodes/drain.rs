@@ -13,7 +13,7 @@ use holm_model::reply::Kind;
 use holm_model::vm::{Availability, DEFAULT_STOP_TIMEOUT_S, Vm};
 use holm_model::{Command, State as Model, limits, node};
 use holm_sched::Policy;
-use holm_sched::drain_outlook::{Outlook, may_run};
+use holm_sched::drain_outlook::{DrainOutlook, may_run};
 
 use super::convert;
 use super::records::find;
@@ -215,7 +215,7 @@ fn progress(state: &Model, node: &node::Node) -> Result<DrainProgress> {
             .hint("POST to the same path begins a drain")
     })?;
     let policy = Policy::of(&state.scheduler);
-    let outlook = Outlook::new(state, &policy, &BTreeSet::new());
+    let outlook = DrainOutlook::new(state, &policy, &BTreeSet::new());
     let left = outlook.left.iter().filter(|left| left.node == node.id);
     Ok(DrainProgress {
         node: node.name.clone(),

@@ -1,7 +1,7 @@
 //! Dry runs: applies the command to a copy of the state, so that every refusal is the one that the request would get,
 //! and asks the scheduler about the result.
 
-use holm_api::{Eviction, Explanation, Planned};
+use holm_api::{Eviction, Explanation, PlannedPlacement};
 use holm_model::vm::OnNoHost;
 use holm_model::{Actor, Command, NodeId, Outcome, Proposal, Reply, State, VmId};
 use holm_sched::reasons::Reasons;
@@ -106,17 +106,17 @@ fn summary(explanation: &Explanation, on_no_host: OnNoHost) -> String {
     }
 }
 
-fn planned(state: &State, vm: VmId, outcome: &std::result::Result<NodeId, Reasons>) -> Planned {
+fn planned(state: &State, vm: VmId, outcome: &std::result::Result<NodeId, Reasons>) -> PlannedPlacement {
     let (node, why) = match outcome {
         Ok(node) => (Some(node_name(state, *node)), None),
         Err(reasons) => (None, Some(reasons.message())),
     };
-    Planned { vm: vm_name(state, vm), node, why }
+    PlannedPlacement { vm: vm_name(state, vm), node, why }
 }
 
 fn summary_of_batch(explanation: &Explanation, on_no_host: OnNoHost) -> String {
     let (planned, refused) = (&explanation.placements, &explanation.refused);
-    let nowhere: Vec<&Planned> = planned.iter().filter(|planned| planned.node.is_none()).collect();
+    let nowhere: Vec<&PlannedPlacement> = planned.iter().filter(|planned| planned.node.is_none()).collect();
     let (all, placed) = (planned.len() + refused.len(), planned.len() - nowhere.len());
     let mut parts = vec![format!(
         "{placed} of {all} VMs would be placed now; a VM's id breaks the tie between equally good nodes"

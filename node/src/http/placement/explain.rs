@@ -7,7 +7,7 @@ use axum::extract::State;
 use holm_api::{Explanation, HostVerdict, ReadQuery, Refusal, Verdict, Weight};
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{NodeId, State as Model, feasible};
-use holm_sched::explain::{Further, Verdict as Answered};
+use holm_sched::explain::{FurtherRefusal, Verdict as Answered};
 use holm_sched::{Policy, ignored};
 
 use super::convert;
@@ -99,7 +99,7 @@ fn verdict(vm: &Vm, node: NodeId, name: &str, answered: &Answered) -> HostVerdic
         Answered::Refused { by, message, also } => {
             host.by = Some(by.clone());
             host.message = Some(message.clone());
-            let further = |it: &Further| Refusal { by: it.by.clone(), message: it.message.clone() };
+            let further = |it: &FurtherRefusal| Refusal { by: it.by.clone(), message: it.message.clone() };
             host.also = also.iter().map(further).collect();
             if !holds {
                 host.verdict = Verdict::Refuses;

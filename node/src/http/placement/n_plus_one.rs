@@ -8,7 +8,7 @@ use holm_api::{Code, NPlusOneVerdict, NodeLoss, ReadQuery};
 use holm_model::policy::NPlusOne;
 use holm_model::{Actor, Command, Reason, Revision, State as Model};
 use holm_raft::Published;
-use holm_sched::Judge;
+use holm_sched::NPlusOneChecker;
 use holm_sched::admissible_prefix::admissible_prefix;
 use holm_sched::admission::{admitted_at, brings_failover, is_judged, objections};
 use holm_sched::n_plus_one::Loss;
@@ -174,7 +174,7 @@ async fn judge(
 /// # Errors
 /// `n_plus_one`, when the policy refuses.
 fn weigh(
-    judge: &mut Judge,
+    judge: &mut NPlusOneChecker,
     state: &Model,
     actor: &Actor,
     project: &Project,
@@ -226,7 +226,7 @@ pub fn judge_imagined(
         return Ok((command, Vec::new()));
     }
     let Judgement { judged, warnings } =
-        weigh(&mut Judge::default(), state, actor, project, command.clone())?;
+        weigh(&mut NPlusOneChecker::default(), state, actor, project, command.clone())?;
     Ok((judged.unwrap_or(command), warnings))
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, Staying};
+use holm_api::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, UnmovableVms};
 use holm_model::command::{MoveVms, Relocation};
 use holm_model::reply::Outcome;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode};
@@ -152,9 +152,9 @@ fn shown_move(state: &Model, vm: VmId, from: NodeId, to: NodeId, gain: u64) -> P
 fn shown(state: &Model, plan: &Plan) -> Rebalance {
     let percent = |millionths: i64| millionths as f64 / 1e4;
     let moves = plan.moves.iter().map(|of| shown_move(state, of.vm, of.from, of.to, of.gain));
-    let mut staying: BTreeMap<&str, Staying> = BTreeMap::new();
+    let mut staying: BTreeMap<&str, UnmovableVms> = BTreeMap::new();
     for fixed in &plan.fixed {
-        let of = staying.entry(&fixed.why).or_insert_with(|| Staying {
+        let of = staying.entry(&fixed.why).or_insert_with(|| UnmovableVms {
             why: fixed.why.clone(),
             count: 0,
             vms: Vec::new(),

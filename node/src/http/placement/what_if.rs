@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
-use holm_api::{Code, Move, Planned, ReadQuery, Stay, WhatIf};
+use holm_api::{Code, Move, PlannedPlacement, ReadQuery, StayReason, WhatIf};
 use holm_model::reply::Kind;
 use holm_model::{NodeId, State as Model};
 use holm_sched::what_if::{self, Voters};
@@ -108,7 +108,7 @@ fn answer(state: &Model, lose: &[NodeId], drain: &[NodeId], voters: &Voters) -> 
     });
     let stays =
         foreseen.stays.iter().map(|stays| Move { stays: Some(stay(stays.how)), ..vm(stays.vm, stays.from) });
-    let waiting = foreseen.waiting.iter().map(|waiting| Planned {
+    let waiting = foreseen.waiting.iter().map(|waiting| PlannedPlacement {
         vm: vm_name(state, waiting.vm),
         node: waiting.to.map(|node| node_name(state, node)),
         why: None,
@@ -128,13 +128,13 @@ fn answer(state: &Model, lose: &[NodeId], drain: &[NodeId], voters: &Voters) -> 
     }
 }
 
-fn stay(how: what_if::Stay) -> Stay {
+fn stay(how: what_if::StayReason) -> StayReason {
     match how {
-        what_if::Stay::Off => Stay::Off,
-        what_if::Stay::StopsOrKept => Stay::StopsOrKept,
-        what_if::Stay::Stops => Stay::Stops,
-        what_if::Stay::Kept => Stay::Kept,
-        what_if::Stay::Leaving => Stay::Leaving,
+        what_if::StayReason::Off => StayReason::Off,
+        what_if::StayReason::StopsOrKept => StayReason::StopsOrKept,
+        what_if::StayReason::Stops => StayReason::Stops,
+        what_if::StayReason::Kept => StayReason::Kept,
+        what_if::StayReason::Leaving => StayReason::Leaving,
     }
 }
 

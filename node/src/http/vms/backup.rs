@@ -10,7 +10,7 @@ use axum::extract::{Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
-use holm_api::{BackupNews, BackupPart, BackupQuery, Code, VmBackup};
+use holm_api::{BackupPart, BackupProgress, BackupQuery, Code, VmBackup};
 use holm_model::image::ImageKind;
 use holm_model::node::HypervisorKind;
 use holm_model::{Epoch, State as Model, VmId};
@@ -100,7 +100,7 @@ async fn backup(
         if let Err(Some((detail, hint))) = backup.make(record, pause_limit).await {
             tracing::warn!(%vm, detail, "no backup of the VM");
             let hint = hint.map(str::to_owned);
-            let _ = backup.tell(BackupNews::Failed { detail, hint }).await;
+            let _ = backup.tell(BackupProgress::Failed { detail, hint }).await;
         }
     });
     // A daemon that stops waits for no backup; the client sees that the end is missing.
@@ -130,7 +130,7 @@ struct Backup {
 }
 
 impl Backup {
-    async fn tell(&self, news: BackupNews) -> std::result::Result<(), Stop> {
+    async fn tell(&self, news: BackupProgress) -> std::result::Result<(), Stop> {
         self.parts.send(BackupPart::News(news).to_bytes().into()).await.map_err(|_| None)
     }
 
@@ -155,14 +155,14 @@ impl Backup {
             paused_ms: u64::try_from(paused.as_millis()).unwrap_or(u64::MAX),
             ..record
         };
-        self.tell(BackupNews::Vm(Box::new(record))).await?;
+        self.tell(BackupProgress::Vm(Box::new(record))).await?;
         if let Some(packer) = packer {
             self.send(packer).await?;
         }
         if let Some(snapshot) = snapshot {
             snapshot.check().map_err(|error| refused(&error))?;
         }
-        self.tell(BackupNews::End).await
+        self.tell(BackupProgress::End).await
     }
 
     /// Takes the snapshot, and tells the client how far that is. A client that goes away ends it.
@@ -178,7 +178,7 @@ impl Backup {
                 () = tokio::time::sleep(TELL) => {
                     let total_bytes = progress.total_bytes.load(Ordering::Relaxed);
                     let done_bytes = progress.done_bytes.load(Ordering::Relaxed).min(total_bytes);
-                    self.tell(BackupNews::Copying { done_bytes, total_bytes }).await?;
+                    self.tell(BackupProgress::Copying { done_bytes, total_bytes }).await?;
                 }
             }
         }
@@ -188,7 +188,7 @@ impl Backup {
         let parts = self.parts.clone();
         let sending = tokio::task::spawn_blocking(move || {
             while let Some(frame) = packer.next_frame().map_err(|error| refused(&error.into()))? {
-                let sent = BackupNews::Sent { done_bytes: packer.done_bytes() };
+                let sent = BackupProgress::Sent { done_bytes: packer.done_bytes() };
                 for part in [BackupPart::Disk(frame), BackupPart::News(sent)] {
                     parts.blocking_send(part.to_bytes().into()).map_err(|_| None)?;
                 }

@@ -120,7 +120,7 @@ pub fn to_policies(body: &api::CreateVm) -> VmPolicies {
 
 pub fn recovery(state: &State, vm: &Vm) -> api::vm::Recovery {
     let of = &vm.recovery;
-    let leaving = |vacate: &holm_model::vm::Vacate| api::vm::Leaving {
+    let leaving = |vacate: &holm_model::vm::Vacate| api::vm::PendingMove {
         since: timestamp(vacate.since),
         reason: vacate.reason.clone(),
     };

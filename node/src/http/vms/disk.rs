@@ -14,7 +14,7 @@ use holm_api::{Code, header as holm};
 use holm_model::command::{CloseRestore, FinishRestore};
 use holm_model::vm::{UNKNOWN_DIGEST, VmStatus, WantPower};
 use holm_model::{Actor, Command, Epoch, Proposal, Reply, Revision, VmId, secret};
-use holm_vmm::packed_disk::{self, Unpacked};
+use holm_vmm::packed_disk::{self, UnpackedDisk};
 use holm_vmm::{disk, hypervisor};
 use sha2::{Digest, Sha256};
 use tokio::sync::mpsc;
@@ -109,7 +109,7 @@ async fn replace(app: &Shared, vm: VmId, request: Request) -> Result<()> {
 }
 
 /// Makes `unpacked` the VM's disk, and finishes the restore that awaits it.
-async fn store(app: &App, actor: &Actor, vm: VmId, target: Target, unpacked: Unpacked) -> Result<()> {
+async fn store(app: &App, actor: &Actor, vm: VmId, target: Target, unpacked: UnpackedDisk) -> Result<()> {
     let Target { epoch, awaited, .. } = target;
     let cluster = app.raft.identity().cluster;
     let put = app.hypervisor.put_disk(vm, epoch, cluster, unpacked.path().to_owned()).await;
@@ -183,7 +183,7 @@ async fn target(app: &App, vm: VmId, digest: &str) -> Result<Target> {
 }
 
 /// Unpacks `body` at `path`, and returns the SHA-256 of what came.
-async fn receive(body: Body, path: PathBuf, disk_bytes: u64) -> Result<(Unpacked, String)> {
+async fn receive(body: Body, path: PathBuf, disk_bytes: u64) -> Result<(UnpackedDisk, String)> {
     let (chunks, receiver) = mpsc::channel(CHUNKS);
     let unpacking = tokio::task::spawn_blocking(move || {
         let mut received = Received { receiver, chunk: Bytes::new(), digest: Sha256::new() };

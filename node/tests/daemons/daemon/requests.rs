@@ -8,38 +8,44 @@ use hyper::body::Incoming;
 use hyper::{Method, Response};
 use serde_json::Value;
 
-use super::{Answer, Daemon, PATIENCE};
+use super::{Daemon, HttpResponse, PATIENCE};
 
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
 
 impl Daemon {
-    pub async fn get(&self, path: &str) -> Answer {
+    pub async fn get(&self, path: &str) -> HttpResponse {
         self.send(Method::GET, path, &[], Bytes::new()).await
     }
 
-    pub async fn try_get(&self, path: &str) -> Option<Answer> {
+    pub async fn try_get(&self, path: &str) -> Option<HttpResponse> {
         self.try_send(Method::GET, path, &[], Bytes::new()).await.ok()
     }
 
-    pub async fn post(&self, path: &str, body: Value) -> Answer {
+    pub async fn post(&self, path: &str, body: Value) -> HttpResponse {
         self.send(Method::POST, path, &JSON, body.to_string().into()).await
     }
 
-    pub async fn put(&self, path: &str, body: Value) -> Answer {
+    pub async fn put(&self, path: &str, body: Value) -> HttpResponse {
         self.send(Method::PUT, path, &JSON, body.to_string().into()).await
     }
 
-    pub async fn delete(&self, path: &str) -> Answer {
+    pub async fn delete(&self, path: &str) -> HttpResponse {
         self.send(Method::DELETE, path, &[], Bytes::new()).await
     }
 
-    pub async fn patch(&self, path: &str, body: Value) -> Answer {
+    pub async fn patch(&self, path: &str, body: Value) -> HttpResponse {
         self.send(Method::PATCH, path, &JSON, body.to_string().into()).await
     }
 
     /// Repeats a request while the cluster cannot answer it: on a busy machine it may have no leader for a while. The requests have one
     /// key, so that a write takes effect once. [`Daemon::try_send`] sends one request.
-    pub async fn send(&self, method: Method, path: &str, headers: &[(&str, &str)], body: Bytes) -> Answer {
+    pub async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: Bytes,
+    ) -> HttpResponse {
         let (begun, key) = (Instant::now(), uuid::Uuid::new_v4().to_string());
         let mut headers = headers.to_vec();
         if headers.iter().all(|(name, _)| *name != "idempotency-key") {
@@ -62,7 +68,7 @@ impl Daemon {
         path: &str,
         headers: &[(&str, &str)],
         body: Bytes,
-    ) -> anyhow::Result<Answer> {
+    ) -> anyhow::Result<HttpResponse> {
         http::send(&self.endpoint, method, path, headers, body).await
     }
 

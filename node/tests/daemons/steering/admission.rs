@@ -85,7 +85,7 @@ async fn pinned_vms_created_at_once_leave_the_capacity_that_failover_vms_need() 
         }
     });
     let answers = join_all(asked).await;
-    let (accepted, refused): (Vec<&Answer>, Vec<&Answer>) =
+    let (accepted, refused): (Vec<&HttpResponse>, Vec<&HttpResponse>) =
         answers.iter().partition(|answer| answer.status == 202);
     assert!(!accepted.is_empty() && refused.iter().all(|answer| answer.json["code"] == "n_plus_one"));
     for answer in &accepted {

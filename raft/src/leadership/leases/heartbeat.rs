@@ -21,7 +21,7 @@ pub struct Grant {
 
 /// The leader's reply to a heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HeartbeatAnswer {
+pub enum HeartbeatReply {
     Granted(Grant),
     /// The node gets no lease, for this reason.
     Refused(String),

@@ -10,12 +10,12 @@ use holm_model::{BootId, NodeId, Revision, State};
 #[derive(Debug, Default)]
 pub(crate) struct Hosts {
     leadership: Option<Revision>,
-    nodes: BTreeMap<NodeId, Recorded>,
+    nodes: BTreeMap<NodeId, HostRecord>,
 }
 
 /// The host in a node's record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Recorded {
+pub(crate) struct HostRecord {
     pub(crate) boot_id: BootId,
     /// Since when this leadership has listened to the host.
     pub(crate) since: u64,
@@ -35,7 +35,7 @@ impl Hosts {
             let Some(report) = &node.report else { continue };
             let listened_to = self.nodes.get(&node.id).is_some_and(|host| host.boot_id == report.boot_id);
             if !listened_to {
-                let host = Recorded { boot_id: report.boot_id, since: now, heard: None };
+                let host = HostRecord { boot_id: report.boot_id, since: now, heard: None };
                 self.nodes.insert(node.id, host);
             }
         }
@@ -49,7 +49,7 @@ impl Hosts {
     }
 
     /// The recorded host; `None` if no host has reported as `node` yet.
-    pub(crate) fn recorded(&self, node: NodeId) -> Option<Recorded> {
+    pub(crate) fn recorded(&self, node: NodeId) -> Option<HostRecord> {
         self.nodes.get(&node).copied()
     }
 }

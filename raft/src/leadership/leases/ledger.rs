@@ -23,12 +23,12 @@ pub struct Ledger {
     /// Revision of the current policy, and when this leadership first saw it.
     policy: Option<(Revision, u64)>,
     ticked_at: u64,
-    nodes: BTreeMap<NodeId, Account>,
+    nodes: BTreeMap<NodeId, LeaseAccount>,
 }
 
 /// One node's account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Account {
+struct LeaseAccount {
     /// End of the last lease that this leadership granted.
     lease_ends: u64,
     /// How long the node has sent no heartbeat while the leader could hear, in milliseconds.
@@ -45,7 +45,7 @@ struct Account {
 
 /// A granted lease, which counts from the moment the node sent its heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Granted {
+pub struct GrantedLease {
     pub ttl_ms: u64,
 }
 
@@ -87,8 +87,8 @@ impl Ledger {
             let account = self.nodes.entry(node.id).or_default();
             let fence = node.fence.as_ref().map(|fence| fence.revision);
             if account.fence != fence {
-                let Account { lease_ends, fencing, short, .. } = *account;
-                *account = Account { fence, lease_ends, fencing, short, ..Account::default() };
+                let LeaseAccount { lease_ends, fencing, short, .. } = *account;
+                *account = LeaseAccount { fence, lease_ends, fencing, short, ..LeaseAccount::default() };
             }
             let short = state.freeze.as_ref().filter(|freeze| freeze.short.contains(&node.id));
             if let Some(freeze) = short.filter(|freeze| account.short != Some(freeze.revision)) {
@@ -155,12 +155,12 @@ impl Ledger {
     }
 
     /// Enters a grant that is being sent now.
-    pub fn grant(&mut self, state: &State, node: NodeId, now: u64) -> Granted {
+    pub fn grant(&mut self, state: &State, node: NodeId, now: u64) -> GrantedLease {
         let ttl_ms = state.policy.lease_ttl_ms + self.frozen_for(state, now);
         let account = self.nodes.entry(node).or_default();
         account.lease_ends = account.lease_ends.max(now + ttl_ms);
         account.silent = 0;
-        Granted { ttl_ms }
+        GrantedLease { ttl_ms }
     }
 
     /// Milliseconds until the freeze ends, as this leadership counts; 0 without a freeze.
@@ -178,7 +178,7 @@ impl Ledger {
         if now < began + wait || state.freeze.is_some() {
             return BTreeSet::new();
         }
-        let over = |account: &Account| {
+        let over = |account: &LeaseAccount| {
             account.fence.is_none()
                 && now >= account.lease_ends + state.policy.margin_ms
                 && account.silent.max(useless_for(account, now)) >= wait
@@ -230,7 +230,7 @@ impl Ledger {
 }
 
 /// Milliseconds for which the node has sent heartbeats without holding a lease, which count as silence.
-fn useless_for(account: &Account, now: u64) -> u64 {
+fn useless_for(account: &LeaseAccount, now: u64) -> u64 {
     account.unheld_since.map_or(0, |since| now.saturating_sub(since))
 }
 

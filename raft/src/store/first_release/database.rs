@@ -132,12 +132,12 @@ impl Database {
         range: Range<u64>,
         mut each: impl FnMut(u64, Vec<u8>) -> bool,
     ) -> io::Result<()> {
-        let mut partial: Option<Partial> = None;
+        let mut partial: Option<PartialRecord> = None;
         for item in self.0.range(key(range.start, 0)..key(range.end, 0)) {
             let (key, value) = item?;
             let (index, part) = parse_key(key.as_ref())?;
             let record = match partial.take() {
-                None => Partial::begin(index, part, value.as_ref())?,
+                None => PartialRecord::begin(index, part, value.as_ref())?,
                 Some(record) => record.add(index, part, value.as_ref())?,
             };
             if record.bytes.len() < record.length {
@@ -176,14 +176,14 @@ impl Database {
 }
 
 /// A record whose parts are not all read yet.
-struct Partial {
+struct PartialRecord {
     index: u64,
     next_part: u32,
     length: usize,
     bytes: Vec<u8>,
 }
 
-impl Partial {
+impl PartialRecord {
     fn begin(index: u64, part: u32, value: &[u8]) -> io::Result<Self> {
         let Some((length, rest)) = value.split_first_chunk::<LENGTH_BYTES>().filter(|_| part == 0) else {
             return Err(damaged(format!("log entry {index} lacks its beginning")));

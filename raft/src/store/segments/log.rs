@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::super::marks::{Marks, Owner, last_index, next_index};
 use super::frame::{self, Kind};
-use super::places::{Place, Places};
+use super::locations::{FrameLocation, FrameLocations};
 use crate::host::durable;
 use crate::host::files::{self, File};
 use crate::planted;
@@ -56,7 +56,7 @@ pub(in crate::store) struct Segments {
     /// Locked while the log is open; none in a simulation, where no two processes share a host.
     pub(super) _lock: Option<std::fs::File>,
     pub(super) marks: Marks,
-    pub(super) places: Places,
+    pub(super) places: FrameLocations,
     /// Oldest segment first, without a gap. New batches go to the last one.
     pub(super) segments: VecDeque<Segment>,
     pub(super) segment_bytes: u64,
@@ -108,7 +108,7 @@ impl Segments {
 
     /// Adds a record to the batch, which begins with a mark. Returns the record's place. Must be called before the
     /// marks are changed: it may begin a segment, whose header describes everything before.
-    fn add(&mut self, kind: Kind, content: impl FnOnce(&mut Vec<u8>)) -> io::Result<Place> {
+    fn add(&mut self, kind: Kind, content: impl FnOnce(&mut Vec<u8>)) -> io::Result<FrameLocation> {
         if self.batch.is_empty() {
             if self.open().length >= self.segment_bytes {
                 let next = create_segment(&self.dir, &self.owner, self.open().number + 1, &self.marks)?;
@@ -122,7 +122,7 @@ impl Segments {
         let start = length + begin as u64;
         frame::write(&mut self.batch, start, salt, kind, content);
         let length = u32::try_from(self.batch.len() - begin).expect("a frame has checked its length");
-        Ok(Place { segment: number, start, length })
+        Ok(FrameLocation { segment: number, start, length })
     }
 
     fn add_value(&mut self, kind: Kind, value: &impl Serialize) -> io::Result<()> {
@@ -235,7 +235,7 @@ impl Segments {
         Ok(entries)
     }
 
-    fn read_entry(&self, place: Place) -> io::Result<Entry> {
+    fn read_entry(&self, place: FrameLocation) -> io::Result<Entry> {
         let segment = self.segments.iter().find(|segment| segment.number == place.segment);
         let segment = segment.ok_or_else(|| io::Error::other("its segment is gone"))?;
         let length = place.length as usize;
@@ -258,14 +258,14 @@ impl Segments {
     }
 }
 
-pub(super) fn truncate(marks: &mut Marks, places: &mut Places, last: Option<LogId>) {
+pub(super) fn truncate(marks: &mut Marks, places: &mut FrameLocations, last: Option<LogId>) {
     places.truncate(next_index(last));
     if last_index(marks.last) > last_index(last) {
         marks.last = last;
     }
 }
 
-pub(super) fn purge(marks: &mut Marks, places: &mut Places, log_id: LogId) {
+pub(super) fn purge(marks: &mut Marks, places: &mut FrameLocations, log_id: LogId) {
     places.purge(log_id.index + 1);
     marks.purged = marks.purged.max(Some(log_id));
     if last_index(marks.last) < Some(log_id.index) {

@@ -2,9 +2,9 @@
 //! one disk sync for all waiting commands.
 
 mod frame;
+mod locations;
 mod log;
 mod open;
-mod places;
 mod scan;
 #[cfg(feature = "simulation")]
 mod stored;

@@ -9,10 +9,10 @@ use std::path::Path;
 use super::super::Error;
 use super::super::marks::{Marks, Owner, next_index};
 use super::frame::Record;
+use super::locations::{FrameLocation, FrameLocations};
 use super::log::{
     Header, Segment, Segments, create_segment, path, purge, segment_bytes, step_bytes, truncate,
 };
-use super::places::{Place, Places};
 use super::scan::Scan;
 use crate::host::durable;
 use crate::host::files;
@@ -32,7 +32,7 @@ impl Segments {
             owner: owner.clone(),
             _lock: lock,
             marks,
-            places: Places::default(),
+            places: FrameLocations::default(),
             segments: VecDeque::from([first]),
             segment_bytes: segment_bytes(),
             step_bytes: step_bytes(),
@@ -54,7 +54,7 @@ impl Segments {
         let needed = numbers.split_off(gap.map_or(0, |at| at + 1));
         let mut replay: Option<Replay> = None;
         for (at, number) in needed.iter().enumerate() {
-            let segment = Found::read(dir, *number, at + 1 == needed.len())?;
+            let segment = OpenedSegment::read(dir, *number, at + 1 == needed.len())?;
             replay = Some(match replay {
                 None => Replay::begin(dir, segment)?,
                 Some(replay) => replay.go_on(dir, segment)?,
@@ -85,7 +85,7 @@ impl Segments {
         let found = Self::open_any(dir)?;
         if found.owner != *owner {
             let Owner { cluster, node } = found.owner;
-            return Err(Error::Stranger { dir: dir.to_owned(), node, cluster });
+            return Err(Error::WrongOwner { dir: dir.to_owned(), node, cluster });
         }
         Ok(found)
     }
@@ -124,13 +124,13 @@ fn damaged(dir: &Path, what: String) -> Error {
 }
 
 /// A segment that was read and opened.
-struct Found {
+struct OpenedSegment {
     header: Header,
     segment: Segment,
-    records: Vec<(Record, Place)>,
+    records: Vec<(Record, FrameLocation)>,
 }
 
-impl Found {
+impl OpenedSegment {
     fn read(dir: &Path, number: u64, is_last: bool) -> Result<Self, Error> {
         let path = path(dir, number);
         let bytes = files::read(&path).map_err(Error::Io)?;
@@ -162,18 +162,18 @@ fn mend_end(file: &files::File, bytes: &[u8], scan: &Scan) -> io::Result<()> {
 struct Replay {
     owner: Owner,
     marks: Marks,
-    places: Places,
+    places: FrameLocations,
     segments: VecDeque<Segment>,
 }
 
 impl Replay {
-    fn begin(dir: &Path, found: Found) -> Result<Self, Error> {
+    fn begin(dir: &Path, found: OpenedSegment) -> Result<Self, Error> {
         let Header { owner, marks, .. } = found.header.clone();
-        let (places, segments) = (Places::default(), VecDeque::new());
+        let (places, segments) = (FrameLocations::default(), VecDeque::new());
         Self { owner, marks, places, segments }.go_on(dir, found)
     }
 
-    fn go_on(mut self, dir: &Path, found: Found) -> Result<Self, Error> {
+    fn go_on(mut self, dir: &Path, found: OpenedSegment) -> Result<Self, Error> {
         let name = |number| path(dir, number).display().to_string();
         let number = found.segment.number;
         if (&found.header.owner, &found.header.marks) != (&self.owner, &self.marks) {

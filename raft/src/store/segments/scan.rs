@@ -1,13 +1,13 @@
 //! Reads the sound part of a segment from its bytes.
 
 use super::frame::{self, MAGIC, Record};
+use super::locations::FrameLocation;
 use super::log::Header;
-use super::places::Place;
 
 #[derive(Debug)]
 pub(super) struct Scan {
     pub(super) header: Header,
-    pub(super) records: Vec<(Record, Place)>,
+    pub(super) records: Vec<(Record, FrameLocation)>,
     /// Beginning of the last batch.
     pub(super) batch: usize,
     /// End of the last sound frame. Bytes after it were never acknowledged.
@@ -35,7 +35,7 @@ impl Scan {
             }
             let length =
                 u32::try_from(frame.end - end).map_err(|_| format!("at byte {end}: a frame over 4 GiB"))?;
-            records.push((record, Place { segment: number, start: end as u64, length }));
+            records.push((record, FrameLocation { segment: number, start: end as u64, length }));
             end = frame.end;
         }
         if end < bytes.len() && (!is_last || frame::has_mark_behind(bytes, end, header.salt)) {

@@ -271,7 +271,7 @@ fn a_log_of_another_node_is_refused() {
     drop(written(&dir, 1));
     let other = Owner { node: NodeId(2), ..owner() };
     let opened = Segments::open_own(&dir.path().join("wal"), &other);
-    assert!(matches!(opened, Err(Error::Stranger { node: NodeId(1), .. })));
+    assert!(matches!(opened, Err(Error::WrongOwner { node: NodeId(1), .. })));
 }
 
 #[test]

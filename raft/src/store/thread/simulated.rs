@@ -14,14 +14,14 @@ use crate::simulated;
 #[derive(Clone)]
 pub(in crate::store) struct Commands {
     commands: Sender<Command>,
-    bell: Arc<Bell>,
+    bell: Arc<CommandNotifier>,
 }
 
 /// Wakes the task at each command, and once more when the last sender is dropped.
 #[derive(Default)]
-struct Bell(Arc<Notify>);
+struct CommandNotifier(Arc<Notify>);
 
-impl Drop for Bell {
+impl Drop for CommandNotifier {
     fn drop(&mut self) {
         self.0.notify_one();
     }
@@ -38,7 +38,7 @@ impl Commands {
 impl Thread {
     pub(in crate::store) fn start(self) -> io::Result<Commands> {
         let (commands, queue) = mpsc::channel();
-        let bell = Bell::default();
+        let bell = CommandNotifier::default();
         if simulated::is_on() {
             tokio::spawn(self.serve_simulated(queue, Arc::clone(&bell.0)));
         } else {

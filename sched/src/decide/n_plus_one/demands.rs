@@ -22,12 +22,12 @@ pub struct Demands {
     by_node: BTreeMap<NodeId, BTreeMap<ShapeId, u32>>,
     shapes: BTreeMap<ShapeId, Shape>,
     /// Shapes by a likeness that is quick to compare, since comparing whole specs is dear.
-    like: BTreeMap<Likeness, Vec<ShapeId>>,
+    like: BTreeMap<ShapeKey, Vec<ShapeId>>,
     last_shape: ShapeId,
 }
 
 pub type ShapeId = u64;
-type Likeness = (FlavorId, ImageId, Option<GroupId>);
+type ShapeKey = (FlavorId, ImageId, Option<GroupId>);
 
 /// VMs that ask for the same.
 pub struct Shape {
@@ -111,6 +111,6 @@ impl Demands {
     }
 }
 
-fn likeness(vm: &Vm) -> Likeness {
+fn likeness(vm: &Vm) -> ShapeKey {
     (vm.spec.flavor, vm.spec.image, vm.spec.scheduling.group)
 }

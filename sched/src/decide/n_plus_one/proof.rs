@@ -15,7 +15,7 @@ use holm_model::{NodeId, ResourceClass, Resources, State};
 use crate::decide::n_plus_one::demands::{Demands, ShapeId};
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
-use crate::rules::request::{Placed, Request};
+use crate::rules::request::{BatchPlacements, Request};
 
 /// A whole share.
 const ONE: u128 = 1 << 20;
@@ -24,7 +24,7 @@ const ONE: u128 = 1 << 20;
 pub struct Proof<'a> {
     demands: &'a Demands,
     hosts: Vec<Host<'a>>,
-    shapes: BTreeMap<ShapeId, Hosts<'a>>,
+    shapes: BTreeMap<ShapeId, EligibleHosts<'a>>,
     /// Resources that all waiting VMs claim together.
     waiting: Resources,
     /// Whether any VM waits.
@@ -32,7 +32,7 @@ pub struct Proof<'a> {
 }
 
 /// The hosts that take VMs of one shape while they have room.
-struct Hosts<'a> {
+struct EligibleHosts<'a> {
     request: Request<'a>,
     /// For each of these hosts, by its index among all hosts, the free amount of each claimed class.
     free: Vec<(usize, Vec<u64>)>,
@@ -43,13 +43,13 @@ impl<'a> Proof<'a> {
     pub fn of(state: &'a State, policy: &Policy, demands: &'a Demands) -> Self {
         let hosts = Host::all(state);
         let shapes = demands.shapes().map(|(id, shape)| {
-            let request = Request::new(state, &Placed::new(), &shape.vm);
+            let request = Request::new(state, &BatchPlacements::new(), &shape.vm);
             let filters = policy.applying(&request);
             let takes =
                 |host: &Host<'_>| filters.iter().all(|filter| filter.passes_under_any_load(&request, host));
             let free = hosts.iter().enumerate().filter(|(_, host)| takes(host));
             let free = free.map(|(at, host)| (at, free_of(host, &request.claim))).collect();
-            (id, Hosts { request, free })
+            (id, EligibleHosts { request, free })
         });
         let shapes = shapes.collect();
         let mut waiting = Resources::default();
@@ -60,7 +60,7 @@ impl<'a> Proof<'a> {
 
     /// Whether all VMs that a fence of `node` frees find a host; if not, some of them may.
     pub fn all_fit_without(&self, node: NodeId) -> bool {
-        let shapes: Vec<(&Hosts<'_>, u32)> =
+        let shapes: Vec<(&EligibleHosts<'_>, u32)> =
             self.demands.of(node).filter_map(|(id, vms)| Some((self.shapes.get(&id)?, vms))).collect();
         let mut claimed = self.waiting.clone();
         for (shape, vms) in &shapes {
@@ -74,14 +74,14 @@ impl<'a> Proof<'a> {
 
     /// Whether the VM is the only one of its group that is placed at the same time, or the group's policy does not
     /// matter.
-    fn is_alone(&self, shape: &Hosts<'_>, node: NodeId) -> bool {
+    fn is_alone(&self, shape: &EligibleHosts<'_>, node: NodeId) -> bool {
         let Some(group) = &shape.request.group else { return true };
         let is_soft =
             matches!(group.record.policy, GroupPolicy::SoftAffinity | GroupPolicy::SoftAntiAffinity);
         is_soft || !self.is_waited && group.members(node).here <= 1
     }
 
-    fn fits(&self, shape: &Hosts<'_>, node: NodeId, claimed: &Resources) -> bool {
+    fn fits(&self, shape: &EligibleHosts<'_>, node: NodeId, claimed: &Resources) -> bool {
         let claim = &shape.request.claim.0;
         // Amount of each class that the other VMs claim.
         let others: Vec<u128> =

@@ -5,17 +5,17 @@ use holm_model::{NodeId, ResourceClass, Resources, State, feasible};
 
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
-use crate::rules::request::{Placed, Request};
+use crate::rules::request::{BatchPlacements, Request};
 
 /// The hosts as the moves so far leave them.
-pub struct Picture<'a> {
+pub struct LoadModel<'a> {
     state: &'a State,
     policy: &'a Policy,
     pub hosts: Vec<Host<'a>>,
     /// Whether a host takes VMs, and counts.
     takes: Vec<bool>,
     classes: Vec<Class>,
-    placed: Placed,
+    placed: BatchPlacements,
 }
 
 /// How one class is used.
@@ -65,7 +65,7 @@ impl Class {
     }
 }
 
-impl<'a> Picture<'a> {
+impl<'a> LoadModel<'a> {
     pub fn of(state: &'a State, policy: &'a Policy) -> Self {
         let hosts = Host::all(state);
         let takes: Vec<bool> = hosts.iter().map(|host| feasible::compute_status(host.node).is_ok()).collect();
@@ -96,7 +96,7 @@ impl<'a> Picture<'a> {
             (multiplier != 0).then_some(class)
         };
         let classes = weighers.into_iter().filter_map(class).collect();
-        Self { state, policy, hosts, takes, classes, placed: Placed::new() }
+        Self { state, policy, hosts, takes, classes, placed: BatchPlacements::new() }
     }
 
     pub fn imbalance(&self) -> i64 {

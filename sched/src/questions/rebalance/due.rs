@@ -11,9 +11,9 @@ use holm_model::policy::NPlusOne;
 use holm_model::vm::Vm;
 use holm_model::{GroupId, State};
 
-use crate::decide::hold_back::Steady;
+use crate::decide::hold_back::GuardedState;
 use crate::decide::queue;
-use crate::questions::rebalance::balance::{Picture, under_way};
+use crate::questions::rebalance::balance::{LoadModel, under_way};
 use crate::questions::rebalance::plan::{Move, Plan};
 use crate::rules::policy::Policy;
 
@@ -30,9 +30,9 @@ pub fn due<'p>(state: &State, policy: &Policy, plan: &'p Plan) -> Vec<&'p Move> 
             batch.place(vm);
         }
     }
-    let mut picture = Picture::of(state, policy);
+    let mut picture = LoadModel::of(state, policy);
     let refuses = state.scheduler.n_plus_one == NPlusOne::Refuse;
-    let mut steady = refuses.then(|| Steady::of(state.clone()));
+    let mut steady = refuses.then(|| GuardedState::of(state.clone()));
     let mut due = Vec::new();
     for planned in &plan.moves {
         if due.len() >= at_once {

@@ -6,7 +6,7 @@ use holm_model::vm::{Vm, VmStatus};
 use holm_model::{NodeId, State, VmId};
 use serde::{Deserialize, Serialize};
 
-use crate::questions::rebalance::balance::{Picture, under_way};
+use crate::questions::rebalance::balance::{LoadModel, under_way};
 use crate::rules::policy::Policy;
 
 /// Bounds of a plan.
@@ -32,7 +32,7 @@ pub struct Plan {
     pub after: i64,
     pub moves: Vec<Move>,
     /// VMs that cannot be moved, whatever a move would gain, and why, by id.
-    pub fixed: Vec<Fixed>,
+    pub fixed: Vec<UnmovableVm>,
 }
 
 /// The move of one VM.
@@ -48,7 +48,7 @@ pub struct Move {
 
 /// A VM that cannot be moved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fixed {
+pub struct UnmovableVm {
     pub vm: VmId,
     pub name: String,
     pub node: NodeId,
@@ -57,7 +57,7 @@ pub struct Fixed {
 
 /// The plan for `state`.
 pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds) -> Plan {
-    let mut picture = Picture::of(state, policy);
+    let mut picture = LoadModel::of(state, policy);
     under_way(state).for_each(|(vm, to)| _ = picture.make(vm, to));
     let before = picture.imbalance();
     let mut plan = Plan { before, after: before, ..Plan::default() };
@@ -66,7 +66,9 @@ pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds) -> Plan {
         let Some(claim) = &vm.claim else { continue };
         match vm.may_move() {
             Ok(()) => movable.push(vm),
-            Err(why) => plan.fixed.push(Fixed { vm: vm.id, name: vm.name.clone(), node: claim.node, why }),
+            Err(why) => {
+                plan.fixed.push(UnmovableVm { vm: vm.id, name: vm.name.clone(), node: claim.node, why })
+            }
         }
     }
     while plan.moves.len() < bounds.max_moves {

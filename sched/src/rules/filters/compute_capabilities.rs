@@ -32,14 +32,14 @@ const COUNTED: [&str; 8] = [
 pub struct ComputeCapabilities;
 
 /// A requirement of an extra spec for a capability.
-struct Wanted<'a> {
+struct RequiredCapability<'a> {
     capability: &'a str,
     requirement: &'a str,
     /// Whether the host must have it.
     is_scoped: bool,
 }
 
-impl Wanted<'_> {
+impl RequiredCapability<'_> {
     /// `None` if `host` meets the requirement, else the value that it has instead, if any.
     fn unmet(&self, host: &Host<'_>) -> Option<Option<String>> {
         match reported(host, self.capability) {
@@ -51,14 +51,14 @@ impl Wanted<'_> {
 }
 
 /// Every extra spec that may be about a capability.
-fn wanted<'a>(request: &Request<'a>) -> impl Iterator<Item = Wanted<'a>> {
+fn wanted<'a>(request: &Request<'a>) -> impl Iterator<Item = RequiredCapability<'a>> {
     request.vm.spec.extra_specs.iter().filter_map(|(key, requirement)| {
         let (capability, is_scoped) = match key.split_once(':') {
             None => (key.as_str(), false),
             Some((SCOPE, capability)) => (capability, true),
             Some(_) => return None,
         };
-        Some(Wanted { capability, requirement, is_scoped })
+        Some(RequiredCapability { capability, requirement, is_scoped })
     })
 }
 
@@ -99,7 +99,7 @@ impl Filter for ComputeCapabilities {
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
         let unmet = wanted(request).find_map(|wanted| Some((wanted.unmet(host)?, wanted)));
-        let Some((has, Wanted { capability, requirement, .. })) = unmet else { return Ok(()) };
+        let Some((has, RequiredCapability { capability, requirement, .. })) = unmet else { return Ok(()) };
         let has = has.map_or("the node reports none".to_owned(), |has| format!("it is {has}"));
         Err(format!("capability `{capability}`: {requirement} wanted, {has}"))
     }

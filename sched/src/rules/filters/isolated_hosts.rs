@@ -15,20 +15,20 @@ use crate::rules::request::Request;
 /// Isolated images run on isolated nodes, other images on other nodes.
 #[derive(Clone, Debug)]
 pub struct IsolatedHosts {
-    images: Listed<ImageId>,
-    nodes: Listed<NodeId>,
+    images: IsolationList<ImageId>,
+    nodes: IsolationList<NodeId>,
     restrict: bool,
 }
 
 /// A list of the policy, each item read once, since every host is looked up: an id where it reads as one, as
 /// `SchedulerPolicy::isolates_image` has it, else a name.
 #[derive(Clone, Debug)]
-struct Listed<Id> {
+struct IsolationList<Id> {
     ids: BTreeSet<Id>,
     names: BTreeSet<String>,
 }
 
-impl<Id: FromStr + Ord> Listed<Id> {
+impl<Id: FromStr + Ord> IsolationList<Id> {
     fn of(items: &[String]) -> Self {
         let mut listed = Self { ids: BTreeSet::new(), names: BTreeSet::new() };
         for item in items {
@@ -52,8 +52,8 @@ impl<Id: FromStr + Ord> Listed<Id> {
 impl IsolatedHosts {
     pub fn new(policy: &SchedulerPolicy) -> Self {
         Self {
-            images: Listed::of(&policy.isolated_images),
-            nodes: Listed::of(&policy.isolated_nodes),
+            images: IsolationList::of(&policy.isolated_images),
+            nodes: IsolationList::of(&policy.isolated_nodes),
             restrict: policy.restrict_isolated_hosts_to_isolated_images,
         }
     }

@@ -5,7 +5,7 @@ use holm_model::feasible::Refusal;
 
 use crate::rules::filter::Filter;
 use crate::rules::host::Host;
-use crate::rules::request::{Mate, Request};
+use crate::rules::request::{NamedVm, Request};
 
 /// The host holds one of the VMs of `same_host`.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +25,7 @@ impl Filter for SameHost {
         if self.passes(request, host) {
             return Ok(());
         }
-        let names: Vec<String> = wanted.iter().map(Mate::words).collect();
+        let names: Vec<String> = wanted.iter().map(NamedVm::words).collect();
         let nowhere = wanted.iter().all(|mate| mate.node.is_none());
         let detail = match nowhere {
             true if wanted.iter().all(|mate| mate.name.is_none()) => "it never has a host again",

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use holm_api::{BackupNews, BackupPart, BackupParts, VmBackup};
+use holm_api::{BackupPart, BackupParts, BackupProgress, VmBackup};
 use hyper::Response;
 use hyper::body::Incoming;
 use sha2::{Digest, Sha256};
@@ -56,10 +56,10 @@ async fn read(
     loop {
         while let Some(part) = parts.next_part().map_err(Error::failed)? {
             match part {
-                BackupPart::News(BackupNews::Copying { done_bytes, total_bytes }) => {
+                BackupPart::News(BackupProgress::Copying { done_bytes, total_bytes }) => {
                     progress.bar(&format!("{vm}: its node copies the disk"), done_bytes, total_bytes);
                 }
-                BackupPart::News(BackupNews::Vm(found)) => {
+                BackupPart::News(BackupProgress::Vm(found)) => {
                     let (listed, named) = (Arc::clone(store), found.clone());
                     let folder = blocking(move || {
                         new_folder(&*listed, &named).map_err(cannot("read", &*listed, &group_of(&named)))
@@ -72,15 +72,15 @@ async fn read(
                     }
                     received = Some(Received { backup: *found, folder, disk: None });
                 }
-                BackupPart::News(BackupNews::Sent { done_bytes }) => {
+                BackupPart::News(BackupProgress::Sent { done_bytes }) => {
                     let total =
                         received.as_ref().and_then(|received| received.backup.disk_bytes).unwrap_or(0);
                     progress.bar(&format!("{vm}: saving"), done_bytes, total);
                 }
-                BackupPart::News(BackupNews::Failed { detail, hint }) => {
+                BackupPart::News(BackupProgress::Failed { detail, hint }) => {
                     return Err(Error::Failed { detail, hint });
                 }
-                BackupPart::News(BackupNews::End) => {
+                BackupPart::News(BackupProgress::End) => {
                     return received.ok_or_else(|| Error::failed("the node sent no record of the VM"));
                 }
                 BackupPart::Disk(bytes) => {

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use crate::nft::table::{Point, interface};
-use crate::wanted::Protocol;
+use crate::desired::Protocol;
+use crate::nft::table::{HookPoint, interface};
 
 /// A source port that no rule names on purpose.
 pub const SOURCE_PORT: u16 = 49_999;
@@ -11,7 +11,7 @@ pub const SOURCE_PORT: u16 = 49_999;
 /// A packet that stands for one kind of traffic. Fields that are none may have any value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Packet {
-    pub point: Point,
+    pub point: HookPoint,
     /// Index and name of the interface through which the packet arrives.
     pub input: (u32, String),
     /// Index and name of the interface through which the packet leaves.

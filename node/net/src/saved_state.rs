@@ -8,17 +8,17 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::wanted::Wanted;
+use crate::desired::DesiredState;
 
 /// The latest state of the cluster that was applied to this host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Memory {
+pub struct SavedState {
     /// Id of the cluster: revisions of another cluster do not matter.
     #[serde(default)]
     pub cluster: String,
     /// Revision of the cluster's state.
     pub revision: u64,
-    pub wanted: Wanted,
+    pub wanted: DesiredState,
     /// Interfaces that did not route before Holm needed them to.
     #[serde(default)]
     pub routing_for_us: BTreeSet<String>,
@@ -26,7 +26,7 @@ pub struct Memory {
 
 const FILE: &str = "networks.json";
 
-impl Memory {
+impl SavedState {
     /// Reads the memory for this cluster; empty after a boot, or if the file cannot be read.
     pub fn read(run_dir: &Path, cluster: &str) -> Self {
         let nothing = Self { cluster: cluster.to_owned(), ..Self::default() };
@@ -70,13 +70,14 @@ mod tests {
     #[test]
     fn missing_broken_or_foreign_memory_is_read_as_empty() {
         let dir = tempfile::tempdir().unwrap();
-        let nothing = Memory { cluster: "one".into(), ..Memory::default() };
-        assert_eq!(Memory::read(dir.path(), "one"), nothing);
-        let memory = Memory { revision: 7, routing_for_us: ["eth0".to_owned()].into(), ..nothing.clone() };
+        let nothing = SavedState { cluster: "one".into(), ..SavedState::default() };
+        assert_eq!(SavedState::read(dir.path(), "one"), nothing);
+        let memory =
+            SavedState { revision: 7, routing_for_us: ["eth0".to_owned()].into(), ..nothing.clone() };
         memory.write(dir.path()).unwrap();
-        assert_eq!(Memory::read(dir.path(), "one"), memory);
-        assert_eq!(Memory::read(dir.path(), "other").revision, 0);
+        assert_eq!(SavedState::read(dir.path(), "one"), memory);
+        assert_eq!(SavedState::read(dir.path(), "other").revision, 0);
         std::fs::write(dir.path().join(FILE), "{").unwrap();
-        assert_eq!(Memory::read(dir.path(), "one"), nothing);
+        assert_eq!(SavedState::read(dir.path(), "one"), nothing);
     }
 }

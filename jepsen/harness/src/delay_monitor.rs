@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 const NAP: Duration = Duration::from_millis(5);
 
 /// A thread that sleeps again and again until this is dropped, and the times at which it woke.
-pub struct Lateness(Arc<Mutex<Vec<Instant>>>);
+pub struct DelayMonitor(Arc<Mutex<Vec<Instant>>>);
 
-impl Lateness {
+impl DelayMonitor {
     /// Begins to watch. Time before this counts as lateness of the machine.
     pub fn watch() -> Self {
         let wakes = Arc::new(Mutex::new(Vec::new()));

@@ -8,14 +8,14 @@ use crate::lease::ArmedRecord;
 
 /// The result of one look at all VMs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Sight {
+pub struct ScanResult {
     /// VMMs that live and depend on a lease.
     pub bound: usize,
     /// VMMs whose lease has ended, and facts that could not be read, in words.
     pub outlived: BTreeSet<String>,
 }
 
-impl Sight {
+impl ScanResult {
     /// Whether no VM runs here that may run elsewhere.
     pub fn is_safe(&self) -> bool {
         self.outlived.is_empty()
@@ -35,8 +35,8 @@ impl Sight {
 
 /// Looks at every VM with a directory below `run_dir`. A VM whose state cannot be read counts as outlived:
 /// better one reset too many than a VM that runs twice.
-pub fn look(run_dir: &Path) -> Sight {
-    let mut sight = Sight::default();
+pub fn look(run_dir: &Path) -> ScanResult {
+    let mut sight = ScanResult::default();
     let boot = match host::boot_id() {
         Ok(boot) => boot,
         Err(e) => {
@@ -116,14 +116,14 @@ mod tests {
     #[test]
     fn host_is_safe_unless_a_vmm_outlives_its_lease() {
         let dir = tempfile::tempdir().expect("temporary directory");
-        assert_eq!(look(&dir.path().join("none")), Sight::default());
+        assert_eq!(look(&dir.path().join("none")), ScanResult::default());
         let file = LeaseFile::open_or_create(&dir.path().join("lease")).expect("lease file");
         file.grant(LeaseId(1), LATER).expect("granted");
         std::fs::create_dir(dir.path().join("pinned")).expect("directory");
         let (one, two) = (Vmm::start(), Vmm::start());
         record(dir.path(), "one", &file, 1, one.id());
         record(dir.path(), "two", &file, 1, two.id());
-        assert_eq!(look(dir.path()), Sight { bound: 2, outlived: BTreeSet::new() });
+        assert_eq!(look(dir.path()), ScanResult { bound: 2, outlived: BTreeSet::new() });
 
         file.grant(LeaseId(2), LATER).expect("granted");
         record(dir.path(), "two", &file, 2, two.id());
@@ -133,7 +133,7 @@ mod tests {
         assert!(sight.describe().contains("VM one"), "{}", sight.describe());
         assert!(!sight.describe().contains("VM two"), "{}", sight.describe());
         drop(one);
-        assert_eq!(look(dir.path()), Sight { bound: 1, outlived: BTreeSet::new() });
+        assert_eq!(look(dir.path()), ScanResult { bound: 1, outlived: BTreeSet::new() });
     }
 
     #[test]
@@ -143,7 +143,7 @@ mod tests {
         let vmm = Vmm::start();
         let reused = ProcessId { start_ticks: vmm.id().start_ticks + 1, ..vmm.id() };
         record(dir.path(), "reused", &file, 1, reused);
-        assert_eq!(look(dir.path()), Sight::default());
+        assert_eq!(look(dir.path()), ScanResult::default());
         record(dir.path(), "stopped", &file, 1, vmm.id());
         // SAFETY: a plain system call on a child of this process.
         assert_eq!(unsafe { libc::kill(vmm.id().pid as i32, libc::SIGSTOP) }, 0);

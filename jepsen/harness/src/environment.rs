@@ -19,14 +19,14 @@ mount --bind "$boot" /proc/sys/kernel/random/boot_id && exec "$@"
 
 /// The place of one node.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct NodeEnvironment {
     namespace: String,
     /// Mount point of its disk.
     disk: PathBuf,
     boot_id: PathBuf,
 }
 
-impl Place {
+impl NodeEnvironment {
     /// Makes a place in the network namespace `namespace`, with the disk at `disk`; `dir` holds the boot id.
     ///
     /// # Errors

@@ -37,13 +37,13 @@ pub struct Lifetime {
 
 /// Watches in the background until dropped or finished.
 #[derive(Debug)]
-pub struct Witness {
+pub struct ProcessMonitor {
     seen: Arc<Mutex<BTreeMap<(i32, u64), Lifetime>>>,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Witness {
+impl ProcessMonitor {
     /// Watches the VMMs of the cluster in `folder`; `now_ns` reads the clock of the history that lifetimes belong to.
     pub fn start(folder: &Path, now_ns: impl Fn() -> u64 + Send + 'static) -> Self {
         let (seen, stop) = (Arc::new(Mutex::default()), Arc::new(AtomicBool::new(false)));
@@ -81,7 +81,7 @@ impl Witness {
     }
 }
 
-impl Drop for Witness {
+impl Drop for ProcessMonitor {
     fn drop(&mut self) {
         self.end();
     }

@@ -4,8 +4,8 @@
 use holm_model::command::EndFreeze;
 use holm_model::{Command, Reply, Revision};
 
-use super::event::{Event, Ix, Message, Ms, Origin, Process, RoundFor};
-use super::node::Waiting;
+use super::event::{Event, Message, Ms, NodeIndex, Origin, Process, RoundPurpose};
+use super::node::ReplyTarget;
 use super::sim::Sim;
 
 /// How long a daemon waits for an answer.
@@ -13,7 +13,7 @@ const PATIENCE: Ms = 5_000;
 
 impl Sim {
     /// Delivers a message to a daemon, if it runs.
-    pub fn deliver(&mut self, from: Ix, to: Ix, message: Message) {
+    pub fn deliver(&mut self, from: NodeIndex, to: NodeIndex, message: Message) {
         match message {
             Message::Committed { term, committed } => self.committed(from, to, term, committed),
             Message::Heard { term } => {
@@ -31,7 +31,7 @@ impl Sim {
                 let Some(lead) = &self.daemons[to].lead else { return };
                 let (term, leader) = (lead.term, self.daemons[to].process);
                 let at = self.now + 1 + self.rng.below(2 * self.network.delay);
-                let round = RoundFor::Read { asker: process, id };
+                let round = RoundPurpose::Read { asker: process, id };
                 self.heap.push(at, Event::Round { process: leader, term, round });
             }
             Message::ReadIndex { process, id, index } => {
@@ -43,7 +43,7 @@ impl Sim {
         }
     }
 
-    fn committed(&mut self, from: Ix, to: Ix, term: u64, committed: u64) {
+    fn committed(&mut self, from: NodeIndex, to: NodeIndex, term: u64, committed: u64) {
         let daemon = &mut self.daemons[to];
         if term < daemon.term {
             return;
@@ -59,7 +59,7 @@ impl Sim {
     }
 
     /// Proposes through the leader that this node knows of; the answer may be lost.
-    pub fn propose(&mut self, node: Ix, command: Command, waiting: Waiting) -> u64 {
+    pub fn propose(&mut self, node: NodeIndex, command: Command, waiting: ReplyTarget) -> u64 {
         let (id, process) = self.wait_for(node, waiting);
         if let Some(leader) = self.daemons[node].leader {
             let origin = Origin { process, id };
@@ -70,14 +70,14 @@ impl Sim {
     }
 
     /// Asks the leader for the index that this read must have applied.
-    pub fn read(&mut self, node: Ix, waiting: Waiting) {
+    pub fn read(&mut self, node: NodeIndex, waiting: ReplyTarget) {
         let (id, process) = self.wait_for(node, waiting);
         if let Some(leader) = self.daemons[node].leader {
             self.send(node, leader, Message::Read { process, id });
         }
     }
 
-    fn wait_for(&mut self, node: Ix, waiting: Waiting) -> (u64, Process) {
+    fn wait_for(&mut self, node: NodeIndex, waiting: ReplyTarget) -> (u64, Process) {
         let daemon = &mut self.daemons[node];
         daemon.next_id += 1;
         let (id, process) = (daemon.next_id, daemon.process);
@@ -86,7 +86,7 @@ impl Sim {
         (id, process)
     }
 
-    pub fn finish_reads(&mut self, node: Ix) {
+    pub fn finish_reads(&mut self, node: NodeIndex) {
         let daemon = &mut self.daemons[node];
         let applied = daemon.applied;
         let (done, left) = daemon.reads.drain(..).partition(|(index, _)| *index <= applied);
@@ -98,22 +98,22 @@ impl Sim {
         }
     }
 
-    fn has_read(&mut self, node: Ix, waiting: Waiting) {
+    fn has_read(&mut self, node: NodeIndex, waiting: ReplyTarget) {
         match waiting {
-            Waiting::CatchUp => {
+            ReplyTarget::CatchUp => {
                 if !std::mem::replace(&mut self.daemons[node].caught_up, true) {
                     self.note(|| format!("n{} has caught up", node + 1));
                     self.wake_all(node);
                 }
             }
-            Waiting::Confirm(vm, step) => self.prepare_start(node, vm, step),
-            Waiting::GiveUp(vm, step) => self.give_up(node, vm, &step),
-            Waiting::LookFenced => self.come_back(node),
+            ReplyTarget::Confirm(vm, step) => self.prepare_start(node, vm, step),
+            ReplyTarget::GiveUp(vm, step) => self.give_up(node, vm, &step),
+            ReplyTarget::LookFenced => self.come_back(node),
             other => unreachable!("{other:?} is not a read"),
         }
     }
 
-    fn proposed(&mut self, node: Ix, origin: Origin, index: u64, reply: Reply) {
+    fn proposed(&mut self, node: NodeIndex, origin: Origin, index: u64, reply: Reply) {
         let daemon = &mut self.daemons[node];
         if daemon.process != origin.process {
             return;
@@ -123,20 +123,20 @@ impl Sim {
         self.apply(node);
         let done = matches!(reply, Reply::Done(_));
         match waiting {
-            Waiting::Worker(vm) => self.done(node, vm, done),
-            Waiting::Fence(leadership, of) => {
+            ReplyTarget::Worker(vm) => self.done(node, vm, done),
+            ReplyTarget::Fence(leadership, of) => {
                 if let Some(lead) = &mut self.daemons[node].lead {
                     lead.ledger.end_fence(leadership, of);
                 }
                 self.settle_decision(node, origin.id);
             }
-            Waiting::Controller => self.settle_decision(node, origin.id),
-            Waiting::Client(request) => self.client_heard(request, &reply),
+            ReplyTarget::Controller => self.settle_decision(node, origin.id),
+            ReplyTarget::Client(request) => self.client_heard(request, &reply),
             _ => {}
         }
     }
 
-    fn settle_decision(&mut self, node: Ix, id: u64) {
+    fn settle_decision(&mut self, node: NodeIndex, id: u64) {
         if let Some(lead) = &mut self.daemons[node].lead {
             lead.outstanding.retain(|outstanding| *outstanding != id);
         }
@@ -147,12 +147,12 @@ impl Sim {
         let node = process.node;
         let Some(waiting) = self.daemons[node].waiting.remove(&id) else { return };
         match waiting {
-            Waiting::Worker(vm) | Waiting::Confirm(vm, _) | Waiting::GiveUp(vm, _) => {
+            ReplyTarget::Worker(vm) | ReplyTarget::Confirm(vm, _) | ReplyTarget::GiveUp(vm, _) => {
                 self.done(node, vm, false);
             }
             // The outcome becomes known with that of a later entry, which the log orders behind it and which changes
             // nothing.
-            Waiting::Fence(..) => {
+            ReplyTarget::Fence(..) => {
                 let (leadership, freeze) = (Revision(0), Revision(0));
                 self.propose(node, Command::EndFreeze(EndFreeze { leadership, freeze }), waiting);
             }

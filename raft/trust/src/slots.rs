@@ -12,25 +12,25 @@ use tokio_util::sync::CancellationToken;
 
 /// The places of one listener. Clones share them.
 #[derive(Clone, Debug)]
-pub struct Places(Arc<Shared>);
+pub struct ConnectionSlots(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
     most: usize,
-    taken: Mutex<Taken>,
+    taken: Mutex<SlotTable>,
     freed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Taken {
+struct SlotTable {
     next: u64,
     connections: BTreeMap<u64, Connection>,
-    by_address: BTreeMap<IpAddr, Held>,
+    by_address: BTreeMap<IpAddr, AddressSlots>,
 }
 
 /// The places that one address holds.
 #[derive(Debug, Default)]
-struct Held {
+struct AddressSlots {
     places: usize,
     /// Its idle connections, by their `idle_since`.
     idle: BTreeMap<u64, u64>,
@@ -44,7 +44,7 @@ struct Connection {
     lost: CancellationToken,
 }
 
-impl Places {
+impl ConnectionSlots {
     /// Places for `most` connections.
     pub fn new(most: usize) -> Self {
         Self(Arc::new(Shared { most, taken: Mutex::default(), freed: Notify::new() }))
@@ -52,7 +52,7 @@ impl Places {
 
     /// Takes a place for a connection from `from`. While all are taken, an idle connection loses its place; while all of them
     /// are busy, the call waits.
-    pub async fn enter(&self, from: IpAddr) -> Place {
+    pub async fn enter(&self, from: IpAddr) -> ConnectionSlot {
         let from = site(from);
         loop {
             let freed = self.0.freed.notified();
@@ -63,7 +63,7 @@ impl Places {
         }
     }
 
-    fn try_enter(&self, from: IpAddr) -> Option<Place> {
+    fn try_enter(&self, from: IpAddr) -> Option<ConnectionSlot> {
         let mut taken = self.0.taken.lock();
         if taken.connections.len() >= self.0.most {
             let id = taken.longest_idle()?;
@@ -77,11 +77,11 @@ impl Places {
         let held = taken.by_address.entry(from).or_default();
         held.places += 1;
         held.idle.insert(id, id);
-        Some(Place { shared: Arc::clone(&self.0), id, lost })
+        Some(ConnectionSlot { shared: Arc::clone(&self.0), id, lost })
     }
 }
 
-impl Taken {
+impl SlotTable {
     /// The connection that loses its place next: of the address that holds most places, the one that has been idle longest.
     fn longest_idle(&self) -> Option<u64> {
         let each = self
@@ -126,22 +126,22 @@ fn site(address: IpAddr) -> IpAddr {
 
 /// The place of one connection, free again when it is dropped.
 #[derive(Debug)]
-pub struct Place {
+pub struct ConnectionSlot {
     shared: Arc<Shared>,
     id: u64,
     lost: CancellationToken,
 }
 
-impl Place {
+impl ConnectionSlot {
     /// Waits until the connection has lost its place, and must end.
     pub async fn lost(&self) {
         self.lost.cancelled().await;
     }
 
     /// Keeps the place until the guard is dropped, whoever comes.
-    pub fn keep(self: &Arc<Self>) -> Kept {
+    pub fn keep(self: &Arc<Self>) -> BusyGuard {
         self.set_busy(true);
-        Kept(Arc::clone(self))
+        BusyGuard(Arc::clone(self))
     }
 
     fn set_busy(&self, is_busy: bool) {
@@ -152,7 +152,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let _ = self.shared.taken.lock().remove(self.id);
         self.shared.freed.notify_waiters();
@@ -161,9 +161,9 @@ impl Drop for Place {
 
 /// Keeps a place while its connection is busy.
 #[derive(Debug)]
-pub struct Kept(Arc<Place>);
+pub struct BusyGuard(Arc<ConnectionSlot>);
 
-impl Drop for Kept {
+impl Drop for BusyGuard {
     fn drop(&mut self) {
         self.0.set_busy(false);
     }
@@ -173,7 +173,7 @@ impl Drop for Kept {
 mod tests {
     use super::*;
 
-    fn is_lost(place: &Place) -> bool {
+    fn is_lost(place: &ConnectionSlot) -> bool {
         place.lost.is_cancelled()
     }
 
@@ -183,7 +183,7 @@ mod tests {
 
     #[tokio::test]
     async fn crowd_from_one_address_loses_its_own_places_only() {
-        let places = Places::new(3);
+        let places = ConnectionSlots::new(3);
         let customer = places.enter(address(1)).await;
         let crowd = [places.enter(address(2)).await, places.enter(address(2)).await];
         let third = places.enter(address(2)).await;
@@ -192,7 +192,7 @@ mod tests {
 
     #[tokio::test]
     async fn busy_connection_keeps_its_place_and_the_next_one_waits() {
-        let places = Places::new(1);
+        let places = ConnectionSlots::new(1);
         let first = Arc::new(places.enter(address(1)).await);
         let kept = first.keep();
         let second = tokio::spawn({
@@ -216,7 +216,7 @@ mod tests {
 
     #[tokio::test]
     async fn connection_counts_as_idle_from_the_end_of_its_last_request() {
-        let places = Places::new(2);
+        let places = ConnectionSlots::new(2);
         let first = Arc::new(places.enter(address(1)).await);
         let second = places.enter(address(1)).await;
         drop(first.keep());

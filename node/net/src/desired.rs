@@ -12,7 +12,7 @@ pub type Mac = [u8; 6];
 
 /// Networks with a port on this node, and the ports that lead to other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wanted {
+pub struct DesiredState {
     pub networks: Vec<Network>,
     /// Published ports of VMs that other nodes hold.
     pub published_elsewhere: Vec<PublishedElsewhere>,
@@ -117,7 +117,7 @@ pub struct PublishedElsewhere {
     pub node: Ipv4Addr,
 }
 
-impl Wanted {
+impl DesiredState {
     /// Addresses at which guests find their gateway on this node.
     pub fn gateways(&self) -> BTreeSet<Ipv4Addr> {
         let nat = self.networks.iter().filter(|network| matches!(network.kind, Kind::Nat { .. }));

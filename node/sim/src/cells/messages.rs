@@ -8,10 +8,10 @@ use holm_model::*;
 use holm_node::cells::errand::{Ended, key};
 use holm_node::cells::exchange::{News, NewsQuery, TakeBack, TakenBack};
 use holm_node::cells::{common, news, take_back};
-use holm_sched::cells::Errand;
+use holm_sched::cells::CellTask;
 
 use super::Bug;
-use super::cell::{IMAGE, Site};
+use super::cell::{IMAGE, SimCluster};
 
 /// A request to a cell.
 #[derive(Clone, Debug)]
@@ -25,21 +25,21 @@ pub enum Call {
 
 /// A cell's answer.
 #[derive(Clone, Debug)]
-pub enum Answer {
+pub enum CellReply {
     News(Box<News>),
     Ended(Ended),
 }
 
 /// The request that performs an errand.
-pub fn call(state: &State, cell: ClusterId, errand: Errand) -> Option<Call> {
+pub fn call(state: &State, cell: ClusterId, errand: CellTask) -> Option<Call> {
     let Some(id) = errand.vm() else { return Some(Call::Common(Box::new(common::of(state, cell)))) };
     let vm = state.cells.vms().get(&id)?;
     let request = vm.request.as_deref();
     Some(match errand {
         // The simulation moves no VM to another cell.
-        Errand::Share | Errand::Move(_) => return None,
-        Errand::Delete(_) => Call::Delete(id),
-        Errand::HandOver(_) => {
+        CellTask::Share | CellTask::Move(_) => return None,
+        CellTask::Delete(_) => Call::Delete(id),
+        CellTask::HandOver(_) => {
             let request = request?;
             let (key, seen) = (key(vm, request), request.seen);
             Call::HandOver {
@@ -51,7 +51,7 @@ pub fn call(state: &State, cell: ClusterId, errand: Errand) -> Option<Call> {
                 size: vm.size,
             }
         }
-        Errand::TakeBack(_) => {
+        CellTask::TakeBack(_) => {
             let request = request?;
             let asked =
                 TakeBack { key: key(vm, request), seen: request.seen, even_if_built: vm.delete_asked };
@@ -66,9 +66,9 @@ fn top() -> Actor {
 }
 
 /// The cell performs a request that has arrived.
-pub fn perform(site: &mut Site, now: u64, call: &Call, bug: Option<Bug>) -> Answer {
-    Answer::Ended(match call {
-        Call::News(query) => return Answer::News(Box::new(news::make(&site.state, query))),
+pub fn perform(site: &mut SimCluster, now: u64, call: &Call, bug: Option<Bug>) -> CellReply {
+    CellReply::Ended(match call {
+        Call::News(query) => return CellReply::News(Box::new(news::make(&site.state, query))),
         Call::Common(common) => {
             site.ask(now, Command::CopyCommon((**common).clone()));
             Ended::Done

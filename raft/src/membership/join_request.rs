@@ -18,7 +18,8 @@ use crate::host::wire::Stream;
 use crate::identity::{self, GENERATIONS_SINCE, Generation};
 use crate::membership::credentials;
 use crate::peers::rpc::{
-    Admitted, Caller, InvitedRequest, JoinRefused, JoinRequest, Joined, PeerClient, Refused, Wishes,
+    CallRefusal, Caller, InvitedRequest, JoinAccepted, JoinOptions, JoinRefused, JoinRequest, JoinedCluster,
+    PeerClient,
 };
 use crate::peers::{context, open, within};
 
@@ -26,7 +27,7 @@ use crate::peers::{context, open, within};
 const TRY: Duration = Duration::from_secs(12);
 const CONNECT: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(200);
-/// From this cluster version on, members know [`Wishes`].
+/// From this cluster version on, members know [`JoinOptions`].
 const KNOWS_WISHES: u32 = 4;
 
 /// Why a node did not join.
@@ -50,7 +51,7 @@ pub enum Error {
 }
 
 /// How a joining node speaks with members.
-pub(super) enum Way<'a> {
+pub(super) enum JoinMethod<'a> {
     /// In plain text, with any.
     Open,
     /// Over TLS, with those of the token's cluster.
@@ -64,11 +65,11 @@ pub(super) enum Way<'a> {
 /// If the cluster refuses, or no member answers.
 pub(super) async fn ask(
     seeds: &[String],
-    way: &Way<'_>,
+    way: &JoinMethod<'_>,
     request: &JoinRequest,
-    wishes: Wishes,
+    wishes: JoinOptions,
     timeout: Duration,
-) -> Result<(Admitted, Option<Members>, Option<Generation>), Error> {
+) -> Result<(JoinAccepted, Option<Members>, Option<Generation>), Error> {
     let deadline = deadline_after(timeout);
     let mut why = "no address of a member was given".to_owned();
     loop {
@@ -110,7 +111,7 @@ pub(super) async fn ask(
     }
 }
 
-impl Way<'_> {
+impl JoinMethod<'_> {
     async fn connect(&self, addr: &str, timeout: Duration) -> io::Result<PeerClient> {
         match self {
             Self::Open => open(addr, timeout, |stream| async { Ok(holm_trust::Stream::plain(stream)) }).await,
@@ -125,8 +126,8 @@ impl Way<'_> {
         client: &PeerClient,
         left: Duration,
         request: &JoinRequest,
-        wishes: Wishes,
-    ) -> Result<Result<(Admitted, Option<Members>), JoinRefused>, RpcError> {
+        wishes: JoinOptions,
+    ) -> Result<Result<(JoinAccepted, Option<Members>), JoinRefused>, RpcError> {
         let Self::Token { invitation, .. } = self else {
             return Ok(join(client, left, request, wishes).await?.map(|admitted| (admitted, None)));
         };
@@ -136,7 +137,7 @@ impl Way<'_> {
             token: invitation.id,
             secret: invitation.secret.clone(),
         };
-        let welcome = if wishes == Wishes::default() {
+        let welcome = if wishes == JoinOptions::default() {
             client.join_invited(context(left), invited).await?
         } else {
             client.join_invited_wishing(context(left), invited, wishes.encode()).await?
@@ -154,20 +155,20 @@ async fn join(
     client: &PeerClient,
     left: Duration,
     request: &JoinRequest,
-    wishes: Wishes,
-) -> Result<Result<Admitted, JoinRefused>, RpcError> {
+    wishes: JoinOptions,
+) -> Result<Result<JoinAccepted, JoinRefused>, RpcError> {
     match client.standing(context(left), Caller::stranger()).await? {
-        Err(Refused::Protocol(known)) if known < KNOWS_WISHES && wishes != Wishes::default() => {
+        Err(CallRefusal::Protocol(known)) if known < KNOWS_WISHES && wishes != JoinOptions::default() => {
             Ok(Err(JoinRefused::Rejected(
                 "a witness or a replacement needs a later release than this member runs: upgrade the members first"
                     .to_owned(),
             )))
         }
-        Err(Refused::Protocol(1)) => {
+        Err(CallRefusal::Protocol(1)) => {
             let joined = client.join(context(left), request.clone()).await?;
-            Ok(joined.map(|joined| Admitted { joined, version: 1 }))
+            Ok(joined.map(|joined| JoinAccepted { joined, version: 1 }))
         }
-        _ if wishes == Wishes::default() => {
+        _ if wishes == JoinOptions::default() => {
             client.join_knowing(context(left), request.clone(), CLUSTER_VERSION).await
         }
         _ => client.join_wishing(context(left), request.clone(), CLUSTER_VERSION, wishes.encode()).await,
@@ -175,12 +176,12 @@ async fn join(
 }
 
 /// The generation of the cluster that admitted the node; none of a member whose version knows only the first.
-async fn generation(client: &PeerClient, admitted: &Admitted) -> Result<Option<Generation>, RpcError> {
+async fn generation(client: &PeerClient, admitted: &JoinAccepted) -> Result<Option<Generation>, RpcError> {
     // Members of the first release end the connection at a call that they do not know.
     if admitted.version < GENERATIONS_SINCE {
         return Ok(None);
     }
-    let Joined { cluster, node } = admitted.joined;
+    let JoinedCluster { cluster, node } = admitted.joined;
     match within(CONNECT, client.survey(context(CONNECT), Caller::new(cluster, node, NodeId(0)))).await {
         Ok(answer) => {
             let survey = answer.ok().and_then(|answer| rmp_serde::from_slice::<Survey>(&answer).ok());

@@ -6,7 +6,7 @@ use super::event::Ms;
 
 /// The numbers of one run, or the sums of several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Figures {
+pub struct Statistics {
     pub events: u64,
     pub entries: u64,
     pub leaders: u64,
@@ -20,7 +20,7 @@ pub struct Figures {
     pub settled_after: Ms,
 }
 
-impl Figures {
+impl Statistics {
     /// Adds the numbers of another run.
     pub fn add(&mut self, other: &Self) {
         self.events += other.events;
@@ -34,7 +34,7 @@ impl Figures {
     }
 }
 
-impl fmt::Display for Figures {
+impl fmt::Display for Statistics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,

@@ -46,13 +46,13 @@ fn write(data_dir: &Path, addresses: &BTreeMap<String, String>) -> io::Result<()
 }
 
 /// The addresses that were told, until the state has new ones.
-pub(crate) struct ToldAddresses {
+pub(crate) struct AddressOverrides {
     data_dir: PathBuf,
     /// The address by name, and the one that the state had when this process first saw the node.
     addresses: BTreeMap<String, (String, Option<String>)>,
 }
 
-impl ToldAddresses {
+impl AddressOverrides {
     pub(crate) fn open(data_dir: &Path) -> Self {
         let addresses = read(data_dir).into_iter().map(|(name, addr)| (name, (addr, None))).collect();
         Self { data_dir: data_dir.to_owned(), addresses }

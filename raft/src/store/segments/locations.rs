@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 /// The place of a frame in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct FrameLocation {
     /// Number of the segment.
     pub(super) segment: u64,
     pub(super) start: u64,
@@ -13,14 +13,14 @@ pub(super) struct Place {
 
 /// The places of consecutive entries.
 #[derive(Debug, Default)]
-pub(super) struct Places {
+pub(super) struct FrameLocations {
     first: u64,
-    places: VecDeque<Place>,
+    places: VecDeque<FrameLocation>,
 }
 
-impl Places {
+impl FrameLocations {
     /// Adds the place of the entry at `index`, which follows the last one.
-    pub(super) fn push(&mut self, index: u64, place: Place) {
+    pub(super) fn push(&mut self, index: u64, place: FrameLocation) {
         if self.places.is_empty() {
             self.first = index;
         }
@@ -28,7 +28,7 @@ impl Places {
         self.places.push_back(place);
     }
 
-    pub(super) fn get(&self, index: u64) -> Option<Place> {
+    pub(super) fn get(&self, index: u64) -> Option<FrameLocation> {
         let at = usize::try_from(index.checked_sub(self.first)?).ok()?;
         self.places.get(at).copied()
     }
@@ -62,13 +62,13 @@ impl Places {
 mod tests {
     use super::*;
 
-    fn place(segment: u64) -> Place {
-        Place { segment, start: 0, length: 1 }
+    fn place(segment: u64) -> FrameLocation {
+        FrameLocation { segment, start: 0, length: 1 }
     }
 
     #[test]
     fn entries_are_found_until_they_are_truncated_or_purged() {
-        let mut places = Places::default();
+        let mut places = FrameLocations::default();
         (5..10).for_each(|index| places.push(index, place(index)));
         places.truncate(8);
         places.purge(6);
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn a_truncation_below_the_first_entry_leaves_none() {
-        let mut places = Places::default();
+        let mut places = FrameLocations::default();
         (5..10).for_each(|index| places.push(index, place(index)));
         places.truncate(2);
         assert_eq!(places.first(), None);
