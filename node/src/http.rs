@@ -30,7 +30,7 @@ use self::server::{Route, Traffic, edge, gate, openapi, route};
 use crate::app::Shared;
 use crate::ops::Failure;
 
-pub use self::server::caller::TOKEN_PREFIX;
+pub use crate::ops::TOKEN_PREFIX;
 pub use crate::ops::timestamp;
 
 /// The answer to a request in plain text where the cluster is closed.

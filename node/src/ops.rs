@@ -1,20 +1,36 @@
 //! Operations on the cluster, independent of the API that calls them. An operation checks the caller's role, validates the
 //! request, resolves names and proposes a command. See `ops/README.md`.
 
+pub mod access_tokens;
+pub mod admission;
+pub mod aggregates;
 mod blocking;
 mod caller;
+pub mod cells;
+pub mod cluster;
 mod failure;
+pub mod flavors;
+pub mod groups;
+pub mod images;
 mod intent;
+pub mod join_tokens;
+pub mod keypairs;
 mod names;
+pub mod networks;
+pub mod nodes;
+pub mod placement;
 mod project;
+pub mod projects;
+pub mod quotas;
 mod read;
 pub mod recovery;
 mod stream;
 pub mod vms;
+pub mod volumes;
 mod write;
 
 pub use self::blocking::{run_blocking, run_detached};
-pub use self::caller::Caller;
+pub use self::caller::{Caller, TOKEN_PREFIX};
 pub use self::failure::{Failure, Result, checked_name};
 pub use self::intent::Intent;
 pub use self::names::{node_name, node_ref, timestamp, vm_name};

@@ -2,7 +2,6 @@
 
 mod convert;
 mod import;
-mod inspect;
 mod range;
 mod records;
 mod uploads;

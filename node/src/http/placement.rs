@@ -1,13 +1,9 @@
 //! Placement of VMs: the scheduler's policy, its explanations, and questions that it answers without changing anything.
 
 pub mod candidates;
-pub mod convert;
-pub mod dry_run;
 pub mod explain;
 pub mod n_plus_one;
-pub mod policy;
 pub mod rebalance;
-pub mod refusals;
 pub mod replay;
 pub mod scheduler;
 pub mod what_if;

@@ -14,6 +14,7 @@ pub mod page;
 pub mod problem;
 mod project;
 pub mod proxy;
+mod query;
 pub mod record;
 pub mod rights;
 pub mod route;
@@ -22,11 +23,12 @@ pub mod traffic;
 pub mod upgrade;
 
 pub use self::answer::Answer;
-pub use self::extract::{Change, Named, NoBody, Query, Repeated};
+pub use self::extract::{Change, Named, NoBody};
 pub use self::openapi::{MatchHeader, ProjectHeader, WriteHeaders};
 pub use self::page::checked_limit;
+pub use self::query::{Query, Repeated};
 pub use self::record::{
-    DeleteRequest, Keys, ListRequest, Listed, Record, ShowRequest, View, change, changed, created, find,
+    DeleteRequest, Keys, ListRequest, Listed, Record, ShowRequest, View, changed, created,
 };
 pub use self::route::Route;
 pub(super) use self::route::route;

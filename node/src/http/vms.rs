@@ -4,18 +4,13 @@ pub mod backup;
 pub mod console;
 pub mod convert;
 pub mod create;
-mod create_in_cell;
 pub mod disk;
 pub mod flavors;
-pub mod guest;
 pub mod keypairs;
 mod networks;
-pub mod publish;
-pub mod recipe;
 pub mod records;
 pub mod recovery;
 pub mod restore;
-pub mod ssh_key;
 pub mod tunnel;
 
 use crate::http::server::Route;

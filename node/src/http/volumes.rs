@@ -3,15 +3,14 @@
 use axum::extract::State;
 use holm_api::{CreateVolume, Deleted, List, ProjectListQuery, ReadQuery, Volume};
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{Command, State as Model, VolumeId, command, limits, volume};
-use uuid::Uuid;
+use holm_model::{State as Model, VolumeId, volume};
 
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, ProjectHeader, Record, Route,
     ShowRequest, View, WriteHeaders, created, route,
 };
-use crate::ops::{Basis, Project, Result, checked_name, perform, timestamp};
+use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -29,20 +28,7 @@ pub fn routes() -> Vec<Route> {
     responses((status = 201, body = Volume)))]
 async fn create(State(app): State<Shared>, change: Change<CreateVolume>) -> Result<Answer<Volume>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    checked_name(&body.name)?;
-    limits::volume_path("path", &body.path)?;
-    let id = VolumeId(Uuid::now_v7());
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| {
-        Ok(Command::CreateVolume(command::CreateVolume {
-            id,
-            name: body.name.clone(),
-            path: body.path.clone(),
-            read_only: body.read_only,
-            lock: body.lock,
-        }))
-    })
-    .await?;
+    let accepted = ops::volumes::create(&app, &intent, &body).await?;
     created(&app, &intent, "/v1/volumes", &accepted)
 }
 
@@ -65,8 +51,9 @@ async fn show(request: ShowRequest<Volume>) -> Result<Answer<Volume>> {
 #[utoipa::path(delete, path = "/v1/volumes/{volume}", tag = "volumes",
     params(("volume" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(request: DeleteRequest<Volume>) -> Result<Answer<Deleted>> {
-    request.perform(|id, expected| Command::DeleteVolume(command::DeleteVolume { id, expected })).await
+async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::volumes::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<Volume>(&accepted)
 }
 
 fn shown(state: &Model, volume: &volume::Volume) -> Volume {
@@ -81,11 +68,6 @@ fn shown(state: &Model, volume: &volume::Volume) -> Volume {
         created_at: timestamp(volume.created_at),
         revision: volume.revision.0,
     }
-}
-
-/// Names of the volumes, in the order in which the VM has them.
-pub fn volume_names(state: &Model, volumes: &[VolumeId]) -> Vec<String> {
-    volumes.iter().filter_map(|id| state.volumes.get(id)).map(|volume| volume.name.clone()).collect()
 }
 
 impl Listed for Volume {
@@ -108,9 +90,8 @@ impl Record for Volume {
     const KIND: Kind = Kind::Volume;
     type Id = VolumeId;
 
-    fn find(state: &Model, project: &Project, name: &str) -> Result<Option<VolumeId>> {
-        let volume = state.find_volume(project.known(state)?, name);
-        Ok(project.visible(volume, |volume| &volume.project).map(|volume| volume.id))
+    fn find(state: &Model, project: &Project, name: &str) -> Result<VolumeId> {
+        ops::volumes::find(state, project, name)
     }
 
     fn changed(outcome: &Outcome) -> Option<VolumeId> {

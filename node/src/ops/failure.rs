@@ -35,6 +35,16 @@ impl Failure {
         Self::new(Code::InvalidField, format!("{field}: {message}")).field(field)
     }
 
+    /// The failure of a request whose query parameter `field` has a bad value.
+    pub fn invalid_query(field: &str, message: impl std::fmt::Display) -> Self {
+        Self { code: Code::InvalidQuery, ..Self::invalid(field, message) }
+    }
+
+    /// The failure of a request that lacks `field`.
+    pub fn missing(field: &str, message: impl std::fmt::Display) -> Self {
+        Self { code: Code::MissingField, ..Self::invalid(field, message) }
+    }
+
     /// The failure of a request whose header `name` has a bad value.
     pub fn invalid_header(name: &str, message: &str) -> Self {
         Self::new(Code::InvalidHeader, format!("`{name}` {message}")).field(name)

@@ -1,5 +1,46 @@
-//! Operations on VMs.
+//! Operations on the VMs of this cluster.
 
+pub mod backup;
+pub mod create;
+mod create_here;
+mod create_in_cell;
 pub mod disk;
+mod guest;
 pub mod location;
+pub mod networks;
+pub mod power;
+mod publish;
+pub mod recipe;
 pub mod restore;
+pub mod settings;
+pub mod tunnel;
+
+use holm_model::access::AccessRole;
+use holm_model::reply::Kind;
+use holm_model::{Command, State, VmId, command};
+
+use super::admission::{Admitted, perform_admitted};
+use super::{Accepted, Basis, Intent, Result, perform};
+use crate::app::{App, Shared};
+
+/// Deletes a VM with its disks.
+pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    perform(&app.raft, intent, Basis::of(Kind::Vm, name), |state| {
+        let vm = intent.project.find_vm(state, name)?.id;
+        Ok(Command::DeleteVm(command::DeleteVm { vm, expected: intent.expected }))
+    })
+    .await
+}
+
+/// Proposes a command about one VM, if the N+1 policy admits it.
+async fn change(
+    app: &Shared,
+    intent: &Intent,
+    name: &str,
+    command: &(dyn Fn(VmId) -> Command + Sync),
+) -> Result<Admitted> {
+    intent.require(AccessRole::Operator)?;
+    let build = |state: &State| Ok(command(intent.project.find_vm(state, name)?.id));
+    perform_admitted(app, intent, Basis::of(Kind::Vm, name), &build).await
+}

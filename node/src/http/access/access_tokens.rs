@@ -3,20 +3,16 @@
 use std::ops::RangeBounds;
 
 use axum::extract::State;
-use holm_api::{AccessToken, Code, CreateAccessToken, Deleted, List, ListQuery, ReadQuery};
+use holm_api::{AccessToken, CreateAccessToken, Deleted, List, ListQuery, ReadQuery};
 use holm_model::reply::{Kind, Outcome};
-use holm_model::secret::Digest;
-use holm_model::{Command, State as Model, access, command};
-use holm_trust::holder_of;
-use holm_trust::token::new_secret;
+use holm_model::{State as Model, access};
 
 use crate::app::Shared;
-use crate::http::server::caller::TOKEN_PREFIX;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, ShowRequest, View,
     WriteHeaders, created, route,
 };
-use crate::ops::{Basis, Failure, Project, Result, checked_name, perform, timestamp};
+use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -33,32 +29,9 @@ pub fn routes() -> Vec<Route> {
     responses((status = 201, body = AccessToken)))]
 async fn create(State(app): State<Shared>, change: Change<CreateAccessToken>) -> Result<Answer<AccessToken>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    checked_name(&body.name)?;
-    let secret = new_secret();
-    let digest = match &body.certificate {
-        Some(pem) => holder_of(pem).ok_or_else(|| {
-            let detail = "has no certificate that can be read";
-            let hint = "give one in PEM, which begins with `-----BEGIN CERTIFICATE-----`";
-            Failure::new(Code::InvalidField, detail).field("certificate").hint(hint)
-        })?,
-        None => Digest::of(secret.as_bytes()),
-    };
-    let create = command::CreateAccessToken {
-        name: body.name,
-        secret: digest,
-        role: body.role,
-        project: body.project,
-        ttl_ms: body.ttl_s.map(|ttl| ttl.saturating_mul(1_000)),
-    };
-    let accepted =
-        perform(&app.raft, &intent, Basis::Local, |_| Ok(Command::CreateAccessToken(create.clone()))).await?;
+    let (accepted, token) = ops::access_tokens::create(&app, &intent, &body).await?;
     let mut answer: Answer<AccessToken> = created(&app, &intent, "/v1/access-tokens", &accepted)?;
-    // After a repeated request, the record holds the digest of the first secret, which was shown only then.
-    let record = accepted.published.state.access.access_tokens.get(&create.name);
-    if body.certificate.is_none() && record.is_some_and(|record| record.secret == digest) {
-        answer.body.token = Some(format!("{TOKEN_PREFIX}{secret}"));
-    }
+    answer.body.token = token;
     Ok(answer)
 }
 
@@ -81,9 +54,9 @@ async fn show(request: ShowRequest<AccessToken>) -> Result<Answer<AccessToken>> 
 #[utoipa::path(delete, path = "/v1/access-tokens/{token}", tag = "access-tokens",
     params(("token" = String, Path, description = "Name"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(request: DeleteRequest<AccessToken>) -> Result<Answer<Deleted>> {
-    let command = |name, expected| Command::DeleteAccessToken(command::DeleteAccessToken { name, expected });
-    request.perform(command).await
+async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::access_tokens::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<AccessToken>(&accepted)
 }
 
 fn shown(token: &access::AccessToken) -> AccessToken {
@@ -117,8 +90,8 @@ impl Record for AccessToken {
     const KIND: Kind = Kind::AccessToken;
     type Id = String;
 
-    fn find(state: &Model, _: &Project, name: &str) -> Result<Option<String>> {
-        Ok(state.access.access_tokens.get(name).map(|token| token.name.clone()))
+    fn find(state: &Model, _: &Project, name: &str) -> Result<String> {
+        ops::access_tokens::find(state, name)
     }
 
     fn changed(outcome: &Outcome) -> Option<String> {

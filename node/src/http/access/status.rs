@@ -3,11 +3,11 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{AccessStatus, NodeAccess, ReadQuery, SetAccess, WhoAmI};
-use holm_model::{Command, State as Model, command};
+use holm_model::State as Model;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
-use crate::ops::{Basis, Caller, Result, Snapshot, perform};
+use crate::ops::{self, Caller, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -33,9 +33,7 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
     responses((status = 200, body = AccessStatus)))]
 async fn set(State(app): State<Shared>, change: Change<SetAccess>) -> Result<Answer<AccessStatus>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    let mode = command::SetAccessMode { mode: body.mode };
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| Ok(Command::SetAccessMode(mode))).await?;
+    let accepted = ops::cluster::set_access_mode(&app, &intent, &body).await?;
     let status = shown(&accepted.published.state);
     Ok(Answer::accepted(StatusCode::OK, &accepted, status))
 }
@@ -49,9 +47,7 @@ async fn rotate(
     State(app): State<Shared>,
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<AccessStatus>> {
-    intent.refuse_if_match()?;
-    let rotate = Command::RotateKeys(command::RotateKeys {});
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| Ok(rotate.clone())).await?;
+    let accepted = ops::cluster::rotate_keys(&app, &intent).await?;
     let status = shown(&accepted.published.state);
     Ok(Answer::accepted(StatusCode::ACCEPTED, &accepted, status))
 }

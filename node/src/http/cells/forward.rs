@@ -1,21 +1,21 @@
 //! Requests about one VM that a cell has, or is to have. They go to the cell, over a connection that it has opened; what the top
 //! knows itself it answers itself: a VM that waits for a cell, and one whose cell does not answer.
 
-use axum::extract::{MatchedPath, Request};
-use axum::http::Method;
+use axum::extract::{FromRequest, MatchedPath, Request};
+use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use holm_api::{Code, DeleteVmQuery, Explanation};
+use holm_api::{Code, DeleteVmQuery, Explanation, Vm};
 use holm_model::cell_vm::{CellVm, MovePhase};
-use holm_model::cells::FoundInCells;
-use holm_model::command::{DeleteCellVm, RetryCellVm};
-use holm_model::{Command, State as Model};
+use holm_model::{Kind, State as Model, VmId};
 
 use super::relay::{check_link, pass_on};
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, NoBody};
 use crate::http::vms::convert;
-use crate::ops::{Accepted, Basis, Caller, Failure, Project, READ_TIMEOUT, Result, Snapshot, perform};
+use crate::ops::cells::vms::find;
+use crate::ops::placement::explain_cells::explain_cell_vm;
+use crate::ops::{self, Accepted, Caller, Failure, Intent, Project, Result, Snapshot};
 
 const VM: &str = "/v1/vms/{vm}";
 
@@ -25,11 +25,11 @@ pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
     let rest = route.as_deref().and_then(|route| route.strip_prefix(VM)).map(str::to_owned);
     // The route of moves looks the VM up itself.
     let Some(rest) = rest.filter(|rest| rest != "/move") else { return next.run(request).await };
-    let subject = match subject(&request) {
+    let (project, name) = match subject(&request) {
         Ok(subject) => subject,
         Err(failure) => return failure.into_response(),
     };
-    match find(&app, &subject).await {
+    match find(&app, &project, &name).await {
         Ok(Some((state, vm))) => {
             answer(app, &state, vm, &rest, request).await.unwrap_or_else(IntoResponse::into_response)
         }
@@ -44,39 +44,6 @@ fn subject(request: &Request) -> Result<(Project, String)> {
     Ok((project, request.uri().path().split('/').nth(3).unwrap_or_default().to_owned()))
 }
 
-/// The VM of a cell that a request names; none if it is one of this cluster, or of nobody.
-pub async fn find(app: &Shared, (project, name): &(Project, String)) -> Result<Option<(Model, CellVm)>> {
-    let here = app.raft.state();
-    if let Some(found) = look_up(&here.state, project, name)? {
-        return Ok(found.map(|vm| (here.state.clone(), vm)));
-    }
-    // It may have been created a moment ago, through another node.
-    let published = app.raft.read(READ_TIMEOUT).await?;
-    Ok(look_up(&published.state, project, name)?.flatten().map(|vm| (published.state.clone(), vm)))
-}
-
-/// None if there is no VM of this name; `Some(None)` for a VM of this cluster itself.
-fn look_up(state: &Model, project: &Project, name: &str) -> Result<Option<Option<CellVm>>> {
-    let known = project.name();
-    if state.find_vm(known, name).is_some() {
-        return Ok(Some(None));
-    }
-    match state.cells.find_vm(known, name) {
-        FoundInCells::Nothing => Ok(None),
-        FoundInCells::One(vm) => Ok(project.visible(Some(vm), |vm| vm.project()).map(|vm| Some(vm.clone()))),
-        FoundInCells::Several(vms) => {
-            let each = vms.iter().map(|vm| format!("{} in {}", vm.id, cell_name(state, vm)));
-            Err(Failure::new(Code::WrongState, format!("`{name}` is the name of {} VMs", vms.len()))
-                .hint(format!("use an id: {}", each.collect::<Vec<_>>().join(", "))))
-        }
-    }
-}
-
-fn cell_name(state: &Model, vm: &CellVm) -> String {
-    let cell = vm.cell.and_then(|cell| state.cells.cells.get(&cell));
-    cell.map_or_else(|| "no cell yet".to_owned(), |cell| cell.name.clone())
-}
-
 async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Request) -> Result<Response> {
     let is_known_there = vm.reported.0 > 0;
     match (request.method(), rest) {
@@ -84,7 +51,8 @@ async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Req
         (&Method::GET, "") if !is_known_there || leaves(&vm) => summary(&app, &vm, false),
         (&Method::GET, "/explain") if !is_known_there => explain(&app, &vm),
         (&Method::POST, "/start") if vm.cell.is_none() => {
-            write(&app, request, &vm, Command::RetryCellVm(RetryCellVm { vm: vm.id })).await
+            let accepted = ops::cells::vms::retry(&app, &intent(&app, request).await?, &vm).await?;
+            Ok(accepted_vm(&accepted, vm.id)?.into_response())
         }
         // A request that no cell has built is the top's.
         (&Method::DELETE, "") if !vm.is_built() || vm.move_under_way().is_some() => {
@@ -139,32 +107,22 @@ fn summary(app: &Shared, vm: &CellVm, is_unreachable: bool) -> Result<Response> 
 
 fn explain(app: &Shared, vm: &CellVm) -> Result<Response> {
     let published = app.raft.state();
-    let explanation: Explanation = convert::explain_cell_vm(&published.state, vm, app.raft.now());
+    let explanation: Explanation = explain_cell_vm(&published.state, vm, app.raft.now());
     Ok(Answer::read(&Snapshot::of(published.clone()), explanation).into_response())
 }
 
 async fn delete(app: &Shared, request: Request, vm: &CellVm) -> Result<Response> {
-    write(app, request, vm, Command::DeleteCellVm(DeleteCellVm { vm: vm.id, expected: None })).await
+    let accepted = ops::cells::vms::delete(app, &intent(app, request).await?, vm).await?;
+    Ok(Answer::deleted(&accepted, vm.id.to_string(), Some(vm.name().to_owned())).into_response())
 }
 
-/// Makes a write to the record of the top, and answers with the record, or with what was deleted.
-async fn write(app: &Shared, request: Request, vm: &CellVm, command: Command) -> Result<Response> {
-    use axum::extract::FromRequest;
-    let is_delete = matches!(command, Command::DeleteCellVm(_));
-    let Change { intent, body: NoBody {} } = Change::from_request(request, app).await?;
-    let expected = intent.expected;
-    let build = |_: &Model| {
-        Ok(match command.clone() {
-            Command::DeleteCellVm(delete) => Command::DeleteCellVm(DeleteCellVm { expected, ..delete }),
-            other => other,
-        })
-    };
-    let accepted: Accepted = perform(&app.raft, &intent, Basis::Local, build).await?;
-    if is_delete {
-        return Ok(Answer::deleted(&accepted, vm.id.to_string(), Some(vm.name().to_owned())).into_response());
-    }
+async fn intent(app: &Shared, request: Request) -> Result<Intent> {
+    Ok(Change::<NoBody>::from_request(request, app).await?.intent)
+}
+
+/// Renders the top's record of a VM after a write.
+pub fn accepted_vm(accepted: &Accepted, vm: VmId) -> Result<Answer<Vm>> {
     let state = &accepted.published.state;
-    let shown = state.cells.vms().get(&vm.id).map(|vm| convert::cell_vm(state, vm));
-    let shown = shown.ok_or_else(|| Failure::gone(holm_model::Kind::Vm, &accepted))?;
-    Ok(Answer::accepted(axum::http::StatusCode::ACCEPTED, &accepted, shown).into_response())
+    let vm = state.cells.vms().get(&vm).ok_or_else(|| Failure::gone(Kind::Vm, accepted))?;
+    Ok(Answer::accepted(StatusCode::ACCEPTED, accepted, convert::cell_vm(state, vm)))
 }

@@ -4,16 +4,14 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use holm_api::Code;
-use holm_model::command::{AddCell, RemoveCell};
-use holm_model::{ClusterId, Command};
 use hyper::client::conn::http1;
 
 use crate::app::Shared;
 use crate::cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, LINK, Names, PROTOCOL};
 use crate::http::server::session::Session;
 use crate::http::server::{Change, NoBody, Route, route, upgrade};
-use crate::ops::{Basis, Caller, Failure, READ_TIMEOUT, Result, perform};
+use crate::ops::cells::calling_cell;
+use crate::ops::{self, Caller, Result};
 
 /// They are not in the API's document: only another cluster calls them.
 pub fn routes() -> Vec<Route> {
@@ -25,38 +23,14 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-fn not_for_people() -> Failure {
-    Failure::new(Code::Forbidden, "only cells call this path")
-        .hint("`holm cell join` in the cluster that is to be a cell")
-}
-
 /// Admits the calling cluster as a cell.
-async fn join(State(app): State<Shared>, caller: Caller, change: Change<Join>) -> Result<Json<Joined>> {
-    let Change { body, intent } = change;
-    let token = caller.cell_token().ok_or_else(not_for_people)?;
-    let Join { cell, name, secret } = body;
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| {
-        Ok(Command::AddCell(AddCell { token, cell, name: name.clone(), secret }))
-    })
-    .await?;
-    let cluster = accepted.published.state.cluster.as_ref();
-    let cluster = cluster.ok_or_else(|| Failure::unexpected(&accepted))?;
-    Ok(Json(Joined { id: cluster.id, name: cluster.name.clone() }))
+async fn join(State(app): State<Shared>, change: Change<Join>) -> Result<Json<Joined>> {
+    ops::cells::admit(&app, &change.intent, change.body).await.map(Json)
 }
 
 /// Which of these names of VMs are taken here.
 async fn clashes(State(app): State<Shared>, caller: Caller, change: Change<Names>) -> Result<Json<Names>> {
-    caller.cell_token().ok_or_else(not_for_people)?;
-    let published = app.raft.read(READ_TIMEOUT).await?;
-    let state = &published.state;
-    let is_taken = |(project, name): &(String, String)| {
-        state.find_vm(project, name).is_some() || state.cells.named(project, name).next().is_some()
-    };
-    Ok(Json(Names { names: change.body.names.into_iter().filter(is_taken).collect() }))
-}
-
-fn calling_cell(caller: &Caller) -> Result<ClusterId> {
-    caller.cell().ok_or_else(not_for_people)
+    ops::cells::taken_names(&app, &caller, change.body).await.map(Json)
 }
 
 /// Turns the connection round: from now on this node sends requests over it, and the cell answers.
@@ -86,9 +60,7 @@ async fn link(State(app): State<Shared>, caller: Caller, mut request: Request) -
 }
 
 /// Removes the calling cell.
-async fn leave(State(app): State<Shared>, caller: Caller, change: Change<NoBody>) -> Result<Json<NoBody>> {
-    let cell = calling_cell(&caller)?;
-    let remove = Command::RemoveCell(RemoveCell { cell, confirm_cell_gone: false, expected: None });
-    perform(&app.raft, &change.intent, Basis::Local, |_| Ok(remove.clone())).await?;
+async fn leave(State(app): State<Shared>, change: Change<NoBody>) -> Result<Json<NoBody>> {
+    ops::cells::remove_caller(&app, &change.intent).await?;
     Ok(Json(NoBody {}))
 }

@@ -1,17 +1,12 @@
 //! `POST /v1/vms/{vm}/move`: moves a VM with its disk to another cell.
 
 use axum::extract::State;
-use axum::http::StatusCode;
-use holm_api::{Code, MoveVm, Vm};
-use holm_model::Command;
-use holm_model::command::MoveCellVm;
-use holm_model::reply::Kind;
+use holm_api::{MoveVm, Vm};
 
-use super::forward::find;
+use super::forward::accepted_vm;
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, route};
-use crate::http::vms::convert;
-use crate::ops::{Basis, Failure, READ_TIMEOUT, Result, perform};
+use crate::ops::{self, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![route!(move_vm, Operator, Project)]
@@ -28,23 +23,6 @@ async fn move_vm(
     Named(name): Named,
     change: Change<MoveVm>,
 ) -> Result<Answer<Vm>> {
-    let Change { body: MoveVm { cell }, intent } = change;
-    let subject = (intent.project.clone(), name);
-    let Some((_, vm)) = find(&app, &subject).await? else {
-        let published = app.raft.read(READ_TIMEOUT).await?;
-        let vm = intent.project.find_vm(&published.state, &subject.1)?;
-        let detail = format!("VM `{}` is on a node of this cluster itself, not in a cell", vm.name);
-        return Err(Failure::new(Code::WrongState, detail)
-            .hint("`holm vm backup` and `holm vm restore` bring it to another cluster"));
-    };
-    let accepted = perform(&app.raft, &intent, Basis::Fresh, |state| {
-        let to =
-            state.cells.find(&cell).ok_or_else(|| Failure::unknown_reference("cell", Kind::Cell, &cell))?;
-        Ok(Command::MoveCellVm(MoveCellVm { vm: vm.id, to: to.id, expected: intent.expected }))
-    })
-    .await?;
-    let state = &accepted.published.state;
-    let shown = state.cells.vms().get(&vm.id).map(|vm| convert::cell_vm(state, vm));
-    let shown = shown.ok_or_else(|| Failure::gone(Kind::Vm, &accepted))?;
-    Ok(Answer::accepted(StatusCode::ACCEPTED, &accepted, shown))
+    let (accepted, vm) = ops::cells::vms::move_to(&app, &change.intent, &name, &change.body.cell).await?;
+    accepted_vm(&accepted, vm)
 }

@@ -6,15 +6,15 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Cell, Deleted, List, ListQuery, PatchCell, ReadQuery, RemoveCellQuery};
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{ClusterId, Command, State as Model, command};
+use holm_model::{ClusterId, State as Model};
 
 use super::convert;
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Query, Record, Route,
-    ShowRequest, View, WriteHeaders, change, route,
+    ShowRequest, View, WriteHeaders, changed, route,
 };
-use crate::ops::{Project, Result};
+use crate::ops::{self, Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -50,11 +50,8 @@ async fn patch(
     name: Named,
     Change { body, intent }: Change<PatchCell>,
 ) -> Result<Answer<Cell>> {
-    let command = |_: &Model, cell| {
-        let (PatchCell { enabled, drain }, expected) = (body, intent.expected);
-        Ok(Command::SetCellEnabled(command::SetCellEnabled { cell, enabled, drain, expected }))
-    };
-    change(&app, &intent, &name, StatusCode::OK, command).await
+    let accepted = ops::cells::update(&app, &intent, &name, &body).await?;
+    changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
 /// Remove a cell. Its VMs run on there, and leave the lists of this cluster. A cell that still exists leaves by itself with
@@ -62,14 +59,10 @@ async fn patch(
 #[utoipa::path(delete, path = "/v1/cells/{cell}", tag = "cells",
     params(("cell" = String, Path, description = "Name or id"), RemoveCellQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(
-    Query(query): Query<RemoveCellQuery>,
-    request: DeleteRequest<Cell>,
-) -> Result<Answer<Deleted>> {
-    let confirm_cell_gone = query.confirm_cell_gone;
-    let command =
-        |cell, expected| Command::RemoveCell(command::RemoveCell { cell, confirm_cell_gone, expected });
-    request.perform(command).await
+async fn delete(Query(query): Query<RemoveCellQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted =
+        ops::cells::remove(&request.app, &request.intent, &request.name, query.confirm_cell_gone).await?;
+    request.answer::<Cell>(&accepted)
 }
 
 impl Listed for Cell {
@@ -90,8 +83,8 @@ impl Record for Cell {
     const KIND: Kind = Kind::Cell;
     type Id = ClusterId;
 
-    fn find(state: &Model, _: &Project, name: &str) -> Result<Option<ClusterId>> {
-        Ok(state.cells.find(name).map(|cell| cell.id))
+    fn find(state: &Model, _: &Project, name: &str) -> Result<ClusterId> {
+        ops::cells::find(state, name)
     }
 
     fn changed(outcome: &Outcome) -> Option<ClusterId> {

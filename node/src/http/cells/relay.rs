@@ -18,6 +18,7 @@ use crate::cells::links;
 use crate::http::server::proxy::{readdressed, relay};
 use crate::http::server::session::Session;
 use crate::http::vms::convert;
+use crate::ops::placement::explain_cells::steps;
 use crate::ops::{Failure, Result, timestamp};
 
 /// Time in which a reachable cell responds to a short request. `holm` gives a node 5 s, and must get the reason before that.
@@ -120,7 +121,7 @@ pub async fn pass_on(
     edited(response, &cell.name, |record| {
         if rest == "/explain" {
             let decision = record.get("decision").and_then(|made| serde_json::from_value(made.clone()).ok());
-            let steps = convert::steps(state, vm, decision.as_ref());
+            let steps = steps(state, vm, decision.as_ref());
             record.insert("steps".to_owned(), serde_json::to_value(steps).expect("plain data"));
         } else if record.contains_key("node_id") {
             record.insert("cell".to_owned(), cell.name.clone().into());

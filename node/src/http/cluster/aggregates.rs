@@ -1,6 +1,6 @@
 //! `/v1/aggregates` and `/v1/availability-zones`: groups of nodes that share metadata, and the zones that they make.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 
 use axum::extract::State;
@@ -9,16 +9,15 @@ use holm_api::{
     Aggregate, AvailabilityZone, Code, CreateAggregate, Deleted, List, ListQuery, PatchAggregate, ReadQuery,
 };
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{AggregateId, Command, NodeId, State as Model, aggregate, command, limits};
-use uuid::Uuid;
+use holm_model::{AggregateId, State as Model, aggregate};
 
 use crate::app::Shared;
-use crate::http::nodes::convert::{overrides, to_overrides, vms_on};
+use crate::http::nodes::convert::{overrides, vms_on};
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Query, Record, Route,
-    ShowRequest, View, WriteHeaders, changed, created, find, route,
+    ShowRequest, View, WriteHeaders, changed, created, route,
 };
-use crate::ops::{Basis, Failure, Project, Result, Snapshot, checked_name, node_ref, perform, timestamp};
+use crate::ops::{self, Failure, Project, Result, Snapshot, node_ref, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -38,17 +37,7 @@ pub fn routes() -> Vec<Route> {
     responses((status = 201, body = Aggregate)))]
 async fn create(State(app): State<Shared>, change: Change<CreateAggregate>) -> Result<Answer<Aggregate>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    checked_name(&body.name)?;
-    limits::map("metadata", &body.metadata)?;
-    let id = AggregateId(Uuid::now_v7());
-    let basis = Basis::of_all(body.nodes.iter().map(|name| (Kind::Node, name.as_str())));
-    let accepted = perform(&app.raft, &intent, basis, |state| {
-        let nodes = nodes(state, "nodes", &body.nodes)?;
-        let CreateAggregate { name, metadata, .. } = body.clone();
-        Ok(Command::CreateAggregate(command::CreateAggregate { id, name, nodes, metadata }))
-    })
-    .await?;
+    let accepted = ops::aggregates::create(&app, &intent, &body).await?;
     created(&app, &intent, "/v1/aggregates", &accepted)
 }
 
@@ -78,21 +67,7 @@ async fn patch(
     change: Change<PatchAggregate>,
 ) -> Result<Answer<Aggregate>> {
     let Change { body, intent } = change;
-    let inventory = to_overrides(&body.inventory)?;
-    let nodes_named = body.add_nodes.iter().chain(&body.remove_nodes).map(|name| (Kind::Node, name.as_str()));
-    let basis = Basis::of_all(nodes_named.chain([(Kind::Aggregate, name.0.as_str())]));
-    let accepted = perform(&app.raft, &intent, basis, |state| {
-        Ok(Command::UpdateAggregate(command::UpdateAggregate {
-            id: find::<Aggregate>(state, &intent.project, &name.0)?,
-            name: body.name.clone(),
-            add_nodes: nodes(state, "add_nodes", &body.add_nodes)?,
-            remove_nodes: nodes(state, "remove_nodes", &body.remove_nodes)?,
-            metadata: body.metadata.clone(),
-            inventory: inventory.clone(),
-            expected: intent.expected,
-        }))
-    })
-    .await?;
+    let accepted = ops::aggregates::update(&app, &intent, &name, &body).await?;
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
@@ -100,8 +75,9 @@ async fn patch(
 #[utoipa::path(delete, path = "/v1/aggregates/{aggregate}", tag = "aggregates",
     params(("aggregate" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(request: DeleteRequest<Aggregate>) -> Result<Answer<Deleted>> {
-    request.perform(|id, expected| Command::DeleteAggregate(command::DeleteAggregate { id, expected })).await
+async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::aggregates::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<Aggregate>(&accepted)
 }
 
 /// List availability zones. Aggregates whose metadata has `availability_zone` make them.
@@ -126,14 +102,6 @@ async fn zone(
             .hint("`holm az list` lists the zones; an aggregate makes one: `holm aggregate create NAME --zone ZONE`")
     })?;
     Ok(Answer::read(&snapshot, zone))
-}
-
-fn nodes(state: &Model, field: &str, names: &[String]) -> Result<BTreeSet<NodeId>> {
-    let one = |name: &String| {
-        let node = state.find_node(name).map(|node| node.id);
-        node.ok_or_else(|| Failure::unknown_reference(field, Kind::Node, name))
-    };
-    names.iter().map(one).collect()
 }
 
 fn shown(state: &Model, aggregate: &aggregate::Aggregate) -> Aggregate {
@@ -192,8 +160,8 @@ impl Record for Aggregate {
     const KIND: Kind = Kind::Aggregate;
     type Id = AggregateId;
 
-    fn find(state: &Model, _: &Project, name: &str) -> Result<Option<AggregateId>> {
-        Ok(state.find_aggregate(name).map(|aggregate| aggregate.id))
+    fn find(state: &Model, _: &Project, name: &str) -> Result<AggregateId> {
+        ops::aggregates::find(state, name)
     }
 
     fn changed(outcome: &Outcome) -> Option<AggregateId> {

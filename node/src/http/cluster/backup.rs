@@ -4,12 +4,11 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
-use holm_api::Code;
 
 use crate::app::Shared;
 use crate::http::server::{Route, route};
 use crate::listen::Origin;
-use crate::ops::{Failure, Result, Snapshot};
+use crate::ops::{self, Caller, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -22,18 +21,12 @@ pub fn routes() -> Vec<Route> {
 /// of VMs are not part of it.
 #[utoipa::path(get, path = "/v1/cluster/backup", tag = "cluster",
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
-async fn save(State(app): State<Shared>, Extension(origin): Extension<Origin>) -> Result<impl IntoResponse> {
-    let snapshot = Snapshot::take(&app.raft, Default::default()).await?;
-    let state = snapshot.state().clone();
+async fn save(
+    State(app): State<Shared>,
+    caller: Caller,
+    Extension(origin): Extension<Origin>,
+) -> Result<impl IntoResponse> {
     let is_plain = matches!(origin, Origin::Remote { encrypted: false, .. });
-    if is_plain && state.access.authority.is_some() {
-        return Err(Failure::new(
-            Code::Forbidden,
-            "a backup holds the key of the cluster, which is not sent unencrypted",
-        )
-        .hint("run `holm cluster backup` on a node, or after `holm login`"));
-    }
-    let encoded = tokio::task::spawn_blocking(move || holm_model::snapshot::encode(&state)).await;
-    let encoded = encoded.map_err(|error| Failure::new(Code::Internal, error.to_string()))?;
+    let encoded = ops::cluster::backup(&app, &caller, is_plain).await?;
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], encoded))
 }

@@ -6,15 +6,14 @@ use holm_api::{
     CreateServerGroup, Deleted, GroupMember, List, PatchServerGroup, ProjectListQuery, ReadQuery, ServerGroup,
 };
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{Command, GroupId, State as Model, command, group, vm};
-use uuid::Uuid;
+use holm_model::{GroupId, State as Model, group, vm};
 
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Record,
-    Route, ShowRequest, View, WriteHeaders, change, created, route,
+    Route, ShowRequest, View, WriteHeaders, changed, created, route,
 };
-use crate::ops::{Basis, Project, Result, checked_name, node_name, perform, timestamp};
+use crate::ops::{self, Project, Result, node_name, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -32,18 +31,7 @@ pub fn routes() -> Vec<Route> {
     responses((status = 201, body = ServerGroup)))]
 async fn create(State(app): State<Shared>, change: Change<CreateServerGroup>) -> Result<Answer<ServerGroup>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    checked_name(&body.name)?;
-    let id = GroupId(Uuid::now_v7());
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| {
-        Ok(Command::CreateGroup(command::CreateGroup {
-            id,
-            name: body.name.clone(),
-            policy: body.policy,
-            max_server_per_host: body.max_server_per_host,
-        }))
-    })
-    .await?;
+    let accepted = ops::groups::create(&app, &intent, &body).await?;
     created(&app, &intent, "/v1/server-groups", &accepted)
 }
 
@@ -72,23 +60,17 @@ async fn patch(
     name: Named,
     Change { body, intent }: Change<PatchServerGroup>,
 ) -> Result<Answer<ServerGroup>> {
-    let command = |_: &Model, id| {
-        Ok(Command::UpdateGroup(command::UpdateGroup {
-            id,
-            name: body.name.clone(),
-            max_server_per_host: body.max_server_per_host,
-            expected: intent.expected,
-        }))
-    };
-    change(&app, &intent, &name, StatusCode::OK, command).await
+    let accepted = ops::groups::update(&app, &intent, &name, &body).await?;
+    changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
 /// Delete a server group. Refused while it has members.
 #[utoipa::path(delete, path = "/v1/server-groups/{group}", tag = "server-groups",
     params(("group" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(request: DeleteRequest<ServerGroup>) -> Result<Answer<Deleted>> {
-    request.perform(|id, expected| Command::DeleteGroup(command::DeleteGroup { id, expected })).await
+async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::groups::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<ServerGroup>(&accepted)
 }
 
 fn shown(state: &Model, group: &group::ServerGroup) -> ServerGroup {
@@ -130,9 +112,8 @@ impl Record for ServerGroup {
     const KIND: Kind = Kind::Group;
     type Id = GroupId;
 
-    fn find(state: &Model, project: &Project, name: &str) -> Result<Option<GroupId>> {
-        let group = state.find_group(project.known(state)?, name);
-        Ok(project.visible(group, |group| &group.project).map(|group| group.id))
+    fn find(state: &Model, project: &Project, name: &str) -> Result<GroupId> {
+        ops::groups::find(state, project, name)
     }
 
     fn changed(outcome: &Outcome) -> Option<GroupId> {

@@ -5,18 +5,17 @@ use axum::http::StatusCode;
 use holm_api::{
     Checkpoint, Cluster, ClusterRecovery, Code, Member, ReadQuery, UnreportedNode, Upgrade, UpgradeBlocker,
 };
-use holm_model::command::RaiseVersion;
+use holm_model::State as Model;
 use holm_model::generation::advice_for_unreported;
 use holm_model::node::Node;
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::vm::{Vm, VmStatus};
-use holm_model::{Command, State as Model};
 
 use super::policy;
 use crate::app::{App, Shared};
 use crate::http::nodes::convert::role;
 use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
-use crate::ops::{Basis, Failure, Result, Snapshot, node_name, node_ref, perform, timestamp};
+use crate::ops::{self, Failure, Result, Snapshot, node_name, node_ref, run_blocking, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -43,11 +42,7 @@ async fn upgrade(
     State(app): State<Shared>,
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Cluster>> {
-    intent.refuse_if_match()?;
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| {
-        Ok(Command::RaiseVersion(RaiseVersion { to: CLUSTER_VERSION }))
-    })
-    .await?;
+    let accepted = ops::cluster::upgrade(&app, &intent).await?;
     let cluster = cluster(&app, &accepted.published.state).await?;
     Ok(Answer::accepted(StatusCode::OK, &accepted, cluster))
 }
@@ -131,15 +126,14 @@ async fn checkpoint(State(app): State<Shared>) -> Result<Answer<Checkpoint>> {
     }
     let node_id = app.raft.node_id();
     // Encoding runs off the threads that serve requests.
-    let body = tokio::task::spawn_blocking(move || Checkpoint {
+    let body = run_blocking(move || Checkpoint {
         node: node_name(&published.state, node_id),
         node_id: node_id.0,
         log_index: published.log_index,
         revision: published.state.revision.0,
         state_hash: holm_model::snapshot::hash(&published.state),
     })
-    .await
-    .map_err(|error| Failure::new(Code::Internal, error.to_string()))?;
+    .await?;
     *last = Some(body.clone());
     Ok(Answer::read(&snapshot, body))
 }

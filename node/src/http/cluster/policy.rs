@@ -7,12 +7,12 @@ use holm_model::cluster_policy::{
     self, AUTOSTART_WAIT_MS_MAX, FAILOVER_NODES_MIN, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, MARGIN_MS_MAX,
     MARGIN_MS_MIN,
 };
-use holm_model::{Command, State as Model, Timestamp, command, limits};
+use holm_model::{State as Model, Timestamp};
 use holm_sched::controllers::fencing;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, MatchHeader, NoBody, Query, Route, WriteHeaders, route};
-use crate::ops::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, timestamp};
+use crate::ops::{self, Failure, Intent, Result, Snapshot, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -43,20 +43,7 @@ async fn patch(
     change: Change<PatchClusterPolicy>,
 ) -> Result<Answer<ClusterPolicy>> {
     let Change { body, intent } = change;
-    if body == PatchClusterPolicy::default() {
-        return Err(Failure::new(Code::MissingField, "the request names no field to change")
-            .field("lease_ttl_ms")
-            .hint("give `lease_ttl_ms`, `margin_ms` or `autostart_wait_ms`"));
-    }
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| {
-        Ok(Command::SetClusterPolicy(command::SetClusterPolicy {
-            lease_ttl_ms: body.lease_ttl_ms,
-            margin_ms: body.margin_ms,
-            autostart_wait_ms: body.autostart_wait_ms,
-            expected: intent.expected,
-        }))
-    })
-    .await?;
+    let accepted = ops::cluster::set_policy(&app, &intent, &body).await?;
     let policy = shown(&accepted.published.state);
     let revision = policy.revision;
     Ok(Answer::accepted(StatusCode::OK, &accepted, policy).etag(revision))
@@ -77,11 +64,7 @@ async fn show_freeze(State(app): State<Shared>, Query(query): Query<ReadQuery>) 
     request_body = BeginFreeze,
     responses((status = 200, body = Freeze)))]
 async fn begin_freeze(State(app): State<Shared>, change: Change<BeginFreeze>) -> Result<Answer<Freeze>> {
-    let Change { body, intent } = change;
-    if let Some(reason) = &body.reason {
-        limits::text("reason", reason, limits::MESSAGE_MAX)?;
-    }
-    set(&app, &intent, Some(body.for_ms), body.reason).await
+    set(&app, &change.intent, Some(&change.body)).await
 }
 
 /// Call off the announced work. Leases become short again; the cluster waits for the long ones given meanwhile.
@@ -91,20 +74,11 @@ async fn end_freeze(
     State(app): State<Shared>,
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Freeze>> {
-    set(&app, &intent, None, None).await
+    set(&app, &intent, None).await
 }
 
-async fn set(
-    app: &Shared,
-    intent: &Intent,
-    for_ms: Option<u64>,
-    reason: Option<String>,
-) -> Result<Answer<Freeze>> {
-    intent.refuse_if_match()?;
-    let accepted: Accepted = perform(&app.raft, intent, Basis::Local, |_| {
-        Ok(Command::SetFreeze(command::SetFreeze { for_ms, reason: reason.clone() }))
-    })
-    .await?;
+async fn set(app: &Shared, intent: &Intent, body: Option<&BeginFreeze>) -> Result<Answer<Freeze>> {
+    let accepted = ops::cluster::set_freeze(app, intent, body).await?;
     let freeze = accepted.published.state.freeze.as_ref().ok_or_else(not_frozen)?;
     let freeze = shown_freeze(freeze, app.raft.now());
     Ok(Answer::accepted(StatusCode::OK, &accepted, freeze))

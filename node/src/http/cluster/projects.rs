@@ -7,15 +7,14 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{CreateProject, Deleted, List, ListQuery, PatchProject, Project, ReadQuery};
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{Command, ProjectId, State as Model, command, project};
-use uuid::Uuid;
+use holm_model::{ProjectId, State as Model, project};
 
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Record, Route, ShowRequest,
-    View, WriteHeaders, change, changed, route,
+    View, WriteHeaders, changed, route,
 };
-use crate::ops::{Basis, Failure, Intent, Result, checked_name, perform, timestamp};
+use crate::ops::{self, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -34,17 +33,9 @@ pub fn routes() -> Vec<Route> {
     responses((status = 201, body = Project)))]
 async fn create(State(app): State<Shared>, change: Change<CreateProject>) -> Result<Answer<Project>> {
     let Change { body, intent } = change;
-    let intent = of_the_cluster(intent);
-    intent.refuse_if_match()?;
-    checked_name(&body.name)?;
-    let id = ProjectId(Uuid::now_v7());
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| {
-        let (name, description) = (body.name.clone(), body.description.clone());
-        Ok(Command::CreateProject(command::CreateProject { id, name, description }))
-    })
-    .await?;
-    let location = format!("/v1/projects/{}", body.name);
-    Ok(changed(&app, &intent, StatusCode::CREATED, &accepted)?.location(location))
+    let accepted = ops::projects::create(&app, &intent, &body).await?;
+    Ok(changed(&app, &intent, StatusCode::CREATED, &accepted)?
+        .location(format!("/v1/projects/{}", body.name)))
 }
 
 /// List projects by name; `default` always exists.
@@ -72,35 +63,17 @@ async fn patch(
     name: Named,
     Change { body, intent }: Change<PatchProject>,
 ) -> Result<Answer<Project>> {
-    let intent = of_the_cluster(intent);
-    let command = |_: &Model, id| {
-        let (description, expected) = (body.description.clone(), intent.expected);
-        Ok(Command::UpdateProject(command::UpdateProject { id, description, expected }))
-    };
-    change(&app, &intent, &name, StatusCode::OK, command).await
+    let accepted = ops::projects::update(&app, &intent, &name, &body).await?;
+    changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
 /// Delete a project. Refused while VMs, server groups, images, volumes or a quota belong to it; `default` stays.
 #[utoipa::path(delete, path = "/v1/projects/{project}", tag = "projects",
     params(("project" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(mut request: DeleteRequest<Project>) -> Result<Answer<Deleted>> {
-    request.intent = of_the_cluster(request.intent);
-    request.perform(|id, expected| Command::DeleteProject(command::DeleteProject { id, expected })).await
-}
-
-/// The intent of a write to a project. Projects belong to no project, so the one in the header need not exist yet.
-fn of_the_cluster(mut intent: Intent) -> Intent {
-    intent.project = Default::default();
-    intent
-}
-
-/// Finds a project by name or id.
-///
-/// # Errors
-/// When there is no such project.
-pub fn find(state: &Model, name: &str) -> Result<project::Project> {
-    state.find_project(name).ok_or_else(|| Project::missing(name))
+async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::projects::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<Project>(&accepted)
 }
 
 fn shown(state: &Model, project: &project::Project) -> Project {
@@ -138,12 +111,8 @@ impl Record for Project {
     const KIND: Kind = Kind::Project;
     type Id = ProjectId;
 
-    fn find(state: &Model, _: &crate::ops::Project, name: &str) -> Result<Option<ProjectId>> {
-        Ok(state.find_project(name).map(|project| project.id))
-    }
-
-    fn missing(name: &str) -> Failure {
-        Failure::not_found(Kind::Project, name).field("project")
+    fn find(state: &Model, _: &ops::Project, name: &str) -> Result<ProjectId> {
+        Ok(ops::projects::find(state, name)?.id)
     }
 
     fn changed(outcome: &Outcome) -> Option<ProjectId> {

@@ -7,15 +7,14 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use holm_api::{LendQuota, List, ListQuery, Quota, QuotaClass, ReadQuery, SetQuota};
 use holm_model::cell::Loan;
-use holm_model::reply::Kind;
-use holm_model::{ClusterId, Command, ResourceClass, Resources, State as Model, command, quota};
+use holm_model::{ClusterId, ResourceClass, Resources, State as Model, quota};
 
-use super::projects::find;
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, Keys, ListRequest, Listed, Named, Query, Route, View, WriteHeaders, route,
 };
-use crate::ops::{Basis, Failure, Result, Snapshot, perform};
+use crate::ops::projects::find;
+use crate::ops::{self, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -59,16 +58,9 @@ async fn set(
     change: Change<SetQuota>,
 ) -> Result<Answer<Quota>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    let name = Named(project);
-    let accepted = perform(&app.raft, &intent, Basis::of(Kind::Project, &name), |state| {
-        let project = find(state, &name.0)?.name;
-        let limits = body.limits.iter().map(|(class, limit)| (ResourceClass::from(class.clone()), *limit));
-        Ok(Command::SetQuota(command::SetQuota { project, limits: limits.collect() }))
-    })
-    .await?;
+    let accepted = ops::quotas::set(&app, &intent, &project, &body).await?;
     let state = &accepted.published.state;
-    let quota = shown(state, &find(state, &name.0)?.name);
+    let quota = shown(state, &find(state, &project)?.name);
     Ok(Answer::accepted(StatusCode::OK, &accepted, quota))
 }
 
@@ -85,15 +77,7 @@ async fn lend(
     change: Change<LendQuota>,
 ) -> Result<Answer<Quota>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    let accepted = perform(&app.raft, &intent, Basis::Fresh, |state| {
-        let project = find(state, &project)?.name;
-        let cell = state.cells.find(&cell).ok_or_else(|| Failure::not_found(Kind::Cell, &cell))?.id;
-        let amounts =
-            body.amounts.iter().map(|(class, amount)| (ResourceClass::from(class.clone()), *amount));
-        Ok(Command::LendQuota(command::LendQuota { project, cell, amounts: amounts.collect() }))
-    })
-    .await?;
+    let accepted = ops::quotas::lend(&app, &intent, &project, &cell, &body).await?;
     let state = &accepted.published.state;
     let quota = shown(state, &find(state, &project)?.name);
     Ok(Answer::accepted(StatusCode::OK, &accepted, quota))

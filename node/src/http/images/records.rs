@@ -1,12 +1,10 @@
-//! `/v1/images`: list, show, delete, import, and the bytes themselves. An import streams to the disk of the node that
-//! gets the request, is verified and inspected there, and becomes a record only when it is complete; the other nodes
-//! copy it.
+//! `/v1/images`: lists, shows and deletes images, and serves their files.
 
 use axum::extract::{Request, State};
 use axum::response::Response;
 use holm_api::{Code, Deleted, Image, List, ProjectListQuery, ReadQuery};
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{Command, ImageId, State as Model, command, image};
+use holm_model::{ImageId, State as Model, image};
 
 use super::convert;
 use super::range::serve;
@@ -16,7 +14,7 @@ use crate::http::server::{
     Answer, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Query, Record,
     Route, ShowRequest, View, WriteHeaders, route,
 };
-use crate::ops::{Failure, Project, Result, Snapshot};
+use crate::ops::{self, Failure, Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -46,8 +44,9 @@ async fn show(request: ShowRequest<Image>) -> Result<Answer<Image>> {
 #[utoipa::path(delete, path = "/v1/images/{image}", tag = "images",
     params(("image" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(request: DeleteRequest<Image>) -> Result<Answer<Deleted>> {
-    request.perform(|id, expected| Command::DeleteImage(command::DeleteImage { id, expected })).await
+async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::images::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<Image>(&accepted)
 }
 
 /// The image's bytes, from this node or another holder. Takes `Range`.
@@ -65,7 +64,7 @@ async fn data(
 ) -> Result<Response> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     let state = snapshot.state();
-    let image = readable(state, &project, &name)?.ok_or_else(|| Failure::not_found(Kind::Image, &name))?;
+    let image = ops::images::find_readable(state, &project, &name)?;
     if let Some(path) = app.images.path(&image.sha256) {
         return serve(&path, &image.sha256, request.headers()).await;
     }
@@ -79,14 +78,6 @@ async fn data(
                 .hint("ask a node that the image's `holders` field lists"))
         }
     }
-}
-
-/// Finds the image that a read names: by id in every project that the caller has access to, by name in this project and
-/// among the shared images.
-fn readable<'a>(state: &'a Model, project: &Project, name: &str) -> Result<Option<&'a image::Image>> {
-    let known = project.known(state)?;
-    let image = project.visible(state.find_image(known, name), |image| &image.project);
-    Ok(image.or_else(|| state.find_usable_image(known, name)))
 }
 
 impl Listed for Image {
@@ -109,13 +100,8 @@ impl Record for Image {
     const KIND: Kind = Kind::Image;
     type Id = ImageId;
 
-    fn find(state: &Model, project: &Project, name: &str) -> Result<Option<ImageId>> {
-        let image = state.find_image(project.known(state)?, name);
-        Ok(project.visible(image, |image| &image.project).map(|image| image.id))
-    }
-
-    fn find_readable(state: &Model, project: &Project, name: &str) -> Result<Option<ImageId>> {
-        Ok(readable(state, project, name)?.map(|image| image.id))
+    fn find(state: &Model, project: &Project, name: &str) -> Result<ImageId> {
+        Ok(ops::images::find_readable(state, project, name)?.id)
     }
 
     fn changed(outcome: &Outcome) -> Option<ImageId> {

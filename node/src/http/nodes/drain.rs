@@ -1,5 +1,5 @@
-//! `/v1/nodes/{node}/drain` and `/maintenance`: draining a node, and announcing work on it. The leader's drain
-//! controller does the rest; this answer comes from the same code, so it says what will really happen.
+//! `/v1/nodes/{node}/drain` and `/maintenance`. The progress of a drain is computed by the code of the drain
+//! controller, so it shows what will really happen.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,24 +8,18 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use holm_api::{BeginMaintenance, Code, DrainNode, DrainProgress, DrainQuery, Node, ReadQuery};
-use holm_model::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance};
 use holm_model::reply::Kind;
-use holm_model::vm::{Availability, DEFAULT_STOP_TIMEOUT_S, Vm};
-use holm_model::{Command, State as Model, limits, node};
+use holm_model::{State as Model, node};
 use holm_sched::Policy;
-use holm_sched::drain_outlook::{DrainOutlook, may_run};
+use holm_sched::drain_outlook::DrainOutlook;
 
 use super::convert;
-use super::records::find;
 use crate::app::Shared;
-use crate::http::placement::dry_run::state_after;
 use crate::http::server::{
-    Answer, Change, MatchHeader, Named, NoBody, Query, Record, Route, WriteHeaders, change, changed, route,
+    Answer, Change, MatchHeader, Named, NoBody, Query, Record, Route, WriteHeaders, changed, route,
 };
-use crate::ops::{Basis, Failure, Result, Snapshot, perform, run_blocking, vm_name};
-
-/// Number of VMs that a refusal names; more would hide the rest of the sentence.
-const NAMES_MAX: usize = 8;
+use crate::ops::nodes::find;
+use crate::ops::{self, Failure, Result, Snapshot, run_blocking};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -50,20 +44,13 @@ async fn drain(
     change: Change<DrainNode>,
 ) -> Result<Response> {
     let Change { body, intent } = change;
-    check_timeout(body.timeout_s)?;
-    let build = |state: &Model| {
-        let node = find(state, &name.0)?;
-        let drain = Some(request(state, node, &body)?);
-        Ok(Command::SetNodeDrain(SetNodeDrain { node: node.id, drain, expected: intent.expected }))
-    };
     if query.dry_run {
-        let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
-        let (after, _) = state_after(snapshot.state(), intent.actor(), build(snapshot.state())?)?;
+        let (snapshot, after) = ops::nodes::drain::simulate(&app, &intent, &name, &body).await?;
         let forecast = run_blocking(move || progress(&after, find(&after, &name.0)?)).await??;
         let forecast = DrainProgress { since: None, dry_run: true, ..forecast };
         return Ok(Answer::read(&snapshot, forecast).into_response());
     }
-    let accepted = perform(&app.raft, &intent, Basis::Fresh, build).await?;
+    let accepted = ops::nodes::drain::begin(&app, &intent, &name, &body).await?;
     let published = Arc::clone(&accepted.published);
     let (id, gone) = (Node::changed(&accepted.done.outcome), Failure::gone(Kind::Node, &accepted));
     let left = run_blocking(move || {
@@ -99,9 +86,8 @@ async fn cancel_drain(
     name: Named,
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Node>> {
-    let expected = intent.expected;
-    let command = |_: &Model, node| Ok(Command::SetNodeDrain(SetNodeDrain { node, drain: None, expected }));
-    change(&app, &intent, &name, StatusCode::OK, command).await
+    let accepted = ops::nodes::drain::cancel(&app, &intent, &name).await?;
+    changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
 /// Announce work on a machine: its node is cordoned and drained, and not fenced until maintenance ends, even while it
@@ -116,22 +102,7 @@ async fn begin_maintenance(
     body: Change<BeginMaintenance>,
 ) -> Result<Answer<Node>> {
     let Change { body, intent } = body;
-    check_timeout(body.timeout_s)?;
-    if let Some(reason) = &body.reason {
-        limits::text("reason", reason, limits::MESSAGE_MAX)?;
-    }
-    let drain = DrainNode { timeout_s: body.timeout_s, pinned: body.pinned };
-    let command = |state: &Model| {
-        let node = find(state, &name.0)?;
-        Ok(Command::SetNodeMaintenance(SetNodeMaintenance {
-            node: node.id,
-            on: true,
-            reason: body.reason.clone(),
-            drain: Some(request(state, node, &drain)?),
-            expected: intent.expected,
-        }))
-    };
-    let accepted = perform(&app.raft, &intent, Basis::Fresh, command).await?;
+    let accepted = ops::nodes::drain::begin_maintenance(&app, &intent, &name, &body).await?;
     changed(&app, &intent, StatusCode::ACCEPTED, &accepted)
 }
 
@@ -144,69 +115,8 @@ async fn end_maintenance(
     name: Named,
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Node>> {
-    let expected = intent.expected;
-    let command = |_: &Model, node| {
-        Ok(Command::SetNodeMaintenance(SetNodeMaintenance {
-            node,
-            on: false,
-            reason: None,
-            drain: None,
-            expected,
-        }))
-    };
-    change(&app, &intent, &name, StatusCode::OK, command).await
-}
-
-fn check_timeout(timeout_s: Option<u32>) -> Result<()> {
-    let most = limits::STOP_TIMEOUT_S_MAX;
-    match timeout_s {
-        Some(timeout_s) if timeout_s == 0 || timeout_s > most => {
-            Err(Failure::invalid("timeout_s", format!("is {timeout_s}, must be 1 to {most}")))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Builds the request. Fields that are left out stay as the present drain has them. Stopping pinned VMs is never a
-/// default, and neither is leaving them on a machine that somebody wants to switch off. Apply cannot tell that a copied field is
-/// outdated, so `state` must be [`Basis::Fresh`].
-fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRequest> {
-    let stop_timeout_s = body.timeout_s.or(node.drain.map(|drain| drain.stop_timeout_s));
-    let pinned = body.pinned.or(node.drain.map(|drain| drain.pinned));
-    let pinned = match pinned {
-        Some(pinned) => pinned,
-        None => {
-            let there = state.vms_on(node.id).filter(|vm| is_pinned(vm) && may_run(vm));
-            let names: Vec<String> = there.map(|vm| vm_name(state, vm.id)).collect();
-            if !names.is_empty() {
-                return Err(missing_pinned(node, &names));
-            }
-            node::DrainPinned::Keep
-        }
-    };
-    Ok(DrainRequest { stop_timeout_s: stop_timeout_s.unwrap_or(DEFAULT_STOP_TIMEOUT_S), pinned })
-}
-
-fn is_pinned(vm: &Vm) -> bool {
-    vm.spec.availability == Availability::Pinned
-}
-
-fn missing_pinned(node: &node::Node, names: &[String]) -> Failure {
-    let more = if names.len() > NAMES_MAX {
-        format!(" and {} more", names.len() - NAMES_MAX)
-    } else {
-        String::new()
-    };
-    let listed = names[..names.len().min(NAMES_MAX)].join(", ");
-    let verb = if names.len() == 1 { "runs" } else { "run" };
-    let detail = format!(
-        "`pinned` is missing: {listed}{more} {verb} on {} and {verb} nowhere else; choose what the drain does with them",
-        node.name
-    );
-    Failure::new(Code::MissingField, detail).field("pinned").hint(
-        "`stop` shuts them down, and starts them when the node is uncordoned; `keep` lets them run, so the machine \
-         cannot be switched off",
-    )
+    let accepted = ops::nodes::drain::end_maintenance(&app, &intent, &name).await?;
+    changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
 fn progress(state: &Model, node: &node::Node) -> Result<DrainProgress> {

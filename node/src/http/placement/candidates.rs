@@ -22,10 +22,10 @@ use holm_sched::{Batch, Policy};
 use uuid::Uuid;
 
 use self::question::{Of, Question};
-use super::convert;
-use super::explain::explanation_by;
 use crate::app::Shared;
 use crate::http::server::{Answer, ProjectHeader, Route, route};
+use crate::ops::placement::convert;
+use crate::ops::placement::explain::explanation_by;
 use crate::ops::{Failure, Project, Result, Snapshot, run_blocking};
 
 pub fn routes() -> Vec<Route> {

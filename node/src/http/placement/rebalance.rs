@@ -1,27 +1,13 @@
-//! `/v1/rebalance`: plans moves for a better balance, and begins them. The scheduler plans, and apply checks each move
-//! again; a VM that leaves its node is placed on the planned one, if it still fits there.
-
-use std::collections::{BTreeMap, BTreeSet};
+//! `/v1/rebalance`: plans moves for a better balance, and begins them.
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, UnmovableVms};
-use holm_model::command::{MoveVms, Relocation};
-use holm_model::reply::Outcome;
-use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode};
-use holm_model::{Command, NodeId, Reason, State as Model, VmId};
-use holm_sched::Policy;
-use holm_sched::rebalance::{Bounds, Move, Plan, under_way};
+use holm_api::{Rebalance, RebalanceQuery, StartRebalance};
 
-use super::n_plus_one::TRIES;
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, Query, Route, WriteHeaders, route};
-use crate::ops::{Accepted, Basis, Failure, Result, Snapshot, attempt, node_name, run_blocking, vm_name};
-
-/// Greatest number of moves in a plan.
-const MOVES_MAX: u32 = 100;
-/// Number of unmovable VMs that are named for each reason.
-const NAMES_MAX: usize = 10;
+use crate::ops::Result;
+use crate::ops::placement::rebalance::{self, Started};
 
 pub fn routes() -> Vec<Route> {
     vec![route!(plan, Reader, Cluster), route!(start, Administrator, Cluster)]
@@ -31,11 +17,8 @@ pub fn routes() -> Vec<Route> {
 #[utoipa::path(get, path = "/v1/rebalance", tag = "rebalance", params(RebalanceQuery),
     responses((status = 200, body = Rebalance)))]
 async fn plan(State(app): State<Shared>, Query(query): Query<RebalanceQuery>) -> Result<Answer<Rebalance>> {
-    let bounds = bounds(query.max_moves, query.min_gain)?;
-    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
-    let published = snapshot.published();
-    let rebalance = run_blocking(move || shown(&published.state, &planned(&published.state, bounds))).await?;
-    Ok(Answer::read(&snapshot, rebalance))
+    let (snapshot, plan) = rebalance::plan(&app, &query).await?;
+    Ok(Answer::read(&snapshot, plan))
 }
 
 /// Begin the moves of a new plan: a few at a time, each only if its node has room for it now; call again for the rest.
@@ -47,132 +30,8 @@ async fn start(
     State(app): State<Shared>,
     Change { body, intent }: Change<StartRebalance>,
 ) -> Result<Answer<Rebalance>> {
-    intent.refuse_if_match()?;
-    let bounds = bounds(body.max_moves, body.min_gain)?;
-    let mut tries = TRIES;
-    loop {
-        let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
-        if let Some(done) = intent.answered(snapshot.state())? {
-            return begun(Accepted { done, duplicate: true, published: snapshot.published() }, bounds).await;
-        }
-        let published = snapshot.published();
-        let (command, shown) = run_blocking(move || {
-            let plan = planned(&published.state, bounds);
-            (command(&published.state, &plan), shown(&published.state, &plan))
-        })
-        .await?;
-        let Some(command) = command else {
-            let applied = !shown.moves.is_empty();
-            return Ok(Answer::read(&snapshot, Rebalance { applied, moves: Vec::new(), ..shown }));
-        };
-        tries -= 1;
-        match attempt(&app.raft, &intent, Basis::Local, &|_| Ok(command.clone())).await? {
-            Ok(accepted) => return begun(accepted, bounds).await,
-            // Another write took room meanwhile: plan again.
-            Err(Reason::Unadmitted { .. }) if tries > 0 => {}
-            Err(reason) => return Err(reason.into()),
-        }
-    }
-}
-
-/// Describes the moves that this call began, or an earlier one with the same key.
-async fn begun(accepted: Accepted, bounds: Bounds) -> Result<Answer<Rebalance>> {
-    let (begun, of, refused) = match accepted.done.outcome.clone() {
-        Outcome::Moved { begun, planned, refused } => (begun, planned, refused),
-        // Answers of older versions have only the refused moves.
-        Outcome::Placed { refused } => (Vec::new(), 0, refused),
-        _ => return Err(Failure::unexpected(&accepted)),
-    };
-    let published = accepted.published.clone();
-    let now = run_blocking(move || {
-        let state = &published.state;
-        let moves = begun.iter().map(|moved| shown_move(state, moved.vm, moved.from, moved.to, moved.gain));
-        let refused = refused
-            .iter()
-            .map(|(vm, reason)| RefusedMove { vm: vm_name(state, *vm), detail: reason.to_string() });
-        let now = shown(state, &planned(state, bounds));
-        // Some of these moves may still be under way too; the balance counts their VMs on the new node.
-        let these: BTreeSet<VmId> = begun.iter().map(|moved| moved.vm).collect();
-        let under_way = under_way(state).filter(|(vm, _)| !these.contains(&vm.id)).count() as u64;
-        let (moves, refused) = (moves.collect(), refused.collect());
-        Rebalance { moves, planned: of.into(), under_way, applied: true, refused, ..now }
-    });
-    let rebalance = Rebalance { revision: accepted.done.revision.0, ..now.await? };
-    Ok(Answer::accepted(StatusCode::ACCEPTED, &accepted, rebalance))
-}
-
-fn bounds(max_moves: Option<u32>, min_gain: Option<f64>) -> Result<Bounds> {
-    let usual = Bounds::default();
-    let max_moves = max_moves.unwrap_or(usual.max_moves as u32);
-    if max_moves == 0 || max_moves > MOVES_MAX {
-        return Err(Failure::invalid("max_moves", format!("is {max_moves}, must be 1 to {MOVES_MAX}")));
-    }
-    let min_gain = min_gain.unwrap_or(usual.min_gain as f64 / 1e4);
-    if !(0.01..=100.0).contains(&min_gain) {
-        return Err(Failure::invalid(
-            "min_gain",
-            format!("is {min_gain}, must be 0.01 to 100 percentage points"),
-        ));
-    }
-    Ok(Bounds { max_moves: max_moves as usize, min_gain: (min_gain * 1e4).round() as u64 })
-}
-
-fn planned(state: &Model, bounds: Bounds) -> Plan {
-    holm_sched::rebalance(state, &Policy::of(&state.scheduler), bounds)
-}
-
-/// The command for the moves that may begin now; none if there are none.
-fn command(state: &Model, plan: &Plan) -> Option<Command> {
-    let due = holm_sched::rebalance::due(state, &Policy::of(&state.scheduler), plan);
-    let one = |moved: &Move| {
-        let epoch = state.vms.get(&moved.vm)?.claim.as_ref()?.epoch;
-        Some(Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain })
-    };
-    let moves: Vec<Relocation> = due.into_iter().filter_map(one).collect();
-    let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
-    let planned = u32::try_from(plan.moves.len()).ok();
-    (!moves.is_empty()).then_some(Command::MoveVms(MoveVms {
-        moves,
-        stop,
-        planned,
-        admitted: Some(state.revision),
-    }))
-}
-
-fn shown_move(state: &Model, vm: VmId, from: NodeId, to: NodeId, gain: u64) -> PlannedMove {
-    PlannedMove {
-        vm: vm_name(state, vm),
-        vm_id: vm.0,
-        from: node_name(state, from),
-        to: node_name(state, to),
-        gain: gain as f64 / 1e4,
-    }
-}
-
-fn shown(state: &Model, plan: &Plan) -> Rebalance {
-    let percent = |millionths: i64| millionths as f64 / 1e4;
-    let moves = plan.moves.iter().map(|of| shown_move(state, of.vm, of.from, of.to, of.gain));
-    let mut staying: BTreeMap<&str, UnmovableVms> = BTreeMap::new();
-    for fixed in &plan.fixed {
-        let of = staying.entry(&fixed.why).or_insert_with(|| UnmovableVms {
-            why: fixed.why.clone(),
-            count: 0,
-            vms: Vec::new(),
-        });
-        of.count += 1;
-        if of.vms.len() < NAMES_MAX {
-            of.vms.push(vm_name(state, fixed.vm));
-        }
-    }
-    Rebalance {
-        imbalance: percent(plan.before),
-        imbalance_after: percent(plan.after),
-        moves: moves.collect(),
-        planned: plan.moves.len() as u64,
-        under_way: under_way(state).count() as u64,
-        staying: staying.into_values().collect(),
-        applied: false,
-        refused: Vec::new(),
-        revision: state.revision.0,
-    }
+    Ok(match rebalance::start(&app, &intent, &body).await? {
+        Started::Moves(accepted, moves) => Answer::accepted(StatusCode::ACCEPTED, &accepted, moves),
+        Started::NoMoves(snapshot, plan) => Answer::read(&snapshot, plan),
+    })
 }

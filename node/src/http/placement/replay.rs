@@ -7,9 +7,9 @@ use holm_model::State as Model;
 use holm_model::vm::Decision;
 use holm_raft::HistoryError;
 
-use super::convert;
 use crate::app::Shared;
 use crate::http::server::{Answer, Named, ProjectHeader, Query, Route, route};
+use crate::ops::placement::convert;
 use crate::ops::{Failure, Project, READ_TIMEOUT, Result, Snapshot, node_name, run_blocking};
 
 pub fn routes() -> Vec<Route> {

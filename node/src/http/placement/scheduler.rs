@@ -5,13 +5,11 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{ReadQuery, SchedulerPolicy, SetSchedulerPolicy};
-use holm_model::{Command, command, policy};
 
-use super::n_plus_one;
-use super::policy::{isolate_by_id, shown_policy, to_policy};
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, MatchHeader, NoBody, Query, Route, WriteHeaders, route};
-use crate::ops::{Basis, Intent, Result, Snapshot, perform};
+use crate::ops::placement::policy::shown_policy;
+use crate::ops::{self, Intent, Result, Snapshot, admission};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -27,7 +25,7 @@ pub fn routes() -> Vec<Route> {
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<SchedulerPolicy>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     let mut policy = shown_policy(snapshot.state());
-    policy.warnings = n_plus_one::warnings(snapshot.published()).await?;
+    policy.warnings = admission::warnings(snapshot.published()).await?;
     let revision = policy.revision;
     Ok(Answer::read(&snapshot, policy).etag(revision))
 }
@@ -40,8 +38,7 @@ async fn set(
     State(app): State<Shared>,
     change: Change<SetSchedulerPolicy>,
 ) -> Result<Answer<SchedulerPolicy>> {
-    let policy = to_policy(&change.body)?;
-    put(&app, &change.intent, Some(policy)).await
+    put(&app, &change.intent, Some(&change.body)).await
 }
 
 /// Go back to the default policy.
@@ -57,18 +54,11 @@ async fn reset(
 async fn put(
     app: &Shared,
     intent: &Intent,
-    policy: Option<policy::SchedulerPolicy>,
+    policy: Option<&SetSchedulerPolicy>,
 ) -> Result<Answer<SchedulerPolicy>> {
-    let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
-        let (mut policy, expected) = (policy.clone(), intent.expected);
-        if let Some(policy) = &mut policy {
-            isolate_by_id(state, intent.project.known(state)?, policy)?;
-        }
-        Ok(Command::SetSchedulerPolicy(command::SetSchedulerPolicy { policy, expected }))
-    })
-    .await?;
+    let accepted = ops::placement::policy::set(app, intent, policy).await?;
     let mut policy = shown_policy(&accepted.published.state);
-    policy.warnings = n_plus_one::warnings(Arc::clone(&accepted.published)).await?;
+    policy.warnings = admission::warnings(Arc::clone(&accepted.published)).await?;
     let revision = policy.revision;
     Ok(Answer::accepted(StatusCode::OK, &accepted, policy).etag(revision))
 }

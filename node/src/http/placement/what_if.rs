@@ -10,10 +10,10 @@ use holm_model::reply::Kind;
 use holm_model::{NodeId, State as Model};
 use holm_sched::what_if::{self, Voters};
 
-use super::convert;
 use super::n_plus_one::voters;
 use crate::app::Shared;
 use crate::http::server::{Answer, Repeated, Route, route};
+use crate::ops::placement::convert;
 use crate::ops::{Failure, Result, Snapshot, node_name, run_blocking, vm_name};
 
 pub fn routes() -> Vec<Route> {

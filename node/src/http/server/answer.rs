@@ -70,7 +70,18 @@ impl Answer<Deleted> {
 
 impl<T: Serialize> IntoResponse for Answer<T> {
     fn into_response(self) -> Response {
-        let mut response = (self.status, axum::Json(self.body)).into_response();
+        let Self { status, body, revision, etag, location, stale, duplicate } = self;
+        Answer { status, body: (), revision, etag, location, stale, duplicate }
+            .with_body(serde_json::to_vec(&body))
+    }
+}
+
+impl Answer<()> {
+    /// The part of rendering that is the same for all types of bodies.
+    fn with_body(self, json: serde_json::Result<Vec<u8>>) -> Response {
+        let json = json.expect("response types are plain data");
+        let kind = [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))];
+        let mut response = (self.status, kind, json).into_response();
         let headers = response.headers_mut();
         headers.insert(holm::REVISION, HeaderValue::from(self.revision.0));
         if let Some(etag) = self.etag.and_then(|revision| format!("\"{revision}\"").parse().ok()) {

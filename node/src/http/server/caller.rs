@@ -10,10 +10,7 @@ use holm_model::secret::Digest;
 use holm_model::{NodeId, Timestamp, limits};
 
 use crate::listen::Origin;
-use crate::ops::{Caller, Failure, Result};
-
-/// Beginning of every access token, by which leaked tokens can be searched for.
-pub const TOKEN_PREFIX: &str = "holm_";
+use crate::ops::{Caller, Failure, Result, TOKEN_PREFIX};
 
 /// The proof of identity that came with a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

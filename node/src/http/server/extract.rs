@@ -1,5 +1,4 @@
-//! Extractors: the query, path, JSON body and write headers of a request. Every refusal names the field, parameter or
-//! header, and comes before anything was changed.
+//! Parses the path and the JSON body of a request. Every refusal names the field, and comes before any change.
 
 mod unique;
 
@@ -7,10 +6,10 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
-use axum::extract::rejection::{PathRejection, QueryRejection};
+use axum::extract::rejection::PathRejection;
 use axum::extract::{FromRequest, FromRequestParts, Path, Request};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Uri, header};
+use axum::http::{HeaderMap, header};
 use futures::StreamExt;
 use holm_api::Code;
 use serde::Serialize;
@@ -23,74 +22,6 @@ use crate::ops::{ByteStream, Failure, Intent, Result, discard};
 pub const JSON_MAX: usize = 256 * 1024;
 /// Time limit for a JSON body: a client that trickles one holds a connection that others need.
 const JSON_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// The query, read as `T`.
-pub struct Query<T>(pub T);
-
-impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
-    type Rejection = Failure;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
-        match axum::extract::Query::<T>::try_from_uri(&parts.uri) {
-            Ok(axum::extract::Query(query)) => Ok(Self(query)),
-            Err(rejection) => Err(bad_query(&rejection.body_text())),
-        }
-    }
-}
-
-/// A query split into the parameters that may be repeated and the ones that may not.
-pub struct Repeated {
-    /// Name and value of each repeatable parameter, in the order they were sent.
-    pub given: Vec<(String, String)>,
-    /// The request's target without the repeatable parameters.
-    rest: Uri,
-    names: &'static [&'static str],
-}
-
-impl Repeated {
-    /// Takes the parameters of these names out of the query.
-    ///
-    /// # Errors
-    /// When the query cannot be read.
-    pub fn split(uri: &Uri, names: &'static [&'static str]) -> Result<Self> {
-        let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(uri);
-        let pairs = pairs.map_err(|rejection| bad_query(&rejection.body_text()))?.0;
-        let given = pairs.into_iter().filter(|(name, _)| names.contains(&name.as_str())).collect();
-        let is_rest = |pair: &&str| !names.contains(&pair.split('=').next().unwrap_or_default());
-        let rest: Vec<_> = uri.query().unwrap_or_default().split('&').filter(is_rest).collect();
-        let rest = format!("{}?{}", uri.path(), rest.join("&")).parse();
-        let rest = rest.map_err(|_| Failure::new(Code::InvalidQuery, "the query cannot be read"))?;
-        Ok(Self { given, rest, names })
-    }
-
-    /// Reads the parameters that may not be repeated.
-    ///
-    /// # Errors
-    /// When they are not the fields of `T`; the refusal of an unknown parameter names the repeatable ones too.
-    pub fn others<T: DeserializeOwned>(&self) -> Result<T> {
-        let refused = |rejection: QueryRejection| {
-            let mut text = rejection.body_text();
-            if text.contains(": unknown field `") {
-                text.extend(self.names.iter().map(|name| format!(", `{name}`")));
-            }
-            bad_query(&text)
-        };
-        Ok(axum::extract::Query::try_from_uri(&self.rest).map_err(refused)?.0)
-    }
-}
-
-/// Turns axum's text into a failure: `Failed to deserialize query string: limit: invalid digit found in string`.
-fn bad_query(text: &str) -> Failure {
-    let message = text.split_once(": ").map_or(text, |(_, message)| message);
-    let failure = Failure::new(Code::InvalidQuery, message);
-    let named = ["unknown field", "missing field", "duplicate field"]
-        .into_iter()
-        .find_map(|what| quoted(message, what));
-    match named.or_else(|| message.split_once(": ").map(|(field, _)| field)) {
-        Some(field) => failure.field(field),
-        None => failure,
-    }
-}
 
 /// The name or id of a record in the path.
 pub struct Named(pub String);
@@ -211,29 +142,36 @@ fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
         return Err(malformed("a JSON object is needed"));
     }
     let mut deserializer = serde_json::Deserializer::from_slice(bytes);
-    let parsed = serde_path_to_error::deserialize(&mut deserializer).map_err(|error| {
-        let path = error.path().to_string();
-        let message = error.inner().to_string();
-        if !error.inner().is_data() {
-            return malformed(&message);
-        }
-        if let Some(field) = quoted(&message, "unknown field") {
-            return Failure::new(Code::UnknownField, message.clone()).field(field);
-        }
-        if let Some(field) = quoted(&message, "missing field") {
-            return Failure::new(Code::MissingField, format!("`{field}` is missing")).field(field);
-        }
-        let named = quoted(&message, "duplicate field").map(str::to_owned);
-        let field = named.unwrap_or(path);
-        Failure::new(Code::InvalidField, format!("{field}: {}", in_words(&message))).field(field)
-    })?;
+    let parsed = serde_path_to_error::deserialize(&mut deserializer).map_err(bad_body)?;
     deserializer.end().map_err(|error| malformed(&error.to_string()))?;
+    refuse_repeated_keys(bytes)?;
+    Ok(parsed)
+}
+
+fn bad_body(error: serde_path_to_error::Error<serde_json::Error>) -> Failure {
+    let path = error.path().to_string();
+    let message = error.inner().to_string();
+    if !error.inner().is_data() {
+        return malformed(&message);
+    }
+    if let Some(field) = quoted(&message, "unknown field") {
+        return Failure::new(Code::UnknownField, message.clone()).field(field);
+    }
+    if let Some(field) = quoted(&message, "missing field") {
+        return Failure::new(Code::MissingField, format!("`{field}` is missing")).field(field);
+    }
+    let named = quoted(&message, "duplicate field").map(str::to_owned);
+    let field = named.unwrap_or(path);
+    Failure::new(Code::InvalidField, format!("{field}: {}", in_words(&message))).field(field)
+}
+
+fn refuse_repeated_keys(bytes: &[u8]) -> Result<()> {
     let mut again = serde_json::Deserializer::from_slice(bytes);
     serde_path_to_error::deserialize::<_, Unique>(&mut again).map_err(|error| {
         let field = error.path().to_string();
         Failure::new(Code::InvalidField, format!("{field} is given twice: give it once")).field(field)
     })?;
-    Ok(parsed)
+    Ok(())
 }
 
 /// Says in plain words which number is expected: serde names Rust's types, which a client need not know.
@@ -248,7 +186,7 @@ fn malformed(message: &str) -> Failure {
 }
 
 /// The name in `` <what> `name` `` at the start of a serde message.
-fn quoted<'a>(message: &'a str, what: &str) -> Option<&'a str> {
+pub(super) fn quoted<'a>(message: &'a str, what: &str) -> Option<&'a str> {
     message.strip_prefix(what)?.strip_prefix(" `")?.split('`').next()
 }
 
@@ -284,38 +222,6 @@ mod tests {
         assert_eq!(refusal::<StopVm>("{} {}"), (Code::MalformedJson, None));
         assert_eq!(refusal::<StopVm>("{"), (Code::MalformedJson, None));
         assert_eq!(refusal::<StopVm>("\u{feff}{}"), (Code::MalformedJson, None));
-    }
-
-    #[test]
-    fn a_bad_query_is_refused_by_the_name_of_its_parameter() {
-        for (query, field) in [
-            ("limit=x", "limit"),
-            ("limit=-1", "limit"),
-            ("limit=1&limit=2", "limit"),
-            ("size=3", "size"),
-            ("consistency=sloppy", "consistency"),
-        ] {
-            let uri: axum::http::Uri = format!("/v1/flavors?{query}").parse().unwrap();
-            let rejection = axum::extract::Query::<holm_api::ListQuery>::try_from_uri(&uri).unwrap_err();
-            let failure = bad_query(&rejection.body_text());
-            assert_eq!(
-                (failure.code, failure.field.as_deref()),
-                (Code::InvalidQuery, Some(field)),
-                "{query}"
-            );
-        }
-        let uri = axum::http::Uri::from_static("/v1/images?kind=kernel");
-        let rejection = axum::extract::Query::<holm_api::CreateImageQuery>::try_from_uri(&uri).unwrap_err();
-        assert_eq!(bad_query(&rejection.body_text()).field.as_deref(), Some("name"));
-    }
-
-    #[test]
-    fn refusal_of_an_unknown_parameter_names_repeatable_parameters_too() {
-        let uri = axum::http::Uri::from_static("/v1/what-if?lose=n1&foo=1");
-        let repeated = Repeated::split(&uri, &["lose", "drain"]).unwrap();
-        let failure = repeated.others::<holm_api::ReadQuery>().unwrap_err();
-        assert_eq!(failure.detail, "foo: unknown field `foo`, expected `consistency`, `lose`, `drain`");
-        assert_eq!(failure.field.as_deref(), Some("foo"));
     }
 
     #[tokio::test]

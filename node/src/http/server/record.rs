@@ -1,26 +1,28 @@
-//! Lists, shows and deletes: one handler each for all resources, which say by [`Listed`] and [`Record`] what their records
-//! are.
+//! Renders lists, single records and the results of writes. Each resource describes its records with [`Listed`] and
+//! [`Record`].
 
 use std::collections::Bound;
 use std::fmt::Display;
 use std::marker::PhantomData;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use holm_api::{Deleted, List, ListQuery, ReadQuery};
+use holm_model::State;
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{Command, Revision, State};
 use holm_raft::{Handle, Published};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::answer::Answer;
-use super::extract::{Change, Named, NoBody, Query};
+use super::extract::{Change, Named, NoBody};
 use super::page::Page;
+use super::query::Query;
 use crate::app::{App, Shared};
-use crate::ops::{Accepted, Basis, Failure, Intent, Project, Result, Snapshot, perform};
+use crate::ops::{Accepted, Failure, Intent, Project, Result, Snapshot};
 
 /// The data that answers are made from.
 pub struct View<'a> {
@@ -56,24 +58,11 @@ pub trait Record: Serialize + Sized + Send + 'static {
     const KIND: Kind;
     type Id: Clone + ToString + Send + Sync + 'static;
 
-    /// Finds the record that a change names.
+    /// Finds the record that a read names.
     ///
     /// # Errors
-    /// When the project does not exist.
-    fn find(state: &State, project: &Project, name: &str) -> Result<Option<Self::Id>>;
-
-    /// Finds the record that a read names; it may also be one that another project shares with this one.
-    ///
-    /// # Errors
-    /// When the project does not exist.
-    fn find_readable(state: &State, project: &Project, name: &str) -> Result<Option<Self::Id>> {
-        Self::find(state, project, name)
-    }
-
-    /// The refusal of a request whose path names no record.
-    fn missing(name: &str) -> Failure {
-        Failure::not_found(Self::KIND, name)
-    }
+    /// When the record or the project does not exist.
+    fn find(state: &State, project: &Project, name: &str) -> Result<Self::Id>;
 
     /// The record that a write changed, by the outcome of its command.
     fn changed(outcome: &Outcome) -> Option<Self::Id>;
@@ -84,14 +73,6 @@ pub trait Record: Serialize + Sized + Send + 'static {
     fn name(&self) -> &str;
 
     fn revision(&self) -> u64;
-}
-
-/// Finds the record that a change names.
-///
-/// # Errors
-/// `not_found`.
-pub fn find<T: Record>(state: &State, project: &Project, name: &str) -> Result<T::Id> {
-    T::find(state, project, name)?.ok_or_else(|| T::missing(name))
 }
 
 /// A request for a list.
@@ -147,23 +128,23 @@ impl<T: Record> ShowRequest<T> {
     pub async fn answer(self) -> Result<Answer<T>> {
         let snapshot = Snapshot::take(&self.app.raft, self.query.consistency).await?;
         let view = View { state: snapshot.state(), raft: &self.app.raft, project: &self.project };
-        let id = T::find_readable(view.state, &self.project, &self.name)?;
-        let record = id.and_then(|id| T::show(&view, &id));
-        let record = record.ok_or_else(|| T::missing(&self.name))?;
+        let id = T::find(view.state, &self.project, &self.name)?;
+        let record = T::show(&view, &id).ok_or_else(|| Failure::not_found(T::KIND, &self.name))?;
         let revision = record.revision();
         Ok(Answer::read(&snapshot, record).etag(revision))
     }
 }
 
 /// A request to delete one record.
-pub struct DeleteRequest<T> {
-    app: Shared,
-    name: Named,
+pub struct DeleteRequest {
+    pub app: Shared,
+    pub name: Named,
     pub intent: Intent,
-    record: PhantomData<fn() -> T>,
+    /// The state in which the record still has its name.
+    before: Arc<Published>,
 }
 
-impl<T: Record> FromRequest<Shared> for DeleteRequest<T> {
+impl FromRequest<Shared> for DeleteRequest {
     type Rejection = Failure;
 
     async fn from_request(request: Request, app: &Shared) -> Result<Self> {
@@ -171,46 +152,24 @@ impl<T: Record> FromRequest<Shared> for DeleteRequest<T> {
         let name = Named::from_request_parts(&mut parts, app).await?;
         let Change { intent, body: NoBody {} } =
             Change::from_request(Request::from_parts(parts, body), app).await?;
-        Ok(Self { app: app.clone(), name, intent, record: PhantomData })
+        Ok(Self { app: app.clone(), name, intent, before: app.raft.state() })
     }
 }
 
-impl<T: Record> DeleteRequest<T> {
-    /// Proposes the command made of the record's id and the revision it must have.
-    pub async fn perform(
-        self,
-        command: impl Fn(T::Id, Option<Revision>) -> Command + Sync,
-    ) -> Result<Answer<Deleted>> {
-        let Self { app, name, intent, .. } = self;
-        let before = app.raft.state();
-        let accepted = perform(&app.raft, &intent, Basis::of(T::KIND, &name), |state| {
-            Ok(command(find::<T>(state, &intent.project, &name.0)?, intent.expected))
-        })
-        .await?;
-        let id = T::changed(&accepted.done.outcome).ok_or_else(|| Failure::unexpected(&accepted))?;
+impl DeleteRequest {
+    /// Renders the deletion of a `T`.
+    pub fn answer<T: Record>(&self, accepted: &Accepted) -> Result<Answer<Deleted>> {
+        let id = T::changed(&accepted.done.outcome).ok_or_else(|| Failure::unexpected(accepted))?;
         let show = |published: &Published| {
-            T::show(&View { state: &published.state, raft: &app.raft, project: &intent.project }, &id)
+            T::show(
+                &View { state: &published.state, raft: &self.app.raft, project: &self.intent.project },
+                &id,
+            )
         };
-        let known = show(&before).or_else(|| show(&accepted.published));
+        let known = show(&self.before).or_else(|| show(&accepted.published));
         let name = known.map(|record| record.name().to_owned()).filter(|name| !name.is_empty());
-        Ok(Answer::deleted(&accepted, id.to_string(), name))
+        Ok(Answer::deleted(accepted, id.to_string(), name))
     }
-}
-
-/// Makes a write to one record, and answers with the changed record.
-///
-/// # Errors
-/// When there is no such record, or the cluster refuses the write.
-pub async fn change<T: Record>(
-    app: &App,
-    intent: &Intent,
-    name: &Named,
-    status: StatusCode,
-    command: impl Fn(&State, T::Id) -> Result<Command> + Sync,
-) -> Result<Answer<T>> {
-    let build = |state: &State| command(state, find::<T>(state, &intent.project, &name.0)?);
-    let accepted = perform(&app.raft, intent, Basis::of(T::KIND, name), build).await?;
-    changed(app, intent, status, &accepted)
 }
 
 /// The answer to a write: the record as the write left it.

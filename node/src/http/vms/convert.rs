@@ -2,16 +2,16 @@
 
 use holm_api as api;
 use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
-use holm_model::vm::{ObservedState, TaskState, Vm, VmPolicies, VmStatus, WantPower};
+use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus, WantPower};
 use holm_model::{self as model, State};
 use holm_sched::controllers::overdue;
 
 use super::restore::shown_restore;
-use crate::http::networks::ports;
 use crate::http::nodes::convert::hypervisor;
-use crate::http::placement::convert::{amounts, decision, host_reason, scheduling};
-use crate::http::volumes::volume_names;
+use crate::ops::networks::ports;
+use crate::ops::placement::convert::{amounts, decision, host_reason, scheduling};
 use crate::ops::vms::restore::shown_origin;
+use crate::ops::volumes::volume_names;
 use crate::ops::{Project, node_name, timestamp};
 
 /// Shows `vm` to a caller who asks about `project`.
@@ -107,15 +107,6 @@ fn observed(observed: &model::vm::Observed) -> api::vm::Observed {
 fn image_ref(state: &State, id: model::ImageId) -> api::vm::ImageRef {
     let name = state.images.get(&id).map_or_else(|| id.to_string(), |image| image.name.clone());
     api::vm::ImageRef { id: id.0, name }
-}
-
-pub fn to_policies(body: &api::CreateVm) -> VmPolicies {
-    VmPolicies {
-        disk_loss: body.disk_loss,
-        restart_policy: body.restart_policy,
-        start_order: body.start_order,
-        start_delay_s: body.start_delay_s,
-    }
 }
 
 pub fn recovery(state: &State, vm: &Vm) -> api::vm::Recovery {
@@ -257,72 +248,5 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         build_deadline: None,
         closed_ports: Vec::new(),
         warnings: Vec::new(),
-    }
-}
-
-/// The way of a VM of a cell: requested, cell chosen, host chosen as the cell says by `decision`, and its present status.
-pub fn steps(state: &State, vm: &CellVm, decision: Option<&api::Decision>) -> Vec<api::Step> {
-    let step = |at: model::Timestamp, what: String| api::Step { at: timestamp(at), what };
-    let cell = vm.cell.and_then(|cell| state.cells.cells.get(&cell)).map_or("?", |cell| cell.name.as_str());
-    let mut steps = vec![match vm.chosen_at.is_some() || vm.cell.is_none() {
-        true => step(vm.created_at, "requested".to_owned()),
-        false => step(vm.created_at, format!("created in cell {cell}")),
-    }];
-    steps.extend(vm.chosen_at.map(|at| step(at, format!("cell {cell} chosen"))));
-    let chosen = decision.and_then(|made| Some((made.at.clone(), made.chosen.as_ref()?)));
-    steps.extend(chosen.map(|(at, node)| api::Step { at, what: format!("node {node} chosen") }));
-    if vm.is_built() || vm.status != VmStatus::Build {
-        steps.push(step(vm.updated_at, vm.status.to_string()));
-    }
-    // The cell of a VM that has moved was chosen after its first node.
-    steps.sort_by(|one, other| one.at.0.cmp(&other.at.0));
-    steps
-}
-
-/// Explains where a VM that no cell has built yet can go.
-pub fn explain_cell_vm(state: &State, vm: &CellVm, now: model::Timestamp) -> api::Explanation {
-    let judged = holm_sched::cells::judge(state, vm, now);
-    let cells: Vec<api::CellVerdict> = judged
-        .map(|(cell, verdict)| {
-            let chosen = vm.cell == Some(cell.id);
-            let refusal = verdict.err().filter(|_| !chosen);
-            api::CellVerdict {
-                cell: cell.name.clone(),
-                chosen,
-                by: refusal.as_ref().map(|refusal| refusal.by.to_owned()),
-                message: refusal.map(|refusal| refusal.message),
-            }
-        })
-        .collect();
-    let fits = cells.iter().filter(|cell| cell.by.is_none()).count();
-    let summary = match (cells.iter().find(|cell| cell.chosen), &vm.fault) {
-        (Some(cell), Some(fault)) => format!("being handed over to cell {}: {}", cell.cell, **fault),
-        (Some(cell), None) => format!("being handed over to cell {}", cell.cell),
-        (None, Some(fault)) if vm.status == VmStatus::Error => {
-            format!(
-                "in no cell: {}; start it to try again ({fits} of {} cells could take it now)",
-                **fault,
-                cells.len()
-            )
-        }
-        (None, _) => format!("waiting for a cell; {fits} of {} could take it now", cells.len()),
-    };
-    api::Explanation {
-        vm: vm.name().to_owned(),
-        vm_id: vm.id.0,
-        status: vm.status,
-        task_state: vm.task_state,
-        node: None,
-        summary,
-        cells,
-        steps: steps(state, vm, None),
-        hosts: Vec::new(),
-        decision: None,
-        eviction: None,
-        advice: Vec::new(),
-        placements: Vec::new(),
-        refused: Vec::new(),
-        warnings: Vec::new(),
-        dry_run: false,
     }
 }

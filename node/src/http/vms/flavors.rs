@@ -2,17 +2,15 @@
 
 use axum::extract::State;
 use holm_api::{CreateFlavor, Deleted, Flavor, List, ListQuery, ReadQuery};
-use holm_model::flavor::{self, Size};
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{Command, FlavorId, State as Model, command, limits};
-use uuid::Uuid;
+use holm_model::{FlavorId, State as Model, flavor};
 
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, ShowRequest, View,
     WriteHeaders, created, route,
 };
-use crate::ops::{Basis, Project, Result, checked_name, perform, timestamp};
+use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -29,19 +27,9 @@ pub fn routes() -> Vec<Route> {
     responses((status = 201, body = Flavor)))]
 async fn create(State(app): State<Shared>, change: Change<CreateFlavor>) -> Result<Answer<Flavor>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    let size = Size { vcpus: body.vcpus, memory_mib: body.memory_mib, disk_gib: body.disk_gib };
-    checked_name(&body.name)?;
-    limits::size(&size)?;
-    let id = FlavorId(Uuid::now_v7());
-    let accepted = perform(&app.raft, &intent, Basis::Local, |_| {
-        let CreateFlavor { name, extra_specs, .. } = body.clone();
-        Ok(Command::CreateFlavor(command::CreateFlavor { id, name, size, extra_specs }))
-    })
-    .await?;
-    let warnings = limits::odd_size(&size).into_iter().collect();
+    let accepted = ops::flavors::create(&app, &intent, &body).await?;
     let mut answer = created::<Flavor>(&app, &intent, "/v1/flavors", &accepted)?;
-    answer.body.warnings = warnings;
+    answer.body.warnings = ops::flavors::warnings(&body);
     Ok(answer)
 }
 
@@ -64,8 +52,9 @@ async fn show(request: ShowRequest<Flavor>) -> Result<Answer<Flavor>> {
 #[utoipa::path(delete, path = "/v1/flavors/{flavor}", tag = "flavors",
     params(("flavor" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(request: DeleteRequest<Flavor>) -> Result<Answer<Deleted>> {
-    request.perform(|id, expected| Command::DeleteFlavor(command::DeleteFlavor { id, expected })).await
+async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::flavors::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<Flavor>(&accepted)
 }
 
 fn shown(flavor: &flavor::Flavor) -> Flavor {
@@ -99,8 +88,8 @@ impl Record for Flavor {
     const KIND: Kind = Kind::Flavor;
     type Id = FlavorId;
 
-    fn find(state: &Model, _: &Project, name: &str) -> Result<Option<FlavorId>> {
-        Ok(state.find_flavor(name).map(|flavor| flavor.id))
+    fn find(state: &Model, _: &Project, name: &str) -> Result<FlavorId> {
+        ops::flavors::find(state, name)
     }
 
     fn changed(outcome: &Outcome) -> Option<FlavorId> {

@@ -4,17 +4,16 @@ use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 
 use axum::extract::State;
-use holm_api::{CreateKeypair, Deleted, Keypair, List, ProjectListQuery, ReadQuery};
+use holm_api::{CreateKeypair, Deleted, Keypair, List, ProjectListQuery, ReadQuery, ssh_key};
 use holm_model::reply::{Kind, Outcome};
-use holm_model::{Command, State as Model, command, guest};
+use holm_model::{State as Model, guest};
 
-use super::ssh_key;
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, ProjectHeader, Record, Route,
     ShowRequest, View, WriteHeaders, created, route,
 };
-use crate::ops::{Basis, Project, Result, checked_name, perform, timestamp};
+use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -31,12 +30,7 @@ pub fn routes() -> Vec<Route> {
     responses((status = 201, body = Keypair)))]
 async fn create(State(app): State<Shared>, change: Change<CreateKeypair>) -> Result<Answer<Keypair>> {
     let Change { body, intent } = change;
-    intent.refuse_if_match()?;
-    checked_name(&body.name)?;
-    let public_key = ssh_key::read("public_key", &body.public_key)?;
-    let create = command::CreateKeypair { name: body.name, public_key };
-    let accepted =
-        perform(&app.raft, &intent, Basis::Local, |_| Ok(Command::CreateKeypair(create.clone()))).await?;
+    let accepted = ops::keypairs::create(&app, &intent, &body).await?;
     created(&app, &intent, "/v1/keypairs", &accepted)
 }
 
@@ -59,8 +53,9 @@ async fn show(request: ShowRequest<Keypair>) -> Result<Answer<Keypair>> {
 #[utoipa::path(delete, path = "/v1/keypairs/{keypair}", tag = "keypairs",
     params(("keypair" = String, Path, description = "Name"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(request: DeleteRequest<Keypair>) -> Result<Answer<Deleted>> {
-    request.perform(|name, expected| Command::DeleteKeypair(command::DeleteKeypair { name, expected })).await
+async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::keypairs::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<Keypair>(&accepted)
 }
 
 fn shown(keypair: &guest::Keypair) -> Keypair {
@@ -100,9 +95,8 @@ impl Record for Keypair {
     const KIND: Kind = Kind::Keypair;
     type Id = String;
 
-    fn find(state: &Model, project: &Project, name: &str) -> Result<Option<String>> {
-        let key = (project.known(state)?.to_owned(), name.to_owned());
-        Ok(state.keypairs.get(&key).map(|keypair| keypair.name.clone()))
+    fn find(state: &Model, project: &Project, name: &str) -> Result<String> {
+        ops::keypairs::find(state, project, name)
     }
 
     fn changed(outcome: &Outcome) -> Option<String> {

@@ -5,19 +5,20 @@ use axum::http::StatusCode;
 use holm_api::{DeleteVmQuery, Deleted, List, ReadQuery, RebootVm, StopVm, Vm, VmListQuery};
 use holm_model::cell_vm::CellVm;
 use holm_model::reply::{Kind, Outcome};
-use holm_model::vm::{self, DEFAULT_STOP_TIMEOUT_S, StopMode, VmStatus, WantPower};
-use holm_model::{Command, State as Model, VmId, command, limits};
+use holm_model::vm::{self, VmStatus};
+use holm_model::{State as Model, VmId};
 use holm_sched::{Policy, advise};
 
 use super::convert;
-use crate::app::Shared;
-use crate::http::placement::convert as placement;
-use crate::http::placement::n_plus_one::perform_admitted;
+use crate::app::{App, Shared};
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, ProjectHeader,
-    Query, Record, Route, View, WriteHeaders, changed, find, route,
+    Query, Record, Route, View, WriteHeaders, changed, route,
 };
-use crate::ops::{Basis, Failure, Intent, Project, Result, Snapshot, run_blocking};
+use crate::ops::admission::Admitted;
+use crate::ops::placement::convert as placement;
+use crate::ops::vms::power;
+use crate::ops::{self, Failure, Intent, Project, Result, Snapshot, run_blocking};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -68,8 +69,9 @@ async fn show(
 #[utoipa::path(delete, path = "/v1/vms/{vm}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), DeleteVmQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(_: Query<DeleteVmQuery>, request: DeleteRequest<Vm>) -> Result<Answer<Deleted>> {
-    request.perform(|vm, expected| Command::DeleteVm(command::DeleteVm { vm, expected })).await
+async fn delete(_: Query<DeleteVmQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let accepted = ops::vms::delete(&request.app, &request.intent, &request.name).await?;
+    request.answer::<Vm>(&accepted)
 }
 
 /// Start a VM that is off, or schedule a VM again that found no host.
@@ -81,8 +83,7 @@ async fn start(
     name: Named,
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Vm>> {
-    let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
-    power(app, name, intent, WantPower::On, false, stop).await
+    powered(&app, &intent, power::start(&app, &intent, &name).await?)
 }
 
 /// Stop a VM: power button, then power off after the time-out; or at once with `force`.
@@ -91,8 +92,8 @@ async fn start(
     request_body = Option<StopVm>,
     responses((status = 202, body = Vm)))]
 async fn stop(State(app): State<Shared>, name: Named, change: Change<StopVm>) -> Result<Answer<Vm>> {
-    let stop = stop_mode("force", change.body.force, change.body.timeout_s)?;
-    power(app, name, change.intent, WantPower::Off, false, stop).await
+    let Change { body, intent } = change;
+    powered(&app, &intent, power::stop(&app, &intent, &name, &body).await?)
 }
 
 /// Reboot a running VM.
@@ -101,49 +102,18 @@ async fn stop(State(app): State<Shared>, name: Named, change: Change<StopVm>) ->
     request_body = Option<RebootVm>,
     responses((status = 202, body = Vm)))]
 async fn reboot(State(app): State<Shared>, name: Named, change: Change<RebootVm>) -> Result<Answer<Vm>> {
-    let stop = stop_mode("hard", change.body.hard, change.body.timeout_s)?;
-    power(app, name, change.intent, WantPower::On, true, stop).await
+    let Change { body, intent } = change;
+    powered(&app, &intent, power::reboot(&app, &intent, &name, &body).await?)
 }
 
-fn stop_mode(flag: &str, at_once: bool, timeout_s: Option<u32>) -> Result<StopMode> {
-    use holm_api::Code::InvalidField;
-    match timeout_s {
-        Some(_) if at_once => {
-            Err(Failure::new(InvalidField, format!("timeout_s: cannot be combined with `{flag}`"))
-                .field("timeout_s"))
-        }
-        Some(timeout_s) if timeout_s == 0 || timeout_s > limits::STOP_TIMEOUT_S_MAX => {
-            let most = limits::STOP_TIMEOUT_S_MAX;
-            Err(Failure::new(InvalidField, format!("timeout_s: is {timeout_s}, must be 1 to {most}"))
-                .field("timeout_s")
-                .hint(format!("`{flag}` ends it at once")))
-        }
-        _ if at_once => Ok(StopMode::Force),
-        timeout_s => Ok(StopMode::Graceful { timeout_s: timeout_s.unwrap_or(DEFAULT_STOP_TIMEOUT_S) }),
-    }
-}
-
-async fn power(
-    app: Shared,
-    name: Named,
-    intent: Intent,
-    want: WantPower,
-    reboot: bool,
-    stop: StopMode,
-) -> Result<Answer<Vm>> {
-    let expected = intent.expected;
-    let build = |state: &Model| {
-        let vm = find::<Vm>(state, &intent.project, &name.0)?;
-        Ok(Command::SetVmPower(command::SetVmPower { vm, want, reboot, stop, admitted: None, expected }))
-    };
-    let (accepted, warnings) = perform_admitted(&app, &intent, Basis::of(Kind::Vm, &name), build).await?;
-    let mut answer = changed::<Vm>(&app, &intent, StatusCode::ACCEPTED, &accepted)?;
-    answer.body.warnings = warnings;
+fn powered(app: &App, intent: &Intent, admitted: Admitted) -> Result<Answer<Vm>> {
+    let mut answer = changed::<Vm>(app, intent, StatusCode::ACCEPTED, &admitted.accepted)?;
+    answer.body.warnings = admitted.warnings;
     Ok(answer)
 }
 
 /// A VM of this cluster, or of one of its cells.
-enum Found<'a> {
+enum ListedVm<'a> {
     Here(&'a vm::Vm),
     InCell(&'a CellVm),
 }
@@ -201,13 +171,13 @@ impl Listed for Vm {
                 && query.name.as_ref().is_none_or(|name| vm.name() == *name)
         };
         let here = state.vms.range(keys).filter(move |(_, vm)| cell.is_none() && wanted(vm));
-        let here = here.map(|(id, vm)| (*id, Found::Here(vm)));
+        let here = here.map(|(id, vm)| (*id, ListedVm::Here(vm)));
         let in_cells = state.cells.range(keys).filter(move |(_, vm)| wanted_in_cell(vm));
-        let in_cells = in_cells.map(|(id, vm)| (*id, Found::InCell(vm)));
+        let in_cells = in_cells.map(|(id, vm)| (*id, ListedVm::InCell(vm)));
         let merged = merge(here, in_cells);
         Ok(merged.map(|(id, found)| match found {
-            Found::Here(vm) => (id, convert::vm(state, view.project, vm)),
-            Found::InCell(vm) => (id, convert::cell_vm(state, vm)),
+            ListedVm::Here(vm) => (id, convert::vm(state, view.project, vm)),
+            ListedVm::InCell(vm) => (id, convert::cell_vm(state, vm)),
         }))
     }
 }
@@ -216,9 +186,8 @@ impl Record for Vm {
     const KIND: Kind = Kind::Vm;
     type Id = VmId;
 
-    fn find(state: &Model, project: &Project, name: &str) -> Result<Option<VmId>> {
-        let vm = state.find_vm(project.known(state)?, name);
-        Ok(project.visible(vm, |vm| &vm.project).map(|vm| vm.id))
+    fn find(state: &Model, project: &Project, name: &str) -> Result<VmId> {
+        Ok(project.find_vm(state, name)?.id)
     }
 
     fn changed(outcome: &Outcome) -> Option<VmId> {

@@ -3,17 +3,16 @@
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::{Code, EvacuateVm, PatchVm, Vm};
-use holm_model::reply::{Kind, Outcome};
-use holm_model::{Command, State as Model, VmId, command};
+use holm_api::{EvacuateVm, PatchVm, Vm};
+use holm_model::reply::Outcome;
+use holm_raft::Published;
 
 use super::convert;
-use crate::app::Shared;
-use crate::http::placement::n_plus_one::perform_admitted;
-use crate::http::server::{
-    Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, find, route,
-};
-use crate::ops::{Basis, Failure, Intent, Result};
+use crate::app::{App, Shared};
+use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, route};
+use crate::ops::admission::Admitted;
+use crate::ops::vms::settings;
+use crate::ops::{Failure, Intent, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -31,28 +30,9 @@ pub fn routes() -> Vec<Route> {
     responses((status = 200, body = Vm)))]
 async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
-    if body == PatchVm::default() {
-        return Err(Failure::new(Code::MissingField, "the request names no field to change")
-            .field("availability")
-            .hint(
-                "give `availability`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s` or `any_node`",
-            ));
-    }
-    let expected = intent.expected;
-    change_vm(&app, &name, &intent, StatusCode::OK, |vm| {
-        Command::SetVmPolicies(command::SetVmPolicies {
-            vm,
-            availability: body.availability,
-            disk_loss: body.disk_loss,
-            restart_policy: body.restart_policy,
-            start_order: body.start_order,
-            start_delay_s: body.start_delay_s,
-            admitted: None,
-            any_node: body.any_node,
-            expected,
-        })
-    })
-    .await
+    let before = app.raft.state();
+    let admitted = settings::update(&app, &intent, &name, &body).await?;
+    render(&app, &intent, StatusCode::OK, &before, admitted)
 }
 
 /// Take a VM from a node that is down, because you know that the machine is off: the VM is placed anew, without its
@@ -63,11 +43,9 @@ async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) 
     responses((status = 202, body = Vm)))]
 async fn evacuate(State(app): State<Shared>, name: Named, change: Change<EvacuateVm>) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
-    let (confirm_node_off, expected) = (body.confirm_node_off, intent.expected);
-    change_vm(&app, &name, &intent, StatusCode::ACCEPTED, |vm| {
-        Command::EvacuateVm(command::EvacuateVm { vm, confirm_node_off, admitted: None, expected })
-    })
-    .await
+    let before = app.raft.state();
+    let admitted = settings::evacuate(&app, &intent, &name, &body).await?;
+    render(&app, &intent, StatusCode::ACCEPTED, &before, admitted)
 }
 
 /// Take a VM out of a step that does not end. The next report of its node restores its status.
@@ -79,23 +57,19 @@ async fn reset_state(
     name: Named,
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Vm>> {
-    let expected = intent.expected;
-    change_vm(&app, &name, &intent, StatusCode::ACCEPTED, |vm| {
-        Command::ResetVmState(command::ResetVmState { vm, expected })
-    })
-    .await
+    let before = app.raft.state();
+    let admitted = settings::reset_state(&app, &intent, &name).await?;
+    render(&app, &intent, StatusCode::ACCEPTED, &before, admitted)
 }
 
-async fn change_vm(
-    app: &Shared,
-    name: &Named,
+fn render(
+    app: &App,
     intent: &Intent,
     status: StatusCode,
-    command: impl Fn(VmId) -> Command + Sync,
+    before: &Published,
+    admitted: Admitted,
 ) -> Result<Answer<Vm>> {
-    let before = app.raft.state();
-    let build = |state: &Model| Ok(command(find::<Vm>(state, &intent.project, &name.0)?));
-    let (accepted, warnings) = perform_admitted(app, intent, Basis::of(Kind::Vm, name), build).await?;
+    let Admitted { accepted, warnings } = admitted;
     // A VM that was being deleted is gone once its node no longer holds it: show it as it last was.
     let last = match accepted.done.outcome {
         Outcome::Vm(id) => {

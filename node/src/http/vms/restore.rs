@@ -9,7 +9,7 @@ use holm_model::{Command, command, vm};
 
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, changed, find, route,
+    Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, changed, route,
 };
 use crate::ops::vms::restore::to_request;
 use crate::ops::{Basis, Result, perform};
@@ -30,7 +30,7 @@ async fn begin_restore(
 ) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
     let accepted = perform(&app.raft, &intent, Basis::of(Kind::Vm, &name), |state| {
-        let vm = find::<Vm>(state, &intent.project, &name.0)?;
+        let vm = intent.project.find_vm(state, &name)?.id;
         let (request, expected) = (to_request(&body), intent.expected);
         Ok(Command::BeginRestore(command::BeginRestore { vm, request, expected }))
     })
@@ -50,7 +50,7 @@ async fn close_restore(
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Vm>> {
     let accepted = perform(&app.raft, &intent, Basis::of(Kind::Vm, &name), |state| {
-        let vm = find::<Vm>(state, &intent.project, &name.0)?;
+        let vm = intent.project.find_vm(state, &name)?.id;
         Ok(Command::CloseRestore(command::CloseRestore { vm, abandon, expected: intent.expected }))
     })
     .await?;

@@ -1,28 +1,17 @@
-//! A connection to a TCP port of a guest, made by the node that holds the VM: a user who reaches any node's API reaches
-//! the guest, without a route to it.
-
-use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
-use std::time::Duration;
+//! `GET /v1/vms/{vm}/tunnel`: a connection to a TCP port of a guest.
 
 use axum::extract::{Request, State};
 use axum::response::Response;
 use holm_api::header::TUNNEL_PROTOCOL;
 use holm_api::{Code, TunnelQuery};
-use holm_model::network::NetworkKind;
-use holm_model::vm::{Vm, VmStatus};
-use holm_model::{State as Model, VmId};
-use tokio::net::{TcpSocket, TcpStream};
 
-use crate::app::{App, Shared};
+use crate::app::Shared;
 use crate::http::server::framing::GuestError;
 use crate::http::server::proxy::forward;
 use crate::http::server::{Named, ProjectHeader, Query, Route, route, upgrade};
 use crate::ops::vms::location::{Place, place};
-use crate::ops::{Failure, Project, Result};
-
-/// A guest of this node answers within milliseconds; a guest that is silent for so long is off, or drops packets.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+use crate::ops::vms::tunnel::connect;
+use crate::ops::{Caller, Failure, Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -45,6 +34,7 @@ pub fn routes() -> Vec<Route> {
     responses((status = 101, description = "The connection follows")))]
 async fn tunnel(
     State(app): State<Shared>,
+    caller: Caller,
     project: Project,
     Named(name): Named,
     Query(query): Query<TunnelQuery>,
@@ -58,113 +48,6 @@ async fn tunnel(
         Place::Here(vm) => vm,
         Place::There(node) => return forward(&app, &node, request).await,
     };
-    let guest = connect(&app, vm, query.port).await?;
+    let guest = connect(&app, &caller, vm, query.port).await?;
     Ok(upgrade::join(request, TUNNEL_PROTOCOL, guest, GuestError::Cuts))
-}
-
-async fn connect(app: &App, vm: VmId, port: u16) -> Result<TcpStream> {
-    let published = app.raft.state();
-    let vm = published.state.vms.get(&vm).ok_or_else(|| Failure::new(Code::NotFound, "the VM is gone"))?;
-    check_status(vm)?;
-    let Way { address, network } = way(&published.state, vm)?;
-    let device =
-        network.map(|number| app.networks.bridge(number).ok_or_else(|| no_network(vm))).transpose()?;
-    let target = SocketAddrV4::new(address, port);
-    let connecting = tokio::time::timeout(CONNECT_TIMEOUT, dial(target, device.as_deref()));
-    let connected = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-    connected.map_err(|error| unreachable(&vm.name, target, &error))
-}
-
-fn check_status(vm: &Vm) -> Result<()> {
-    let name = &vm.name;
-    match vm.status {
-        VmStatus::Active | VmStatus::Migrating => Ok(()),
-        VmStatus::Build => {
-            Err(Failure::new(Code::GuestUnreachable, format!("VM `{name}` is still being started")))
-        }
-        VmStatus::Shutoff => Err(Failure::new(Code::WrongState, format!("VM `{name}` is off"))
-            .hint(format!("`holm vm start {name}` starts it"))),
-        VmStatus::Paused | VmStatus::Error | VmStatus::Deleting => {
-            Err(Failure::new(Code::WrongState, format!("VM `{name}` does not run"))
-                .hint(format!("`holm vm show {name}` says more")))
-        }
-    }
-}
-
-/// The address of a guest, and the network by which this host reaches it.
-#[derive(Debug, PartialEq, Eq)]
-struct Way {
-    address: Ipv4Addr,
-    /// The number of the guest's network, if that is of the kind `nat`. Only the bridge of that network leads to the
-    /// guest: another machine elsewhere may have the same address, and so may another daemon's guest on this host.
-    network: Option<u16>,
-}
-
-/// Uses the first interface of the VM whose address is known.
-fn way(state: &Model, vm: &Vm) -> Result<Way> {
-    let ports = state.ports_of(vm.id);
-    let Some((port, address)) = ports.iter().find_map(|port| Some((port, port.ip?))) else {
-        let name = &vm.name;
-        let (why, hint) = match ports {
-            [] => ("has no network interface", format!("`holm vm console {name}` works without one")),
-            _ => (
-                "has its address from the site's own DHCP, which Holm does not know",
-                "connect to it directly: it is on the site's network".to_owned(),
-            ),
-        };
-        return Err(Failure::new(Code::WrongState, format!("VM `{name}` {why}")).hint(hint));
-    };
-    let network = state.networks.get(&port.network);
-    let nat = network.filter(|network| matches!(network.kind, NetworkKind::Nat { .. }));
-    Ok(Way { address, network: nat.map(|network| network.number) })
-}
-
-fn no_network(vm: &Vm) -> Failure {
-    let name = &vm.name;
-    Failure::new(Code::WrongState, format!("VM `{name}` runs without a network, since its node makes none"))
-        .hint(format!("`holm vm show {name}` says why; `holm vm console {name}` works without one"))
-}
-
-async fn dial(target: SocketAddrV4, device: Option<&str>) -> io::Result<TcpStream> {
-    let socket = TcpSocket::new_v4()?;
-    if let Some(device) = device {
-        socket.bind_device(Some(device.as_bytes()))?;
-    }
-    let stream = socket.connect(target.into()).await?;
-    // Keystrokes should not wait for each other's acknowledgements.
-    stream.set_nodelay(true)?;
-    Ok(stream)
-}
-
-fn unreachable(name: &str, target: SocketAddrV4, error: &io::Error) -> Failure {
-    let (address, port) = (target.ip(), target.port());
-    let why = match error.kind() {
-        io::ErrorKind::ConnectionRefused => {
-            format!("nothing listens on port {port} of `{name}` ({address})")
-        }
-        io::ErrorKind::TimedOut | io::ErrorKind::HostUnreachable => {
-            format!("`{name}` ({address}) does not answer on port {port}")
-        }
-        _ => format!("cannot connect to port {port} of `{name}` ({address}): {error}"),
-    };
-    Failure::new(Code::GuestUnreachable, why)
-        .hint(format!("the guest may still be booting: see `holm vm log {name}`"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn closed_port_and_silent_guest_have_different_refusals() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let std::net::SocketAddr::V4(target) = listener.local_addr().unwrap() else { panic!("IPv4") };
-        dial(target, None).await.expect("it listens");
-        drop(listener);
-        let error = dial(target, None).await.expect_err("closed");
-        let refused = unreachable("web", target, &error).detail;
-        assert_eq!(refused, format!("nothing listens on port {} of `web` (127.0.0.1)", target.port()));
-        let silent = unreachable("web", target, &io::ErrorKind::TimedOut.into()).detail;
-        assert!(silent.contains("`web` (127.0.0.1) does not answer"), "{silent}");
-    }
 }

@@ -7,9 +7,9 @@ use holm_model::{Actor, Command, NodeId, Outcome, Proposal, Reply, State, VmId};
 use holm_sched::reasons::Reasons;
 
 use super::explain::{explanation, none_fits};
-use super::{convert, n_plus_one, refusals};
+use super::{convert, refusals};
 use crate::clock;
-use crate::ops::{Failure, Project, Result, node_name, vm_name};
+use crate::ops::{Failure, Project, Result, admission, node_name, vm_name};
 
 /// Explains the first VM on every node and, with several VMs, the placement of each: `ids` in the order of `names`.
 ///
@@ -25,7 +25,7 @@ pub fn explain(
 ) -> Result<Explanation> {
     let batch = matches!(command, Command::CreateVms(_));
     let command = holm_sched::admission::admitted_at(command, state.revision);
-    let (command, warnings) = n_plus_one::judge_imagined(state, &actor, project, command)?;
+    let (command, warnings) = admission::judge_imagined(state, &actor, project, command)?;
     let (after, outcome) = state_after(state, actor, command)?;
     if let Outcome::Vms { created, refused } = &outcome
         && created.is_empty()

@@ -11,9 +11,10 @@ use holm_model::port::Publish;
 use holm_model::reply::Kind;
 use holm_model::{State as Model, vm};
 
-use super::{publish, ssh_key};
-use crate::http::networks::read_ip;
-use crate::ops::vms::restore::to_request;
+use super::publish;
+use super::restore::to_request;
+use crate::ops::keypairs::read_ssh_key;
+use crate::ops::networks::request::read_ip;
 use crate::ops::{Failure, Result};
 
 /// The sizes that the request gives in addition to the flavor, or without one; none if the flavor gives all.
@@ -48,7 +49,7 @@ pub fn keys(state: &Model, project: &str, body: &CreateVm) -> Result<Vec<String>
         let keypair = state.keypairs.get(&key).map(|keypair| keypair.public_key.clone());
         keypair.ok_or_else(|| Failure::unknown_reference("keypairs", Kind::Keypair, name))
     };
-    let given = body.ssh_keys.iter().map(|key| ssh_key::read("ssh_keys", key));
+    let given = body.ssh_keys.iter().map(|key| read_ssh_key("ssh_keys", key));
     body.keypairs.iter().map(keypair).chain(given).collect()
 }
 
@@ -63,7 +64,7 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     // them.
     if ssh_keys.is_empty() && image.kind != ImageKind::Kernel && state.version() >= 2 {
         ssh_keys =
-            body.default_ssh_keys.iter().filter_map(|key| ssh_key::read("ssh_keys", key).ok()).collect();
+            body.default_ssh_keys.iter().filter_map(|key| read_ssh_key("ssh_keys", key).ok()).collect();
     }
     let mut seen = std::collections::BTreeSet::new();
     ssh_keys.retain(|key| seen.insert(key.clone()));

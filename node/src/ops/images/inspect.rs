@@ -8,9 +8,9 @@ use holm_vmm::disk_image::{Format, GuestOs, PreparedDisk, Refusal, guest_os};
 use holm_vmm::image_check;
 use holm_vmm::image_store::{self, VerifiedUpload};
 
-use super::import::store_failure;
+use super::uploads::store_failure;
 use crate::app::{App, chain};
-use crate::ops::{Failure, Result};
+use crate::ops::{Failure, Result, run_blocking};
 
 /// The first cluster version whose records describe the disk of an image.
 const DISKS_SINCE: u32 = 2;
@@ -46,7 +46,7 @@ pub(super) async fn inspect(
     let (is_checked, file_name) = (!query.allow_damaged && !is_recorded, query.file_name.clone());
     let names: Vec<String> = query.file_name.iter().chain([&query.name]).cloned().collect();
     let store = app.images.clone();
-    let looked_at = tokio::task::spawn_blocking(move || {
+    let inspected = run_blocking(move || {
         let checked = image_check::check(verified.path(), kind);
         match (kind, checked) {
             (ImageKind::Kernel, Ok(())) => {
@@ -101,7 +101,7 @@ pub(super) async fn inspect(
         let disk = (!as_before).then(|| record(&made, &verified.stored().sha256));
         Ok(Inspected { verified, kind, disk, properties: properties(os), warnings })
     });
-    looked_at.await.map_err(|error| Failure::new(Code::Internal, error.to_string()))?
+    inspected.await?
 }
 
 fn record(made: &PreparedDisk, sha256: &str) -> ImageDisk {

@@ -1,14 +1,30 @@
-//! Converts the scheduler's policy between REST and the model.
+//! Changes the scheduler's policy, and converts it between the API's types and the model.
 
 use std::collections::BTreeSet;
 
 use holm_api as api;
+use holm_model::access::AccessRole;
 use holm_model::policy::{ALWAYS, FILTERS, LATER_WEIGHERS, REQUIRED, WEIGHERS};
 use holm_model::reply::Kind;
-use holm_model::{self as model, ImageId, State};
+use holm_model::{self as model, Command, ImageId, State, command};
 
 use super::convert::thousandths;
-use crate::ops::{Failure, Result};
+use crate::app::App;
+use crate::ops::{Accepted, Basis, Failure, Intent, Result, perform};
+
+/// Replaces the policy, or restores the default policy if `sent` is none.
+pub async fn set(app: &App, intent: &Intent, sent: Option<&api::SetSchedulerPolicy>) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    let policy = sent.map(to_policy).transpose()?;
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        let (mut policy, expected) = (policy.clone(), intent.expected);
+        if let Some(policy) = &mut policy {
+            isolate_by_id(state, intent.project.known(state)?, policy)?;
+        }
+        Ok(Command::SetSchedulerPolicy(command::SetSchedulerPolicy { policy, expected }))
+    })
+    .await
+}
 
 /// The policy in force. An isolated image is shown as `PROJECT/NAME`, which means this image in every project.
 pub fn shown_policy(state: &State) -> api::SchedulerPolicy {
@@ -53,7 +69,7 @@ pub fn shown_policy(state: &State) -> api::SchedulerPolicy {
 ///
 /// # Errors
 /// When a multiplier is not a decimal number with at most three decimals, or `filters` lists a filter that always runs.
-pub fn to_policy(sent: &api::SetSchedulerPolicy) -> Result<model::policy::SchedulerPolicy> {
+fn to_policy(sent: &api::SetSchedulerPolicy) -> Result<model::policy::SchedulerPolicy> {
     let mut policy = model::policy::SchedulerPolicy::default();
     let sent = sent.clone();
     if let Some(name) = sent.filters.iter().flatten().find(|name| ALWAYS.contains(&name.as_str())) {
@@ -94,11 +110,7 @@ pub fn to_policy(sent: &api::SetSchedulerPolicy) -> Result<model::policy::Schedu
 ///
 /// # Errors
 /// Names the field and the record that does not exist.
-pub fn isolate_by_id(
-    state: &State,
-    project: &str,
-    policy: &mut model::policy::SchedulerPolicy,
-) -> Result<()> {
+fn isolate_by_id(state: &State, project: &str, policy: &mut model::policy::SchedulerPolicy) -> Result<()> {
     let stored = &state.scheduler;
     // Keep stored names: an old name means every project's image of that name, and an id only one of them.
     for item in policy.isolated_images.iter_mut().filter(|item| !stored.isolated_images.contains(item)) {

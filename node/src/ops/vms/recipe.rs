@@ -5,10 +5,10 @@ use holm_model::image::Image;
 use holm_model::vm::{Vm, WantPower};
 use holm_model::{ImageId, State};
 
-use crate::http::networks::ports;
-use crate::http::placement::convert::scheduling;
-use crate::http::volumes::volume_names;
-use crate::ops::vms::restore::shown_origin;
+use super::restore::shown_origin;
+use crate::ops::networks::ports;
+use crate::ops::placement::convert::scheduling;
+use crate::ops::volumes::volume_names;
 use crate::ops::{Project, node_name, timestamp};
 
 /// What a backup of `vm` at `now` says about it; the disk and the pause are the caller's to add.

@@ -3,8 +3,8 @@
 use holm_api::{Code, RefusedVm};
 use holm_model::{Reason, VmId};
 
-use super::n_plus_one::refusal_of_rest;
 use crate::ops::Failure;
+use crate::ops::admission::refusal_of_rest;
 
 /// Greatest number of reasons in the refusal of a whole batch, and of names with each reason.
 const REASONS_MAX: usize = 5;

@@ -1,0 +1,65 @@
+//! Access tokens for people and programs.
+
+use holm_api::{Code, CreateAccessToken};
+use holm_model::access::AccessRole;
+use holm_model::reply::Kind;
+use holm_model::secret::Digest;
+use holm_model::{Command, State as Model, command};
+use holm_trust::holder_of;
+use holm_trust::token::new_secret;
+
+use super::{Accepted, Basis, Failure, Intent, Result, TOKEN_PREFIX, checked_name, perform};
+use crate::app::App;
+
+/// Creates a token. Also returns its secret, unless the request is a repetition or the token is for a certificate.
+pub async fn create(
+    app: &App,
+    intent: &Intent,
+    body: &CreateAccessToken,
+) -> Result<(Accepted, Option<String>)> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    checked_name(&body.name)?;
+    let secret = new_secret();
+    let digest = match &body.certificate {
+        Some(pem) => holder_of(pem).ok_or_else(|| {
+            let detail = "has no certificate that can be read";
+            let hint = "give one in PEM, which begins with `-----BEGIN CERTIFICATE-----`";
+            Failure::new(Code::InvalidField, detail).field("certificate").hint(hint)
+        })?,
+        None => Digest::of(secret.as_bytes()),
+    };
+    let create = command::CreateAccessToken {
+        name: body.name.clone(),
+        secret: digest,
+        role: body.role,
+        project: body.project.clone(),
+        ttl_ms: body.ttl_s.map(|ttl| ttl.saturating_mul(1_000)),
+    };
+    let accepted =
+        perform(&app.raft, intent, Basis::Local, |_| Ok(Command::CreateAccessToken(create.clone()))).await?;
+    // After a repeated request, the record holds the digest of the first secret, which was shown only then.
+    let record = accepted.published.state.access.access_tokens.get(&create.name);
+    let is_new = body.certificate.is_none() && record.is_some_and(|record| record.secret == digest);
+    Ok((accepted, is_new.then(|| format!("{TOKEN_PREFIX}{secret}"))))
+}
+
+/// Finds an access token by name.
+pub fn find(state: &Model, name: &str) -> Result<String> {
+    state
+        .access
+        .access_tokens
+        .get(name)
+        .map(|token| token.name.clone())
+        .ok_or_else(|| Failure::not_found(Kind::AccessToken, name))
+}
+
+/// Deletes an access token.
+pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    perform(&app.raft, intent, Basis::of(Kind::AccessToken, name), |state| {
+        let name = find(state, name)?;
+        Ok(Command::DeleteAccessToken(command::DeleteAccessToken { name, expected: intent.expected }))
+    })
+    .await
+}

@@ -1,0 +1,125 @@
+//! Joins another cluster as a cell, and leaves it.
+
+use holm_api::{Code, JoinTop};
+use holm_model::access::AccessRole;
+use holm_model::command::SetTop;
+use holm_model::secret::{Digest, Secret};
+use holm_model::{Command, State as Model, cell, limits};
+use holm_trust::token::{CellInvitation, new_secret};
+
+use crate::app::App;
+use crate::cells::call::{self, Way, post};
+use crate::cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, NAMES_AT_ONCE, Names};
+use crate::ops::{Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, perform};
+
+/// Most equal names in a message.
+const SHOWN: usize = 20;
+
+/// Joins the cluster that created the token.
+pub async fn join(app: &App, intent: &Intent, body: &JoinTop) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    let invitation = body.token.parse::<CellInvitation>().map_err(|_| {
+        let what = match body.token.trim() {
+            token if token.starts_with("holm-join-") => "it is a token for nodes",
+            token if token.starts_with("holm-login-") => "it is a login",
+            _ => "it is not a token for cells, or is incomplete",
+        };
+        Failure::invalid("token", what)
+            .hint("`holm cell token create` at the top makes one, which begins with `holm-cell-`")
+    })?;
+    let fingerprint = invitation.fingerprint.as_deref().map(str::parse::<Digest>).transpose();
+    let fingerprint = fingerprint.map_err(|_| Failure::invalid("token", "it is damaged: copy all of it"))?;
+    let published = app.raft.read(READ_TIMEOUT).await?;
+    let state = &published.state;
+    let cluster = state.cluster.as_ref().ok_or_else(no_cell)?;
+    if let Some(top) = &state.top {
+        let detail = format!("this cluster is cell `{}` of `{}` already", top.cell, top.name);
+        return Err(
+            Failure::new(Code::WrongState, detail).hint("`holm cell leave` first, to join another one")
+        );
+    }
+    let name = body.name.clone().unwrap_or_else(|| cluster.name.clone());
+    limits::name("name", &name)?;
+    let way = Way { addresses: &invitation.addresses, fingerprint, secret: &invitation.secret };
+    if !body.accept_equal_names {
+        refuse_clashes(state, way).await?;
+    }
+    let secret = new_secret();
+    let join = Join { cell: cluster.id, name: name.clone(), secret: Digest::of(secret.as_bytes()) };
+    // If the answer is lost, or this node ends before the next step, the same command makes it good: the top then replaces the secret.
+    let joined: Joined = post(way, JOIN, &join).await.map_err(refused)?;
+    let top = cell::Top {
+        id: joined.id,
+        name: joined.name,
+        cell: name,
+        addresses: invitation.addresses.clone(),
+        fingerprint,
+        secret: Secret::new(secret.into_bytes()),
+        common: Default::default(),
+    };
+    perform(&app.raft, intent, Basis::Local, |_| Ok(Command::SetTop(SetTop { top: Some(top.clone()) }))).await
+}
+
+/// Leaves the top, and returns its last record. With `without_top`, the top does not need to be reachable.
+pub async fn leave(app: &App, intent: &Intent, without_top: bool) -> Result<(Accepted, cell::Top)> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    let published = app.raft.read(READ_TIMEOUT).await?;
+    let top = published.state.top.clone().ok_or_else(no_cell)?;
+    let secret = String::from_utf8_lossy(top.secret.reveal());
+    let way = Way { addresses: &top.addresses, fingerprint: top.fingerprint, secret: &secret };
+    match post::<serde_json::Value>(way, LEAVE, &serde_json::json!({})).await {
+        // The top has removed this cell already.
+        Err(call::Error::Refused(problem)) if problem.code == Code::Unauthenticated => {}
+        Err(call::Error::Unreachable(_)) if without_top => {}
+        left => drop(left.map_err(|error| match refused(error) {
+            failure if failure.code == Code::TopUnreachable => failure.hint(
+                "`holm cell leave --without-top` leaves nevertheless; `holm cell remove` there removes this cluster from its list",
+            ),
+            failure => failure,
+        })?),
+    }
+    let command = |_: &Model| Ok(Command::SetTop(SetTop { top: None }));
+    let accepted = perform(&app.raft, intent, Basis::Local, command).await?;
+    Ok((accepted, top))
+}
+
+pub fn no_cell() -> Failure {
+    Failure::new(Code::NotFound, "this cluster is not a cell")
+        .hint("`holm cell token create` at the top makes the token for `holm cell join`")
+}
+
+/// Refuses to join while VMs have the names of VMs of the top.
+async fn refuse_clashes(state: &Model, way: Way<'_>) -> Result<()> {
+    let names: Vec<_> = state.vms.values().map(|vm| (vm.project.clone(), vm.name.clone())).collect();
+    let mut equal = Vec::new();
+    for names in names.chunks(NAMES_AT_ONCE) {
+        let found: Names = post(way, CLASHES, &Names { names: names.to_vec() }).await.map_err(refused)?;
+        equal.extend(found.names.into_iter().map(|(project, name)| format!("{project}/{name}")));
+    }
+    if equal.is_empty() {
+        return Ok(());
+    }
+    let (count, shown) = (equal.len(), equal.iter().take(SHOWN).cloned().collect::<Vec<_>>().join(", "));
+    let more = if count > SHOWN { format!(" and {} more", count - SHOWN) } else { String::new() };
+    let detail = format!("the top has VMs of these names too: {shown}{more}; nothing was changed");
+    Err(Failure::new(Code::NameTaken, detail)
+        .field("accept_equal_names")
+        .hint("`--accept-equal-names` joins nevertheless; at the top such VMs are named by their ids"))
+}
+
+fn refused(error: call::Error) -> Failure {
+    match error {
+        call::Error::Refused(problem) => Failure {
+            field: problem.field.clone(),
+            hint: problem.hint.clone(),
+            ..Failure::new(problem.code, format!("the top refuses: {}", problem.detail))
+        },
+        call::Error::Unreachable(why) => {
+            Failure::new(Code::TopUnreachable, format!("no node of the top can be reached: {why}")).hint(
+                "this cluster connects to the top, not the other way round: check the route and the firewall to these addresses",
+            )
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Operations on the top's records of VMs that are in a cell or wait for one. The cell itself performs all other
+//! actions on its VMs.
+
+use holm_api::Code;
+use holm_model::access::AccessRole;
+use holm_model::cell_vm::CellVm;
+use holm_model::cells::FoundInCells;
+use holm_model::command::{DeleteCellVm, MoveCellVm, RetryCellVm};
+use holm_model::reply::Kind;
+use holm_model::{Command, State as Model, VmId};
+
+use crate::app::App;
+use crate::ops::{Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, perform};
+
+/// The VM of a cell that a request names; none if it is one of this cluster, or of nobody.
+pub async fn find(app: &App, project: &Project, name: &str) -> Result<Option<(Model, CellVm)>> {
+    let here = app.raft.state();
+    if let Some(found) = look_up(&here.state, project, name)? {
+        return Ok(found.map(|vm| (here.state.clone(), vm)));
+    }
+    // It may have been created a moment ago, through another node.
+    let published = app.raft.read(READ_TIMEOUT).await?;
+    Ok(look_up(&published.state, project, name)?.flatten().map(|vm| (published.state.clone(), vm)))
+}
+
+/// None if there is no VM of this name; `Some(None)` for a VM of this cluster itself.
+fn look_up(state: &Model, project: &Project, name: &str) -> Result<Option<Option<CellVm>>> {
+    let known = project.name();
+    if state.find_vm(known, name).is_some() {
+        return Ok(Some(None));
+    }
+    match state.cells.find_vm(known, name) {
+        FoundInCells::Nothing => Ok(None),
+        FoundInCells::One(vm) => Ok(project.visible(Some(vm), |vm| vm.project()).map(|vm| Some(vm.clone()))),
+        FoundInCells::Several(vms) => {
+            let each = vms.iter().map(|vm| format!("{} in {}", vm.id, cell_name(state, vm)));
+            Err(Failure::new(Code::WrongState, format!("`{name}` is the name of {} VMs", vms.len()))
+                .hint(format!("use an id: {}", each.collect::<Vec<_>>().join(", "))))
+        }
+    }
+}
+
+fn cell_name(state: &Model, vm: &CellVm) -> String {
+    let cell = vm.cell.and_then(|cell| state.cells.cells.get(&cell));
+    cell.map_or_else(|| "no cell yet".to_owned(), |cell| cell.name.clone())
+}
+
+/// Looks for a cell again, for a VM that no cell has accepted.
+pub async fn retry(app: &App, intent: &Intent, vm: &CellVm) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    perform(&app.raft, intent, Basis::Local, |_| Ok(Command::RetryCellVm(RetryCellVm { vm: vm.id }))).await
+}
+
+/// Records that a VM is to be deleted, without waiting for its cell.
+pub async fn delete(app: &App, intent: &Intent, vm: &CellVm) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    let (vm, expected) = (vm.id, intent.expected);
+    perform(&app.raft, intent, Basis::Local, |_| Ok(Command::DeleteCellVm(DeleteCellVm { vm, expected })))
+        .await
+}
+
+/// Begins to move a VM with its disk to another cell.
+pub async fn move_to(app: &App, intent: &Intent, name: &str, cell: &str) -> Result<(Accepted, VmId)> {
+    intent.require(AccessRole::Operator)?;
+    let Some((_, vm)) = find(app, &intent.project, name).await? else {
+        let published = app.raft.read(READ_TIMEOUT).await?;
+        let vm = intent.project.find_vm(&published.state, name)?;
+        let detail = format!("VM `{}` is on a node of this cluster itself, not in a cell", vm.name);
+        return Err(Failure::new(Code::WrongState, detail)
+            .hint("`holm vm backup` and `holm vm restore` bring it to another cluster"));
+    };
+    let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
+        let to =
+            state.cells.find(cell).ok_or_else(|| Failure::unknown_reference("cell", Kind::Cell, cell))?;
+        Ok(Command::MoveCellVm(MoveCellVm { vm: vm.id, to: to.id, expected: intent.expected }))
+    })
+    .await?;
+    Ok((accepted, vm.id))
+}

@@ -1,0 +1,155 @@
+//! Imports an image. The file is streamed to the disk of this node, and verified and inspected there. It becomes a
+//! record only when it is complete, and the other nodes then copy it.
+
+use std::collections::BTreeMap;
+
+use holm_api::{Code, CreateImageQuery};
+use holm_model::access::AccessRole;
+use holm_model::reply::Kind;
+use holm_model::{Command, ImageId, Reason, State as Model, command, image, limits};
+use holm_vmm::image_store::{Upload, UploadLock, VerifiedUpload};
+use uuid::Uuid;
+
+use super::inspect::{Inspected, inspect};
+use super::uploads::{Interruption, fill, store_failure};
+use crate::app::{App, Shared};
+use crate::ops::{
+    Accepted, Basis, ByteStream, Failure, Intent, READ_TIMEOUT, Result, checked_name, perform, run_detached,
+};
+
+/// The description of a new image.
+pub struct NewImage {
+    pub query: CreateImageQuery,
+    pub properties: BTreeMap<String, String>,
+    /// The SHA-256 that the file must have, in lower-case hex.
+    pub sha256: Option<String>,
+}
+
+/// The result of [`prepare`].
+pub enum Prepared {
+    New(Box<Import>),
+    /// An earlier request with the same key made the import, so the file is not needed.
+    Repeated(Accepted),
+}
+
+/// A validated import that waits for its file.
+pub struct Import {
+    query: CreateImageQuery,
+    sha256: Option<String>,
+    properties: BTreeMap<String, String>,
+    intent: Intent,
+    /// The file that was uploaded in parts, if the request names one and this node has it.
+    turn: Option<UploadLock>,
+}
+
+/// Validates an import before its file is received.
+pub async fn prepare(app: &App, intent: Intent, image: NewImage) -> Result<Prepared> {
+    intent.require(AccessRole::Operator)?;
+    let NewImage { query, properties, sha256 } = image;
+    checked_name(&query.name)?;
+    limits::map("property", &properties)?;
+    // A repeated request waits here until the first one is done, and then gets its result.
+    let turn = match query.upload {
+        Some(upload) => app.images.resume(&upload.to_string()).await,
+        None => None,
+    };
+    intent.refuse_if_match()?;
+    let published = app.raft.read(READ_TIMEOUT).await?;
+    intent.refuse_seen_ahead(&published.state)?;
+    if let Some(done) = intent.answered(&published.state)? {
+        return Ok(Prepared::Repeated(Accepted { done, duplicate: true, published }));
+    }
+    let state = &published.state;
+    let same_name = state.find_image(intent.project.known(state)?, &query.name);
+    let is_other = |image: &image::Image| sha256.as_ref().is_some_and(|sha256| *sha256 != image.sha256);
+    if same_name.is_some_and(|image| is_held(state, image) || is_other(image)) {
+        return Err(Reason::NameTaken { kind: Kind::Image, name: query.name }.into());
+    }
+    Ok(Prepared::New(Box::new(Import { query, sha256, properties, intent, turn })))
+}
+
+impl Import {
+    /// Stores the file and creates the record. Also returns the reasons why VMs may not boot from the image.
+    ///
+    /// The import continues if the client disconnects, because the client repeats the request with the same key. An upload in
+    /// parts is used instead of `file`, and is removed even if the import fails.
+    pub async fn run(mut self, app: Shared, file: ByteStream) -> Result<(Accepted, Vec<String>)> {
+        run_detached(async move {
+            let turn = self.turn.take();
+            let imported = store(&app, &self, turn, file).await;
+            if let Some(upload) = self.query.upload {
+                app.images.abandon(&upload.to_string());
+            }
+            imported
+        })
+        .await
+    }
+}
+
+/// Whether a node that is up has the image's bytes. After a restore none has, and an import of the same file brings them back.
+fn is_held(state: &Model, image: &image::Image) -> bool {
+    image.holders.iter().any(|holder| state.nodes.get(holder).is_some_and(|node| node.up))
+}
+
+async fn store(
+    app: &App,
+    import: &Import,
+    turn: Option<UploadLock>,
+    file: ByteStream,
+) -> Result<(Accepted, Vec<String>)> {
+    let (upload, _turn) = match import.query.upload {
+        None => (receive(app, file).await?, None),
+        Some(_) => {
+            let mut turn = turn.ok_or_else(|| not_sent(import))?;
+            (turn.take().ok_or_else(|| not_sent(import))?, Some(turn))
+        }
+    };
+    let verified = upload.verify(import.sha256.as_deref()).map_err(store_failure)?;
+    // Keep the bytes: an image with the same ones may be deleted meanwhile.
+    let _import = app.imports.begin(&verified.stored().sha256);
+    let inspected = inspect(app, &import.query, verified).await?;
+    let Inspected { verified, kind, disk, properties, warnings } = inspected;
+    let stored = VerifiedUpload::store(verified).await.map_err(store_failure)?;
+    // Properties from the request override those found in the file.
+    let properties: BTreeMap<_, _> = properties.into_iter().chain(import.properties.clone()).collect();
+    let id = ImageId(Uuid::now_v7());
+    let node = app.raft.node_id();
+    let accepted = perform(&app.raft, &import.intent, Basis::Local, |state| {
+        let same_name = state.find_image(import.intent.project.known(state)?, &import.query.name);
+        if let Some(lost) = same_name.filter(|image| image.sha256 == stored.sha256 && !is_held(state, image))
+        {
+            return Ok(Command::ReportImage(command::ReportImage { node, image: lost.id, held: true }));
+        }
+        Ok(Command::CreateImage(command::CreateImage {
+            id,
+            name: import.query.name.clone(),
+            kind,
+            size_bytes: stored.size_bytes,
+            sha256: stored.sha256.clone(),
+            holder: node,
+            properties: properties.clone(),
+            disk: disk.clone(),
+        }))
+    });
+    Ok((accepted.await?, warnings))
+}
+
+fn not_sent(import: &Import) -> Failure {
+    let id = import.query.upload.unwrap_or_default();
+    Failure::new(Code::UnknownReference, format!("this node has no upload {id}"))
+        .field("upload")
+        .hint("send the file again, to the same node")
+}
+
+/// Streams the file into the image store. An incomplete upload is removed.
+async fn receive(app: &App, file: ByteStream) -> Result<Upload> {
+    let mut upload = app.images.begin().await.map_err(store_failure)?;
+    match fill(&mut upload, file, std::future::pending()).await {
+        Ok(()) => Ok(upload),
+        Err(Interruption::Link(why)) => {
+            let failure = Failure::new(Code::TruncatedUpload, format!("{why}; nothing was stored"));
+            Err(failure.field("body").hint("upload it again"))
+        }
+        Err(Interruption::Store(failure)) => Err(failure),
+    }
+}

@@ -1,0 +1,134 @@
+//! Networks that VMs are connected to.
+
+mod conflicts;
+pub mod hosts;
+pub mod request;
+
+use std::net::Ipv4Addr;
+
+use holm_api::{Code, CreateNetwork, Port};
+use holm_model::access::AccessRole;
+use holm_model::network::{self, Bridge, NetworkKind};
+use holm_model::reply::Kind;
+use holm_model::{Command, NetworkId, State as Model, VmId, command, port};
+use ipnet::Ipv4Net;
+use uuid::Uuid;
+
+use self::hosts::Host;
+use super::{Accepted, Basis, Failure, Intent, Project, Result, attempt, checked_name, perform};
+use crate::app::App;
+
+/// How often another free subnet is chosen because a concurrent request took the last one.
+const SUBNET_TRIES: usize = 32;
+
+/// Creates a network, unless it conflicts with a host's own configuration. Also returns warnings.
+pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<(Accepted, Vec<String>)> {
+    intent.require(AccessRole::Operator)?;
+    intent.refuse_if_match()?;
+    checked_name(&body.name)?;
+    let wanted = request::kind(body)?;
+    if matches!(wanted, Some(NetworkKind::Bridge(_))) {
+        // The network changes a device of every host.
+        intent.caller.require(AccessRole::Administrator, "a network of the kind `bridge`")?;
+    }
+    if body.force {
+        intent.caller.require(AccessRole::Administrator, "`--force` (`force`)")?;
+    }
+    let hosts = hosts::survey(app).await;
+    let id = NetworkId(Uuid::now_v7());
+    let build = |state: &Model| {
+        let kind = match &wanted {
+            Some(NetworkKind::Bridge(bridge)) => {
+                // Creating a network must not raise the cluster's version, or wait for the upgrade of all nodes.
+                let unmanaged_only = !body.force && state.version() >= 6;
+                NetworkKind::Bridge(Bridge { unmanaged_only, ..bridge.clone() })
+            }
+            Some(kind) => kind.clone(),
+            None => NetworkKind::Nat { subnet: free_subnet(state, &hosts)? },
+        };
+        if !body.force {
+            conflicts::check(&kind, &hosts)?;
+        }
+        Ok(Command::CreateNetwork(command::CreateNetwork { id, name: body.name.clone(), kind }))
+    };
+    let mut intent = intent.clone();
+    for _ in 0..SUBNET_TRIES {
+        let refused = match attempt(&app.raft, &intent, Basis::Local, &build).await {
+            Ok(Ok(accepted)) => {
+                let mut warnings = conflicts::unchecked(&hosts);
+                if let Some(NetworkKind::Bridge(bridge)) = &wanted {
+                    warnings.extend(conflicts::managed_vlans(bridge, &hosts));
+                }
+                return Ok((accepted, warnings));
+            }
+            Ok(Err(reason)) => Failure::from(reason),
+            // The cluster refused it too, when it got the same request before.
+            Err(failure) if failure.duplicate => failure,
+            Err(failure) => return Err(failure),
+        };
+        if wanted.is_some() || refused.field.as_deref() != Some("subnet") {
+            return Err(refused);
+        }
+        intent = intent.next_try();
+    }
+    let busy = "networks that were created at the same time took each subnet chosen for this network";
+    Err(Failure::new(Code::Unavailable, busy).hint("try again, or give a `subnet`"))
+}
+
+/// Finds a network that the project may change.
+pub fn find(state: &Model, project: &Project, name: &str) -> Result<NetworkId> {
+    let found = project.visible(state.find_network(project.known(state)?, name), |network| &network.project);
+    found.map(|network| network.id).ok_or_else(|| Failure::not_found(Kind::Network, name))
+}
+
+/// Finds a network that the project may use: its own, or a shared one.
+pub fn find_usable(state: &Model, project: &Project, name: &str) -> Result<NetworkId> {
+    state
+        .find_usable_network(project.known(state)?, name)
+        .map(|network| network.id)
+        .ok_or_else(|| Failure::not_found(Kind::Network, name))
+}
+
+/// Deletes a network that no VM uses.
+pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    perform(&app.raft, intent, Basis::of(Kind::Network, name), |state| {
+        let id = find(state, &intent.project, name)?;
+        Ok(Command::DeleteNetwork(command::DeleteNetwork { id, expected: intent.expected }))
+    })
+    .await
+}
+
+/// The first /16 of 10.0.0.0/8 after that of `default` that no network and no host uses.
+fn free_subnet(state: &Model, hosts: &[Host]) -> Result<Ipv4Net> {
+    let of_networks = state.networks.values().filter_map(network::Network::subnet);
+    let taken: Vec<Ipv4Net> = of_networks.chain(conflicts::node_subnets(hosts).map(|(_, own)| own)).collect();
+    let second = network::DEFAULT_SUBNET.addr().octets()[1];
+    let candidates = (second..=u8::MAX).chain(1..second);
+    let subnets = candidates.filter_map(|second| Ipv4Net::new(Ipv4Addr::new(10, second, 0, 0), 16).ok());
+    let is_free = |subnet: &Ipv4Net| taken.iter().all(|taken| !conflicts::overlap(*taken, *subnet));
+    let free = subnets.into_iter().find(is_free);
+    free.ok_or_else(|| Failure::invalid("subnet", "no /16 of 10.0.0.0/8 is free: give one, as 172.20.0.0/24"))
+}
+
+/// The interfaces of a VM, in the order in which its guest has them.
+pub fn ports(state: &Model, vm: VmId) -> Vec<Port> {
+    let port = |port: &port::Port| Port {
+        network: state.networks.get(&port.network).map(|network| network.name.clone()).unwrap_or_default(),
+        network_id: port.network.0,
+        mac: port.mac.to_string(),
+        ip: port.ip.map(|ip| ip.to_string()),
+        publish: port.publish.iter().map(ToString::to_string).collect(),
+    };
+    state.ports_of(vm).iter().map(port).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subnet_is_chosen_that_overlaps_no_other() {
+        assert_eq!(free_subnet(&Model::default(), &[]).expect("all are free").to_string(), "10.86.0.0/16");
+    }
+}

@@ -1,0 +1,137 @@
+//! Requests drains and maintenance. The leader's drain controller carries them out.
+
+use holm_api::{BeginMaintenance, Code, DrainNode};
+use holm_model::access::AccessRole;
+use holm_model::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance};
+use holm_model::reply::Kind;
+use holm_model::vm::{Availability, DEFAULT_STOP_TIMEOUT_S, Vm};
+use holm_model::{Command, State as Model, limits, node};
+use holm_sched::drain_outlook::may_run;
+
+use super::find;
+use crate::app::App;
+use crate::ops::placement::dry_run::state_after;
+use crate::ops::vms::power::check_stop_timeout;
+use crate::ops::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, vm_name};
+
+/// Number of VMs that a refusal names; more would hide the rest of the sentence.
+const NAMES_MAX: usize = 8;
+
+/// Begins a drain, or changes the given fields of the current one.
+pub async fn begin(app: &App, intent: &Intent, name: &str, body: &DrainNode) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    check_stop_timeout(body.timeout_s)?;
+    perform(&app.raft, intent, Basis::Fresh, |state| command(state, intent, name, body)).await
+}
+
+/// Returns the current state, and the state that [`begin`] would produce.
+pub async fn simulate(app: &App, intent: &Intent, name: &str, body: &DrainNode) -> Result<(Snapshot, Model)> {
+    intent.require(AccessRole::Administrator)?;
+    check_stop_timeout(body.timeout_s)?;
+    let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
+    let (after, _) =
+        state_after(snapshot.state(), intent.actor(), command(snapshot.state(), intent, name, body)?)?;
+    Ok((snapshot, after))
+}
+
+fn command(state: &Model, intent: &Intent, name: &str, body: &DrainNode) -> Result<Command> {
+    let node = find(state, name)?;
+    let drain = Some(request(state, node, body)?);
+    Ok(Command::SetNodeDrain(SetNodeDrain { node: node.id, drain, expected: intent.expected }))
+}
+
+/// Cancels a drain. The node stays cordoned.
+pub async fn cancel(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    perform(&app.raft, intent, Basis::of(Kind::Node, name), |state| {
+        Ok(Command::SetNodeDrain(SetNodeDrain {
+            node: find(state, name)?.id,
+            drain: None,
+            expected: intent.expected,
+        }))
+    })
+    .await
+}
+
+/// Drains a node, and exempts it from fencing until the maintenance ends.
+pub async fn begin_maintenance(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    body: &BeginMaintenance,
+) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    check_stop_timeout(body.timeout_s)?;
+    if let Some(reason) = &body.reason {
+        limits::text("reason", reason, limits::MESSAGE_MAX)?;
+    }
+    let drain = DrainNode { timeout_s: body.timeout_s, pinned: body.pinned };
+    let command = |state: &Model| {
+        let node = find(state, name)?;
+        Ok(Command::SetNodeMaintenance(SetNodeMaintenance {
+            node: node.id,
+            on: true,
+            reason: body.reason.clone(),
+            drain: Some(request(state, node, &drain)?),
+            expected: intent.expected,
+        }))
+    };
+    perform(&app.raft, intent, Basis::Fresh, command).await
+}
+
+pub async fn end_maintenance(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    perform(&app.raft, intent, Basis::of(Kind::Node, name), |state| {
+        let (node, expected) = (find(state, name)?.id, intent.expected);
+        Ok(Command::SetNodeMaintenance(SetNodeMaintenance {
+            node,
+            on: false,
+            reason: None,
+            drain: None,
+            expected,
+        }))
+    })
+    .await
+}
+
+/// Builds the request. Fields that are left out stay as the present drain has them. Stopping pinned VMs is never a
+/// default, and neither is leaving them on a machine that somebody wants to switch off. Apply cannot tell that a copied field is
+/// outdated, so `state` must be [`Basis::Fresh`].
+fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRequest> {
+    let stop_timeout_s = body.timeout_s.or(node.drain.map(|drain| drain.stop_timeout_s));
+    let pinned = body.pinned.or(node.drain.map(|drain| drain.pinned));
+    let pinned = match pinned {
+        Some(pinned) => pinned,
+        None => {
+            let there = state.vms_on(node.id).filter(|vm| is_pinned(vm) && may_run(vm));
+            let names: Vec<String> = there.map(|vm| vm_name(state, vm.id)).collect();
+            if !names.is_empty() {
+                return Err(missing_pinned(node, &names));
+            }
+            node::DrainPinned::Keep
+        }
+    };
+    Ok(DrainRequest { stop_timeout_s: stop_timeout_s.unwrap_or(DEFAULT_STOP_TIMEOUT_S), pinned })
+}
+
+fn is_pinned(vm: &Vm) -> bool {
+    vm.spec.availability == Availability::Pinned
+}
+
+fn missing_pinned(node: &node::Node, names: &[String]) -> Failure {
+    let more = if names.len() > NAMES_MAX {
+        format!(" and {} more", names.len() - NAMES_MAX)
+    } else {
+        String::new()
+    };
+    let listed = names[..names.len().min(NAMES_MAX)].join(", ");
+    let verb = if names.len() == 1 { "runs" } else { "run" };
+    let detail = format!(
+        "`pinned` is missing: {listed}{more} {verb} on {} and {verb} nowhere else; choose what the drain does with them",
+        node.name
+    );
+    Failure::new(Code::MissingField, detail).field("pinned").hint(
+        "`stop` shuts them down, and starts them when the node is uncordoned; `keep` lets them run, so the machine \
+         cannot be switched off",
+    )
+}

@@ -1,0 +1,9 @@
+//! The scheduler's policy, rebalancing, dry runs and explanations of placements.
+
+pub mod convert;
+pub mod dry_run;
+pub mod explain;
+pub mod explain_cells;
+pub mod policy;
+pub mod rebalance;
+pub mod refusals;

@@ -1,0 +1,75 @@
+//! Explains the placement of a VM in a cell.
+
+use holm_api as api;
+use holm_model::cell_vm::CellVm;
+use holm_model::vm::VmStatus;
+use holm_model::{self as model, State};
+
+use crate::ops::timestamp;
+
+/// The way of a VM of a cell: requested, cell chosen, host chosen as the cell says by `decision`, and its present status.
+pub fn steps(state: &State, vm: &CellVm, decision: Option<&api::Decision>) -> Vec<api::Step> {
+    let step = |at: model::Timestamp, what: String| api::Step { at: timestamp(at), what };
+    let cell = vm.cell.and_then(|cell| state.cells.cells.get(&cell)).map_or("?", |cell| cell.name.as_str());
+    let mut steps = vec![match vm.chosen_at.is_some() || vm.cell.is_none() {
+        true => step(vm.created_at, "requested".to_owned()),
+        false => step(vm.created_at, format!("created in cell {cell}")),
+    }];
+    steps.extend(vm.chosen_at.map(|at| step(at, format!("cell {cell} chosen"))));
+    let chosen = decision.and_then(|made| Some((made.at.clone(), made.chosen.as_ref()?)));
+    steps.extend(chosen.map(|(at, node)| api::Step { at, what: format!("node {node} chosen") }));
+    if vm.is_built() || vm.status != VmStatus::Build {
+        steps.push(step(vm.updated_at, vm.status.to_string()));
+    }
+    // The cell of a VM that has moved was chosen after its first node.
+    steps.sort_by(|one, other| one.at.0.cmp(&other.at.0));
+    steps
+}
+
+/// Explains where a VM that no cell has built yet can go.
+pub fn explain_cell_vm(state: &State, vm: &CellVm, now: model::Timestamp) -> api::Explanation {
+    let judged = holm_sched::cells::judge(state, vm, now);
+    let cells: Vec<api::CellVerdict> = judged
+        .map(|(cell, verdict)| {
+            let chosen = vm.cell == Some(cell.id);
+            let refusal = verdict.err().filter(|_| !chosen);
+            api::CellVerdict {
+                cell: cell.name.clone(),
+                chosen,
+                by: refusal.as_ref().map(|refusal| refusal.by.to_owned()),
+                message: refusal.map(|refusal| refusal.message),
+            }
+        })
+        .collect();
+    let fits = cells.iter().filter(|cell| cell.by.is_none()).count();
+    let summary = match (cells.iter().find(|cell| cell.chosen), &vm.fault) {
+        (Some(cell), Some(fault)) => format!("being handed over to cell {}: {}", cell.cell, **fault),
+        (Some(cell), None) => format!("being handed over to cell {}", cell.cell),
+        (None, Some(fault)) if vm.status == VmStatus::Error => {
+            format!(
+                "in no cell: {}; start it to try again ({fits} of {} cells could take it now)",
+                **fault,
+                cells.len()
+            )
+        }
+        (None, _) => format!("waiting for a cell; {fits} of {} could take it now", cells.len()),
+    };
+    api::Explanation {
+        vm: vm.name().to_owned(),
+        vm_id: vm.id.0,
+        status: vm.status,
+        task_state: vm.task_state,
+        node: None,
+        summary,
+        cells,
+        steps: steps(state, vm, None),
+        hosts: Vec::new(),
+        decision: None,
+        eviction: None,
+        advice: Vec::new(),
+        placements: Vec::new(),
+        refused: Vec::new(),
+        warnings: Vec::new(),
+        dry_run: false,
+    }
+}

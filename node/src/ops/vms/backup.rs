@@ -1,0 +1,204 @@
+//! Streams a VM's record and its disk, as of one moment, from the node that holds the VM. The client stores them,
+//! so no node needs the client's directories or the credentials of its store.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt;
+use holm_api::{BackupPart, BackupProgress, Code, VmBackup};
+use holm_model::access::AccessRole;
+use holm_model::image::ImageKind;
+use holm_model::node::HypervisorKind;
+use holm_model::{Epoch, State as Model, VmId};
+use holm_vmm::disk_snapshot::{self, Error, Progress, Snapshot};
+use holm_vmm::hypervisor;
+use holm_vmm::packed_disk::Packer;
+use tokio::sync::mpsc;
+
+use super::disk::disk_bytes;
+use super::recipe::recipe;
+use super::restore::check_is_finished;
+use crate::app::{Shared, chain};
+use crate::ops::{ByteStream, Caller, Failure, Project, READ_TIMEOUT, Result};
+
+const MAX_PAUSE_S: u32 = 60;
+const MAX_PAUSE_S_MOST: u32 = 3600;
+/// Time between two reports to the client on a copy that the node makes.
+const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
+/// Parts that wait for the client: a few MiB.
+const PARTS: usize = 4;
+
+/// Validates the longest time for which a backup may pause the guest.
+pub fn pause_limit(max_pause_s: Option<u32>) -> Result<Duration> {
+    let max_pause_s = max_pause_s.unwrap_or(MAX_PAUSE_S);
+    if !(1..=MAX_PAUSE_S_MOST).contains(&max_pause_s) {
+        let message = format!("must be between 1 and {MAX_PAUSE_S_MOST} seconds, not {max_pause_s}");
+        return Err(Failure::invalid_query("max_pause_s", message));
+    }
+    Ok(Duration::from_secs(max_pause_s.into()))
+}
+
+/// Begins the backup of a VM that this node holds. The stream consists of encoded [`BackupPart`]s. Dropping it ends the backup.
+pub async fn start(
+    app: Shared,
+    caller: &Caller,
+    project: &Project,
+    vm: VmId,
+    pause_limit: Duration,
+) -> Result<ByteStream> {
+    caller.require(AccessRole::Operator, "a backup of a VM")?;
+    let is_simulated = app.hypervisor.facts().await.kind == HypervisorKind::Simulated;
+    let (record, epoch, must_have_disk) = {
+        // A node that is cut off may not know that a VM went on elsewhere. Pinned VMs do not, so they need no quorum.
+        let published = match app.raft.read(READ_TIMEOUT).await {
+            Err(_) if is_pinned(&app.raft.state().state, vm) => app.raft.state(),
+            current => current?,
+        };
+        let state = &published.state;
+        let record = project.visible(state.vms.get(&vm), |vm| &vm.project);
+        let record = record.ok_or_else(|| Failure::new(Code::NotFound, "the VM was deleted"))?;
+        let name = &record.name;
+        let claim = record.claim.as_ref().filter(|claim| claim.node == app.raft.node_id());
+        let Some(claim) = claim else {
+            let detail = format!("VM `{name}` is no longer on this node");
+            return Err(Failure::new(Code::WrongState, detail).hint("try again"));
+        };
+        check_is_finished(record)?;
+        let image = state.images.get(&record.spec.image);
+        if image.is_some_and(|image| image.kind == ImageKind::Qcow2Disk && image.disk.is_none()) {
+            let detail = format!("the disk of VM `{name}` is a qcow2 file, as the first release made them");
+            return Err(Failure::new(Code::WrongState, detail)
+                .hint("copy the data from inside the guest: a backup holds raw disks only"));
+        }
+        let project = project.of_record(&record.project);
+        (
+            recipe(state, &project, record, app.raft.now()),
+            claim.epoch,
+            // A disk is made for the first run.
+            record.power.run > 0 && !is_simulated && disk_bytes(state, record) > 0,
+        )
+    };
+    let (parts, receiver) = mpsc::channel::<Bytes>(PARTS);
+    let stopping = app.stopping.clone().cancelled_owned();
+    tokio::spawn(async move {
+        let backup = Backup { app, vm, epoch, must_have_disk, parts };
+        if let Err(Some((detail, hint))) = backup.make(record, pause_limit).await {
+            tracing::warn!(%vm, detail, "no backup of the VM");
+            let hint = hint.map(str::to_owned);
+            let _ = backup.report(BackupProgress::Failed { detail, hint }).await;
+        }
+    });
+    // A daemon that stops waits for no backup; the client sees that the end is missing.
+    Ok(received(receiver).take_until(stopping).map(Ok).boxed())
+}
+
+fn received(receiver: mpsc::Receiver<Bytes>) -> impl futures::Stream<Item = Bytes> {
+    futures::stream::unfold(receiver, |mut receiver| async move { Some((receiver.recv().await?, receiver)) })
+}
+
+/// Why there is no backup, with a hint; none if the client is gone.
+type Interruption = Option<(String, Option<&'static str>)>;
+
+/// Whether only a statement of an operator takes the VM from its node.
+fn is_pinned(state: &Model, vm: VmId) -> bool {
+    state.vms.get(&vm).is_some_and(|vm| !vm.is_failover_in_force())
+}
+
+struct Backup {
+    app: Shared,
+    vm: VmId,
+    epoch: Epoch,
+    must_have_disk: bool,
+    parts: mpsc::Sender<Bytes>,
+}
+
+impl Backup {
+    async fn report(&self, news: BackupProgress) -> std::result::Result<(), Interruption> {
+        self.parts.send(BackupPart::News(news).to_bytes().into()).await.map_err(|_| None)
+    }
+
+    async fn make(&self, record: VmBackup, pause_limit: Duration) -> std::result::Result<(), Interruption> {
+        let snapshot = self.snapshot(pause_limit).await?;
+        let packer = match &snapshot {
+            Some(snapshot) => {
+                let disk = snapshot.disk.try_clone().and_then(Packer::new);
+                Some(disk.map_err(|error| refused(&error.into()))?)
+            }
+            None if self.must_have_disk => {
+                return Err(Some((
+                    "its disk is not on its node".to_owned(),
+                    Some("`holm vm show` and `holm node orphans` say more"),
+                )));
+            }
+            None => None,
+        };
+        let paused = snapshot.as_ref().map_or(Duration::ZERO, |snapshot| snapshot.paused);
+        let record = VmBackup {
+            disk_bytes: packer.as_ref().map(Packer::disk_bytes),
+            paused_ms: u64::try_from(paused.as_millis()).unwrap_or(u64::MAX),
+            ..record
+        };
+        self.report(BackupProgress::Vm(Box::new(record))).await?;
+        if let Some(packer) = packer {
+            self.send(packer).await?;
+        }
+        if let Some(snapshot) = snapshot {
+            snapshot.check().map_err(|error| refused(&error))?;
+        }
+        self.report(BackupProgress::End).await
+    }
+
+    /// Takes the snapshot, and tells the client how far that is. A client that goes away ends it.
+    async fn snapshot(&self, pause_limit: Duration) -> std::result::Result<Option<Snapshot>, Interruption> {
+        let progress = Arc::new(Progress::default());
+        let hypervisor = self.app.hypervisor.as_ref();
+        let taking = disk_snapshot::take(hypervisor, self.vm, self.epoch, pause_limit, Arc::clone(&progress));
+        let mut taking = std::pin::pin!(taking);
+        loop {
+            tokio::select! {
+                taken = &mut taking => return taken.map_err(|error| refused(&error)),
+                () = self.parts.closed() => return Err(None),
+                () = tokio::time::sleep(PROGRESS_PERIOD) => {
+                    let total_bytes = progress.total_bytes.load(Ordering::Relaxed);
+                    let done_bytes = progress.done_bytes.load(Ordering::Relaxed).min(total_bytes);
+                    self.report(BackupProgress::Copying { done_bytes, total_bytes }).await?;
+                }
+            }
+        }
+    }
+
+    async fn send(&self, mut packer: Packer) -> std::result::Result<(), Interruption> {
+        let parts = self.parts.clone();
+        let sending = tokio::task::spawn_blocking(move || {
+            while let Some(frame) = packer.next_frame().map_err(|error| refused(&error.into()))? {
+                let sent = BackupProgress::Sent { done_bytes: packer.done_bytes() };
+                for part in [BackupPart::Disk(frame), BackupPart::News(sent)] {
+                    parts.blocking_send(part.to_bytes().into()).map_err(|_| None)?;
+                }
+            }
+            Ok(())
+        });
+        sending.await.unwrap_or_else(|error| Err(Some((error.to_string(), None))))
+    }
+}
+
+fn refused(error: &Error) -> Interruption {
+    let hint = match error {
+        Error::Unknown(_) | Error::Changed | Error::Moved => Some("try again"),
+        Error::Pause(hypervisor::Error::PauseFailed(_)) => Some(
+            "the guest may be frozen until its disks respond, and Holm then resumes it. Check the storage of its \
+             disk and volumes, and try again when `holm vm show NAME` reports ACTIVE",
+        ),
+        Error::Pause(_) => Some("a VM that is off needs no pause: `holm vm stop NAME`"),
+        Error::NoSpace(_) => {
+            Some("a VM that is off needs no copy, and neither does one whose disk is on XFS or btrfs")
+        }
+        Error::WouldTakeTooLong { .. } | Error::TooLong(_) => {
+            Some("allow more with --max-pause, stop the VM first, or keep the disks of VMs on XFS or btrfs")
+        }
+        Error::Io(_) => None,
+    };
+    Some((chain(error), hint))
+}

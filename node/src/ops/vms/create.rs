@@ -1,0 +1,199 @@
+//! Creates one VM, or several in one entry of the log, on the nodes of this cluster or in its cells.
+
+use holm_api::{Code, Consistency, CreateVm, Explanation, RefusedVm};
+use holm_model::access::AccessRole;
+use holm_model::reply::Outcome;
+use holm_model::{Command, State as Model, VmId, command, limits, names};
+use holm_sched::ignored;
+use uuid::Uuid;
+
+use super::create_in_cell::{self, Destination, destination};
+use super::{create_here, guest, publish};
+use crate::app::{App, Shared};
+use crate::ops::admission::{Admitted, perform_admitted};
+use crate::ops::placement::dry_run;
+use crate::ops::placement::explain_cells::explain_cell_vm;
+use crate::ops::placement::refusals::{none_created, refused_vm};
+use crate::ops::{
+    Accepted, Basis, Build, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, checked_name, perform,
+    run_blocking,
+};
+
+/// The result of a creation. At least one VM was created.
+pub struct Created {
+    pub accepted: Accepted,
+    /// The new VMs. A VM that is meant for a cell is in `state.cells`.
+    pub ids: Vec<VmId>,
+    /// The VMs of a batch that were not created.
+    pub refused: Vec<RefusedVm>,
+    pub warnings: Vec<String>,
+}
+
+/// A validated request.
+struct Batch {
+    ids: Vec<VmId>,
+    names: Vec<String>,
+    destination: Destination,
+}
+
+impl Batch {
+    async fn of(app: &App, intent: &Intent, body: &CreateVm) -> Result<Self> {
+        intent.require(AccessRole::Operator)?;
+        intent.refuse_if_match()?;
+        let names = names(body)?;
+        check(body)?;
+        publish::check_override(&intent.caller, body.allow_reserved_ports)?;
+        // This node may not have received the named cell yet.
+        let destination = match (&body.cell, destination(&app.raft.state().state, body)) {
+            (Some(_), Err(_)) => destination(&app.raft.read(READ_TIMEOUT).await?.state, body)?,
+            (_, found) => found?,
+        };
+        Ok(Self { ids: names.iter().map(|_| new_id()).collect(), names, destination })
+    }
+
+    fn command(&self, state: &Model, project: &Project, body: &CreateVm) -> Result<Command> {
+        let Self { ids, names, destination } = self;
+        match *destination {
+            Destination::Here => create_here::to_command(state, project, ids, names, body),
+            cells => create_in_cell::to_command(state, project, ids, names, body, cells),
+        }
+    }
+}
+
+/// Creates the VMs of a request. Returns when their records are durable, and the VMs are in BUILD.
+pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Created> {
+    let batch = Batch::of(app, intent, body).await?;
+    let build = |state: &Model| batch.command(state, &intent.project, body);
+    if batch.destination == Destination::Here {
+        return admit(app, intent, body, &batch.names, &build).await;
+    }
+    // Apply does not resolve the names in a request for a cell, so it could not detect an outdated lookup.
+    result(perform(&app.raft, intent, Basis::Fresh, build).await?, &batch.names)
+}
+
+/// Explains what [`create`] would do, without changing anything.
+pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Snapshot, Explanation)> {
+    let batch = Batch::of(app, intent, body).await?;
+    let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
+    let command = batch.command(snapshot.state(), &intent.project, body)?;
+    let (Batch { ids, names, destination }, actor) = (batch, intent.actor());
+    let explanation = if destination == Destination::Here {
+        let (published, project) = (snapshot.published(), intent.project.clone());
+        run_blocking(move || dry_run::explain(&published.state, actor, &project, command, &ids, &names))
+            .await??
+    } else {
+        let (after, _) = dry_run::state_after(snapshot.state(), actor, command)?;
+        let first = ids.iter().find_map(|id| after.cells.vms().get(id));
+        let first = first.ok_or_else(|| Failure::new(Code::Internal, "the request would not create a VM"))?;
+        Explanation { dry_run: true, ..explain_cell_vm(&after, first, app.raft.now()) }
+    };
+    Ok((snapshot, explanation))
+}
+
+/// Creates a VM for the top of this cluster, with the id that the VM has there.
+pub async fn create_for_top(app: &Shared, intent: &Intent, id: VmId, mut body: CreateVm) -> Result<Created> {
+    intent.require(AccessRole::Operator)?;
+    let names = names(&body)?;
+    check(&body)?;
+    // The top has checked who may set `allow_reserved_ports`. It acts as an administrator only when it moves a VM.
+    if intent.caller.role == AccessRole::Administrator {
+        publish::refuse_for_move(&app.raft.state().state, &body.publish)?;
+        body.allow_reserved_ports = true;
+    }
+    if body.count.is_some() {
+        return Err(Failure::invalid("count", "several VMs cannot share one id"));
+    }
+    let build = |state: &Model| {
+        Ok(match create_here::to_command(state, &intent.project, &[id], &names, &body)? {
+            Command::CreateVm(vm) => Command::CreateVm(command::CreateVm { from_top: true, ..vm }),
+            batch => batch,
+        })
+    };
+    admit(app, intent, &body, &names, &build).await
+}
+
+/// Creates VMs on the nodes of this cluster, if the N+1 policy admits them.
+async fn admit(
+    app: &Shared,
+    intent: &Intent,
+    body: &CreateVm,
+    names: &[String],
+    build: &Build<'_>,
+) -> Result<Created> {
+    let basis = create_here::basis(&intent.project, body);
+    let Admitted { accepted, mut warnings } = perform_admitted(app, intent, basis, build).await?;
+    let created = result(accepted, names)?;
+    let state = &created.accepted.published.state;
+    // All VMs of a batch have the same specification.
+    if let Some(vm) = created.ids.iter().find_map(|id| state.vms.get(id)) {
+        warnings.extend(ignored(state, &vm.spec));
+        warnings.extend(limits::odd_size(&vm.spec.size));
+        warnings.extend(names::odd_host_name(state, vm));
+        warnings.extend(guest::login_warning(state, vm));
+    }
+    Ok(Created { warnings, ..created })
+}
+
+/// Reads the outcome of a creation. It may be that of an earlier request with the same key, and then has other ids.
+fn result(accepted: Accepted, names: &[String]) -> Result<Created> {
+    let (ids, refused) = match &accepted.done.outcome {
+        Outcome::Vm(id) => (vec![*id], &[][..]),
+        Outcome::Vms { created, refused } => (created.clone(), &refused[..]),
+        _ => return Err(Failure::unexpected(&accepted)),
+    };
+    if ids.is_empty() {
+        return Err(Failure { duplicate: accepted.duplicate, ..none_created(refused, names) });
+    }
+    // Ids are generated in the order of the names.
+    let mut all: Vec<VmId> = ids.iter().copied().chain(refused.iter().map(|(id, _)| *id)).collect();
+    all.sort();
+    let name = |id: &VmId| all.binary_search(id).ok().and_then(|at| names.get(at));
+    let refused = refused.iter().map(|vm| refused_vm(vm, name(&vm.0))).collect();
+    Ok(Created { accepted, ids, refused, warnings: Vec::new() })
+}
+
+/// A new id, which no VM has or had.
+fn new_id() -> VmId {
+    VmId(Uuid::now_v7())
+}
+
+/// The names of the new VMs, in order.
+fn names(body: &CreateVm) -> Result<Vec<String>> {
+    let most = limits::BATCH_MAX;
+    let names: Vec<String> = match body.count {
+        None if body.atomic.is_some() => return Err(Failure::invalid("atomic", "needs `count`")),
+        None => vec![body.name.clone()],
+        Some(count) if count == 0 || count as usize > most => {
+            return Err(Failure::invalid("count", format!("is {count}, must be 1 to {most}")));
+        }
+        Some(count) => (1..=count).map(|n| format!("{}-{n}", body.name)).collect(),
+    };
+    checked_name(&body.name)?;
+    // The last name is the longest.
+    limits::name("name", names.last().map_or("", String::as_str))?;
+    Ok(names)
+}
+
+fn check(body: &CreateVm) -> Result<()> {
+    if body.restore.is_some() && body.count.is_some() {
+        return Err(Failure::invalid("restore", "cannot be combined with `count`"));
+    }
+    if let Some(cmdline) = &body.cmdline {
+        limits::cmdline("cmdline", cmdline)?;
+    }
+    for (field, length) in [
+        ("node_selector", body.node_selector.len()),
+        ("tolerations", body.tolerations.len()),
+        ("different_host", body.different_host.len()),
+        ("same_host", body.same_host.len()),
+        ("volumes", body.volumes.len()),
+        ("networks", body.networks.as_ref().map_or(0, Vec::len)),
+        ("publish", body.publish.len()),
+        ("ssh_keys", body.ssh_keys.len()),
+        ("keypairs", body.keypairs.len()),
+        ("default_ssh_keys", body.default_ssh_keys.len()),
+    ] {
+        limits::count(field, length)?;
+    }
+    Ok(())
+}

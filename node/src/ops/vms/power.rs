@@ -1,0 +1,65 @@
+//! Starts, stops and reboots VMs.
+
+use holm_api::{RebootVm, StopVm};
+use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, WantPower};
+use holm_model::{Command, command, limits};
+
+use super::change;
+use crate::app::Shared;
+use crate::ops::admission::Admitted;
+use crate::ops::{Failure, Intent, Result};
+
+/// Starts a VM that is off, or schedules a VM again that found no node.
+pub async fn start(app: &Shared, intent: &Intent, name: &str) -> Result<Admitted> {
+    let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
+    set_power(app, intent, name, WantPower::On, false, stop).await
+}
+
+pub async fn stop(app: &Shared, intent: &Intent, name: &str, body: &StopVm) -> Result<Admitted> {
+    let stop = stop_mode("a forced stop", body.force, body.timeout_s)?;
+    set_power(app, intent, name, WantPower::Off, false, stop).await
+}
+
+pub async fn reboot(app: &Shared, intent: &Intent, name: &str, body: &RebootVm) -> Result<Admitted> {
+    let stop = stop_mode("a hard reboot", body.hard, body.timeout_s)?;
+    set_power(app, intent, name, WantPower::On, true, stop).await
+}
+
+/// `immediate` names the variant of the action that does not wait for the guest.
+fn stop_mode(immediate: &str, is_immediate: bool, timeout_s: Option<u32>) -> Result<StopMode> {
+    match (is_immediate, timeout_s) {
+        (true, Some(_)) => Err(Failure::invalid("timeout_s", format!("cannot be combined with {immediate}"))),
+        (true, None) => Ok(StopMode::Force),
+        (false, timeout_s) => {
+            let hint = format!("use {immediate} to power the VM off immediately");
+            check_stop_timeout(timeout_s).map_err(|failure| failure.hint(hint))?;
+            Ok(StopMode::Graceful { timeout_s: timeout_s.unwrap_or(DEFAULT_STOP_TIMEOUT_S) })
+        }
+    }
+}
+
+/// Checks the time that a guest gets to shut down.
+pub fn check_stop_timeout(timeout_s: Option<u32>) -> Result<()> {
+    let most = limits::STOP_TIMEOUT_S_MAX;
+    match timeout_s {
+        Some(timeout_s) if timeout_s == 0 || timeout_s > most => Err(Failure::invalid(
+            "timeout_s",
+            format!("must be between 1 and {most} seconds, not {timeout_s}"),
+        )),
+        _ => Ok(()),
+    }
+}
+
+async fn set_power(
+    app: &Shared,
+    intent: &Intent,
+    name: &str,
+    want: WantPower,
+    reboot: bool,
+    stop: StopMode,
+) -> Result<Admitted> {
+    let expected = intent.expected;
+    let command =
+        |vm| Command::SetVmPower(command::SetVmPower { vm, want, reboot, stop, admitted: None, expected });
+    change(app, intent, name, &command).await
+}

@@ -1,0 +1,50 @@
+//! The settings that keep a VM running, and the remedies for a VM that is stuck or whose node is off.
+
+use holm_api::{Code, EvacuateVm, PatchVm};
+use holm_model::{Command, command};
+
+use super::change;
+use crate::app::Shared;
+use crate::ops::admission::Admitted;
+use crate::ops::{Failure, Intent, Result};
+
+/// Changes the availability and the restart settings of a VM.
+pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -> Result<Admitted> {
+    if *body == PatchVm::default() {
+        return Err(Failure::new(Code::MissingField, "the request names no field to change")
+            .field("availability")
+            .hint(
+                "give `availability`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s` or `any_node`",
+            ));
+    }
+    let expected = intent.expected;
+    change(app, intent, name, &|vm| {
+        Command::SetVmPolicies(command::SetVmPolicies {
+            vm,
+            availability: body.availability,
+            disk_loss: body.disk_loss,
+            restart_policy: body.restart_policy,
+            start_order: body.start_order,
+            start_delay_s: body.start_delay_s,
+            admitted: None,
+            any_node: body.any_node,
+            expected,
+        })
+    })
+    .await
+}
+
+/// Takes a VM from a node that is down, and places it again.
+pub async fn evacuate(app: &Shared, intent: &Intent, name: &str, body: &EvacuateVm) -> Result<Admitted> {
+    let (confirm_node_off, expected) = (body.confirm_node_off, intent.expected);
+    change(app, intent, name, &|vm| {
+        Command::EvacuateVm(command::EvacuateVm { vm, confirm_node_off, admitted: None, expected })
+    })
+    .await
+}
+
+/// Clears a task state that does not end.
+pub async fn reset_state(app: &Shared, intent: &Intent, name: &str) -> Result<Admitted> {
+    let expected = intent.expected;
+    change(app, intent, name, &|vm| Command::ResetVmState(command::ResetVmState { vm, expected })).await
+}
