@@ -35,8 +35,13 @@ pub use crate::ops::timestamp;
 
 /// The answer to a request in plain text where the cluster is closed.
 pub fn plain_text_refused() -> Response {
-    let failure = Failure::new(Code::UpgradeRequired, "this cluster is closed, and answers over TLS only").hint(
-        "`holm login` with what `holm access token create NAME --role ROLE` prints; root on a node needs neither",
+    let failure = Failure::new(
+        Code::UpgradeRequired,
+        "this cluster is closed, and accepts only TLS connections",
+    )
+    .hint(
+        "create a token with `holm access token create NAME --role ROLE`, and paste its output into `holm \
+         login`. Root on a node needs no token",
     );
     let mut response = render(failure.into_response(), &Uuid::now_v7().to_string(), "", "");
     let headers = response.headers_mut();

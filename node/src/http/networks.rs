@@ -26,8 +26,10 @@ pub fn routes() -> Vec<Route> {
     routes
 }
 
-/// Create a network. With `kind: nat` it needs no more than a name. A network that conflicts with a host's own
-/// addresses or managed interfaces is refused, unless an administrator sets `force`.
+/// Create a network.
+///
+/// A network with `kind: nat` needs only a name. A network that conflicts with a host's own addresses or managed
+/// interfaces is refused, unless an administrator sets `force`.
 #[utoipa::path(post, path = "/v1/networks", tag = "networks", params(WriteHeaders),
     request_body = CreateNetwork,
     responses((status = 201, body = Network)))]
@@ -39,7 +41,7 @@ async fn create(State(app): State<Shared>, change: Change<CreateNetwork>) -> Res
     Ok(answer)
 }
 
-/// List the networks a project may use, its own and those of `default`.
+/// List the networks of the project and of `default`.
 #[utoipa::path(get, path = "/v1/networks", tag = "networks", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Network>)))]
 async fn list(request: ListRequest<Network>) -> Result<Answer<List<Network>>> {
@@ -54,7 +56,9 @@ async fn show(request: ShowRequest<Network>) -> Result<Answer<Network>> {
     request.answer().await
 }
 
-/// Delete a network. Refused while a VM is on it.
+/// Delete a network.
+///
+/// The request is refused while a VM is connected to the network.
 #[utoipa::path(delete, path = "/v1/networks/{network}", tag = "networks",
     params(("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

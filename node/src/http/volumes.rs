@@ -22,7 +22,9 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Create the record of a shared volume, whose storage must exist already.
+/// Create the record of a shared volume.
+///
+/// The storage must already exist.
 #[utoipa::path(post, path = "/v1/volumes", tag = "volumes", params(WriteHeaders),
     request_body = CreateVolume,
     responses((status = 201, body = Volume)))]
@@ -39,7 +41,7 @@ async fn list(request: ListRequest<Volume>) -> Result<Answer<List<Volume>>> {
     request.answer().await
 }
 
-/// Show a shared volume and the VMs that have it.
+/// Show a shared volume and the VMs that use it.
 #[utoipa::path(get, path = "/v1/volumes/{volume}", tag = "volumes",
     params(("volume" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Volume)))]
@@ -47,7 +49,9 @@ async fn show(request: ShowRequest<Volume>) -> Result<Answer<Volume>> {
     request.answer().await
 }
 
-/// Delete the record of a shared volume, never its data. Refused while a VM has it.
+/// Delete the record of a shared volume, and keep its data.
+///
+/// The request is refused while a VM uses the volume.
 #[utoipa::path(delete, path = "/v1/volumes/{volume}", tag = "volumes",
     params(("volume" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

@@ -1,6 +1,6 @@
 //! Access tokens for people and programs.
 
-use holm_api::{Code, CreateAccessToken};
+use holm_api::CreateAccessToken;
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
 use holm_model::secret::Digest;
@@ -23,9 +23,9 @@ pub async fn create(
     let secret = new_secret();
     let digest = match &body.certificate {
         Some(pem) => holder_of(pem).ok_or_else(|| {
-            let detail = "has no certificate that can be read";
-            let hint = "give one in PEM, which begins with `-----BEGIN CERTIFICATE-----`";
-            Failure::new(Code::InvalidField, detail).field("certificate").hint(hint)
+            let detail = "does not contain a readable certificate";
+            let hint = "use a certificate in PEM format, which begins with `-----BEGIN CERTIFICATE-----`";
+            Failure::invalid("certificate", detail).hint(hint)
         })?,
         None => Digest::of(secret.as_bytes()),
     };

@@ -18,7 +18,7 @@ use super::{
 use crate::app::Shared;
 use crate::clock;
 
-/// How often a judgement is repeated because other writes took room meanwhile.
+/// The number of assessments of one write, if concurrent writes keep using capacity.
 pub const TRIES: u32 = 16;
 
 /// A write that took effect, with the warnings of its admission.
@@ -27,12 +27,12 @@ pub struct Admitted {
     pub warnings: Vec<String>,
 }
 
-/// Makes a write that may bring failover VMs or take their room, if the policy admits it; returns it with warnings. The
-/// write is judged first, on a linearizable read; apply accepts the judgement only if nothing else has been admitted
-/// since, so of several concurrent writes each is judged with the ones before it.
+/// Makes a write that may add failover VMs or use their capacity, if the policy admits it. The write is assessed
+/// first, on a linearizable read. Apply accepts the assessment only if no other write has been admitted since, so
+/// concurrent writes are assessed one after another.
 ///
 /// # Errors
-/// `n_plus_one`, when the policy refuses; or the refusal of the write itself.
+/// `n_plus_one` when the policy refuses, or the refusal of the write itself.
 pub async fn perform_admitted(
     app: &Shared,
     intent: &Intent,
@@ -44,11 +44,11 @@ pub async fn perform_admitted(
     let mut tries = TRIES;
     loop {
         if turn.is_none() && (tries < TRIES || is_refusing(&app.raft.state().state, build)) {
-            // A judgement costs more in a larger cluster, and only one of several on the same state can count, so
-            // writes of this node take turns. Other nodes rarely compete.
+            // Only one of several assessments of the same state can be accepted, and each is expensive in a large
+            // cluster. The writes of this node therefore take turns. Other nodes rarely compete.
             turn = Some(take_turn(app).await?);
         }
-        let Judgement { judged, warnings } = judge(app, intent, build, tries < TRIES).await?;
+        let Assessment { judged, warnings } = assess(app, intent, build, tries < TRIES).await?;
         let admitted = |state: &Model| {
             let command = match &judged {
                 Some(command) => command.clone(),
@@ -65,7 +65,7 @@ pub async fn perform_admitted(
     }
 }
 
-/// Whether the write will be judged, as far as this node can tell.
+/// Whether the policy could refuse the write, according to this node's state.
 fn is_refusing(state: &Model, build: &Build<'_>) -> bool {
     state.scheduler.n_plus_one == NPlusOne::Refuse
         && build(state).is_ok_and(|command| is_judged(state, NPlusOne::Refuse, &command))
@@ -73,60 +73,62 @@ fn is_refusing(state: &Model, build: &Build<'_>) -> bool {
 
 async fn take_turn(app: &Shared) -> Result<tokio::sync::MutexGuard<'_, ()>> {
     tokio::time::timeout(READ_TIMEOUT, app.admission.lock()).await.map_err(|_| {
-        Failure::new(Code::Unavailable, "other VMs are being judged for N+1, and that takes long")
-            .hint("nothing was changed: try again")
+        Failure::new(Code::Unavailable, "the node is busy checking the failover capacity for other requests")
+            .hint("the request had no effect. Try again")
     })
 }
 
-/// The result of judging a write.
+/// The result of checking a write against the policy.
 #[derive(Default)]
-struct Judgement {
-    /// The admitted command with the revision of its judgement; none if it was not judged or not admitted.
+struct Assessment {
+    /// The admitted command with the revision of its assessment. None if it was not assessed or not admitted.
     judged: Option<Command>,
     warnings: Vec<String>,
 }
 
-/// Judges a write if the policy demands it. Writes that were answered before or would be refused anyway are not judged.
-async fn judge(app: &Shared, intent: &Intent, build: &Build<'_>, again: bool) -> Result<Judgement> {
+/// Assesses a write if the policy requires it. Repeated requests and writes that would be refused anyway are
+/// skipped.
+async fn assess(app: &Shared, intent: &Intent, build: &Build<'_>, again: bool) -> Result<Assessment> {
     let here = app.raft.state();
-    // Apply asked for a judgement, so the policy refuses, even if this node has not applied that policy yet.
+    // Apply requested an assessment, so the policy refuses, even if this node has not applied that policy yet.
     let policy = if again { NPlusOne::Refuse } else { here.state.scheduler.n_plus_one };
     let is_exempt = |command: &Command| !is_judged(&here.state, policy, command);
     if build(&here.state).is_ok_and(|command| is_exempt(&command)) {
-        return Ok(Judgement::default());
+        return Ok(Assessment::default());
     }
     let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
     let state = snapshot.state();
     let (Ok(command), Ok(None)) = (build(state), intent.answered(state)) else {
-        return Ok(Judgement::default());
+        return Ok(Assessment::default());
     };
     if !is_judged(state, state.scheduler.n_plus_one, &command) {
-        return Ok(Judgement::default());
+        return Ok(Assessment::default());
     }
     let command = admitted_at(command, state.revision);
     let (app, published, actor) = (Arc::clone(app), snapshot.published(), intent.actor());
     let project = intent.project.clone();
-    run_blocking(move || weigh(&mut app.judge(), &published.state, &actor, &project, command)).await?
+    run_blocking(move || apply_policy(&mut app.judge(), &published.state, &actor, &project, command)).await?
 }
 
-/// Judges a command of [`admitted_at`]; of a batch that is not atomic, the part that the policy admits.
+/// Applies the policy to a command from [`admitted_at`]. Of a batch that is not atomic, only a part may be
+/// admitted.
 ///
 /// # Errors
-/// `n_plus_one`, when the policy refuses.
-fn weigh(
+/// `n_plus_one` when the policy refuses.
+fn apply_policy(
     judge: &mut NPlusOneChecker,
     state: &Model,
     actor: &Actor,
     project: &Project,
     command: Command,
-) -> Result<Judgement> {
-    // Apply refuses such a command with a better reason, or asks for a judgement.
+) -> Result<Assessment> {
+    // Apply refuses such a command with a better reason, or requests an assessment.
     let Ok(sentences) = objections(judge, state, clock::now(), actor, &command) else {
-        return Ok(Judgement::default());
+        return Ok(Assessment::default());
     };
     let visible = |sentences| visible(project, sentences);
     match state.scheduler.n_plus_one {
-        NPlusOne::Off => Ok(Judgement::default()),
+        NPlusOne::Off => Ok(Assessment::default()),
         NPlusOne::Refuse if !sentences.is_empty() => {
             let Some(part) =
                 admissible_prefix(judge, state, clock::now(), actor, &command, sentences.clone())
@@ -134,12 +136,12 @@ fn weigh(
                 return Err(refusal(&visible(sentences), brings_failover(state, &command)));
             };
             let with_more =
-                visible(part.objections).into_iter().map(|sentence| format!("with one more, {sentence}"));
-            Ok(Judgement { judged: Some(part.command), warnings: warned(with_more.collect()) })
+                visible(part.objections).into_iter().map(|sentence| format!("with one more VM, {sentence}"));
+            Ok(Assessment { judged: Some(part.command), warnings: warned(with_more.collect()) })
         }
         NPlusOne::Warn | NPlusOne::Refuse => {
             let judged = sentences.is_empty().then_some(command);
-            Ok(Judgement { judged, warnings: warned(visible(sentences)) })
+            Ok(Assessment { judged, warnings: warned(visible(sentences)) })
         }
     }
 }
@@ -149,14 +151,14 @@ fn visible(project: &Project, sentences: Vec<String>) -> Vec<String> {
     if sentences.is_empty() || !project.is_only() {
         return sentences;
     }
-    vec!["some failover VMs of the cluster would fit nowhere".to_owned()]
+    vec!["some failover VMs of the cluster would not fit on any node".to_owned()]
 }
 
-/// Judges a command of [`admitted_at`] in a dry run, and returns the admitted part with its warnings.
+/// Assesses a command from [`admitted_at`] in a dry run, and returns the admitted part with its warnings.
 ///
 /// # Errors
 /// `n_plus_one`, as for the write itself.
-pub fn judge_imagined(
+pub fn assess_dry_run(
     state: &Model,
     actor: &Actor,
     project: &Project,
@@ -165,33 +167,34 @@ pub fn judge_imagined(
     if !is_judged(state, state.scheduler.n_plus_one, &command) {
         return Ok((command, Vec::new()));
     }
-    let Judgement { judged, warnings } =
-        weigh(&mut NPlusOneChecker::default(), state, actor, project, command.clone())?;
+    let Assessment { judged, warnings } =
+        apply_policy(&mut NPlusOneChecker::default(), state, actor, project, command.clone())?;
     Ok((judged.unwrap_or(command), warnings))
 }
 
 /// The refusal of the VMs of a batch that come after the admitted ones.
 pub fn refusal_of_rest() -> Failure {
-    Failure::new(Code::NPlusOne, "with it, the cluster could no longer lose any one node")
+    Failure::new(Code::NPlusOne, "with this VM, the cluster could no longer lose any one node")
 }
 
 fn refusal(sentences: &[String], is_failover: bool) -> Failure {
-    let detail = format!("with it, the cluster could no longer lose any one node: {}", sentences.join("; "));
+    let detail =
+        format!("with this change, the cluster could no longer lose any one node: {}", sentences.join("; "));
     let failure = Failure::new(Code::NPlusOne, detail);
     let (failure, less) = match is_failover {
-        true => (failure.field("availability"), "keep it pinned or off, "),
+        true => (failure.field("availability"), " You can also keep the VM pinned or off."),
         false => (failure, ""),
     };
     failure.hint(format!(
-        "add a node or make room (`holm cluster what-if --lose NODE` shows what would fit where), {less}or allow it \
-         with `holm scheduler set --n-plus-one warn`"
+        "add a node or free some capacity. `holm cluster what-if --lose NODE` shows where the VMs would \
+         fit.{less} To allow the change anyway, run `holm scheduler set --n-plus-one warn`"
     ))
 }
 
 /// Warnings of the policy about the present state.
 ///
 /// # Errors
-/// Only when judging panics.
+/// Only when the check panics.
 pub async fn warnings(published: Arc<Published>) -> Result<Vec<String>> {
     if published.state.scheduler.n_plus_one == NPlusOne::Off {
         return Ok(Vec::new());

@@ -12,8 +12,8 @@ const ROOT: &str = "admin";
 /// Beginnings of the names of cells and of joining ones, by which they are known within a request. No token has such a name.
 const CELL: &str = "cell/";
 const CELL_TOKEN: &str = "cell-token/";
-const GET_A_TOKEN: &str = "an administrator, or root on a node, runs `holm access token create NAME --role ROLE`; paste its \
-                           output into `holm login`";
+const GET_A_TOKEN: &str = "run `holm access token create NAME --role ROLE` as an administrator or as root on a node. Then paste its \
+     output into `holm login`";
 
 /// The sender of a request, and its rights.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +79,8 @@ impl Caller {
 
     /// The refusal of a token that the cluster does not know.
     pub fn unknown() -> Failure {
-        let detail = "the cluster does not know this access token or certificate: it was deleted, or is another cluster's";
+        let detail =
+            "this access token or certificate is unknown. It was deleted, or it belongs to another cluster";
         Self::unauthenticated(detail)
     }
 
@@ -97,9 +98,9 @@ impl Caller {
             return Ok(());
         }
         let (name, has, needs) = (&self.name, self.role.as_str(), role.as_str());
-        let detail = format!("{what} needs the role {needs}; `{name}` is {has}");
+        let detail = format!("{what} requires the role {needs}, but `{name}` has the role {has}");
         Err(Failure::new(Code::Forbidden, detail).hint(format!(
-            "an administrator makes another token: `holm access token create NAME --role {needs}`"
+            "an administrator can create a token with that role: `holm access token create NAME --role {needs}`"
         )))
     }
 
@@ -109,10 +110,12 @@ impl Caller {
     /// `forbidden`, when the caller has access to one project only.
     pub fn require_all_projects(&self, what: &str) -> Result<()> {
         let Some(project) = &self.project else { return Ok(()) };
-        let detail =
-            format!("{what} is about all projects; `{}` sees the project `{project}` only", self.name);
+        let detail = format!(
+            "{what} requires access to all projects, but `{}` is limited to the project `{project}`",
+            self.name
+        );
         Err(Failure::new(Code::Forbidden, detail).hint(
-            "an administrator makes a token without `--project`: `holm access token create NAME --role ROLE`",
+            "an administrator can create a token for all projects: `holm access token create NAME --role ROLE`",
         ))
     }
 }

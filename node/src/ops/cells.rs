@@ -84,6 +84,6 @@ pub fn calling_cell(caller: &Caller) -> Result<ClusterId> {
 }
 
 fn only_for_cells() -> Failure {
-    Failure::new(Code::Forbidden, "only cells call this path")
-        .hint("`holm cell join` in the cluster that is to be a cell")
+    Failure::new(Code::Forbidden, "only cells can use this path")
+        .hint("to make a cluster a cell, run `holm cell join` in that cluster")
 }

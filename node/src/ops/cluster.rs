@@ -23,9 +23,9 @@ pub async fn upgrade(app: &App, intent: &Intent) -> Result<Accepted> {
 pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     if *body == PatchClusterPolicy::default() {
-        return Err(Failure::new(Code::MissingField, "the request names no field to change")
+        return Err(Failure::new(Code::MissingField, "the request does not change any setting")
             .field("lease_ttl_ms")
-            .hint("give `lease_ttl_ms`, `margin_ms` or `autostart_wait_ms`"));
+            .hint("specify `lease_ttl_ms`, `margin_ms` or `autostart_wait_ms`"));
     }
     perform(&app.raft, intent, Basis::Local, |_| {
         Ok(Command::SetClusterPolicy(command::SetClusterPolicy {
@@ -76,7 +76,7 @@ pub async fn backup(app: &App, caller: &Caller, is_plain: bool) -> Result<Vec<u8
     if is_plain && state.access.authority.is_some() {
         return Err(Failure::new(
             Code::Forbidden,
-            "a backup holds the key of the cluster, which is not sent unencrypted",
+            "a backup contains the cluster's key, so it cannot be sent over an unencrypted connection",
         )
         .hint("run `holm cluster backup` on a node, or after `holm login`"));
     }

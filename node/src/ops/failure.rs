@@ -69,7 +69,7 @@ impl Failure {
 
     /// The failure of a request whose `field` names a record that does not exist.
     pub fn unknown_reference(field: &str, kind: Kind, name_or_id: &str) -> Self {
-        Self::new(Code::UnknownReference, format!("there is no {kind} `{name_or_id}`"))
+        Self::new(Code::UnknownReference, format!("{field}: there is no {kind} `{name_or_id}`"))
             .field(field)
             .hint(list_hint(kind))
     }
@@ -77,7 +77,8 @@ impl Failure {
     /// The failure of a write that took effect, but whose record was deleted before it could be shown.
     pub fn gone(kind: Kind, accepted: &Accepted) -> Self {
         let revision = accepted.done.revision;
-        let detail = format!("it was done at revision {revision}; the {kind} has been deleted since");
+        let detail =
+            format!("the request succeeded at revision {revision}, but the {kind} has been deleted since");
         Self { duplicate: accepted.duplicate, ..Self::new(Code::NotFound, detail) }
     }
 
@@ -105,7 +106,9 @@ fn list_hint(kind: Kind) -> &'static str {
         Kind::Cell => "`holm cell list` lists the cells",
         Kind::Zone => "`holm az list` lists the zones",
         Kind::Label => "`holm node list` lists the nodes",
-        Kind::Project => "`holm project list` lists the projects; `holm project create NAME` makes one",
+        Kind::Project => {
+            "`holm project list` lists the projects. To create one, run `holm project create NAME`"
+        }
         Kind::Cluster => "run `holmd init` or `holmd join` first",
     }
 }
@@ -117,7 +120,7 @@ impl From<Reason> for Failure {
         match reason {
             Reason::NotFound { kind, .. } => new(Code::NotFound).hint(list_hint(kind)),
             Reason::NameTaken { .. } => {
-                new(Code::NameTaken).field("name").hint("choose another name, or delete the other one first")
+                new(Code::NameTaken).field("name").hint("choose another name, or first delete the record that has this name")
             }
             Reason::Invalid { field, .. } if field == "availability_zone" => {
                 new(Code::InvalidField).field(field).hint("`holm az list` lists the zones")
@@ -130,8 +133,9 @@ impl From<Reason> for Failure {
                 new(Code::InUse).hint("first remove these nodes from the aggregate")
             }
             Reason::InUse { kind: Kind::Node, .. } => new(Code::InUse).hint(
-                "move these VMs away with `holm node drain NODE`, and delete the VMs that stay; if the machine is off for good, `holm node remove \
-                 --confirm-node-off` (`?confirm_node_off=true`) gives them up",
+                "move these VMs with `holm node drain NODE`, and delete the VMs that remain. If the machine is \
+                 permanently off, `holm node remove --confirm-node-off` (REST: `?confirm_node_off=true`) \
+                 abandons them",
             ),
             Reason::InUse { kind: Kind::Zone | Kind::Label, .. } => new(Code::InUse)
                 .hint("move these VMs to other nodes first (`holm node drain NODE`), or delete them"),
@@ -141,15 +145,15 @@ impl From<Reason> for Failure {
                 new(Code::KeyReused).field("Idempotency-Key").hint("use a new key for a new request")
             }
             Reason::Expired { .. } => new(Code::Expired)
-                .hint("check whether the request took effect; if not, send it with a new key"),
+                .hint("check whether the request took effect. If it did not, send it with a new key"),
             Reason::Limit { .. } => new(Code::LimitReached),
             Reason::Quota { project, class, wanted, used, limit } => {
-                let hint = "`holm quota show` shows limits and usage; delete VMs, or raise the quota";
+                let hint = "delete VMs or raise the quota. `holm quota show` shows the limits and the usage";
                 let quota = Some(Box::new(QuotaExceeded { project, class, wanted, used, limit }));
                 Self { quota, ..new(Code::QuotaExceeded).hint(hint) }
             }
             Reason::Unadmitted { .. } => new(Code::Unavailable).hint(
-                "other failover VMs are being created at the same time; nothing was changed, try again",
+                "other failover VMs are being created at the same time. The request had no effect. Try again",
             ),
             Reason::StaleLeadership { .. } | Reason::StaleReport | Reason::BatchRefused => {
                 new(Code::Internal)
@@ -164,13 +168,14 @@ impl From<Reason> for Failure {
 /// `invalid_field`, as the cluster would answer.
 pub fn checked_name(name: &str) -> Result<()> {
     limits::name("name", name).map_err(|reason| match names::proposal(name) {
-        Some(proposal) => Failure::from(reason).hint(format!("`{proposal}` would do")),
+        Some(proposal) => Failure::from(reason).hint(format!("for example, use `{proposal}`")),
         None => reason.into(),
     })
 }
 
 /// The hint for clients of a node that was removed.
-const ASK_A_MEMBER: &str = "ask a member of the cluster; to make this host a member again, stop holmd, and run `holmd reset` and `holmd join`";
+const ASK_A_MEMBER: &str = "send the request to a member of the cluster. To add this machine to the cluster again, stop holmd, and run \
+     `holmd reset` and `holmd join`";
 
 impl From<ReadError> for Failure {
     fn from(error: ReadError) -> Self {
@@ -187,11 +192,11 @@ impl From<ProposeError> for Failure {
         let detail = error.to_string();
         match error {
             ProposeError::Unavailable(_) | ProposeError::NotLeader => {
-                Self::new(Code::Unavailable, detail).hint("nothing was changed; try again")
+                Self::new(Code::Unavailable, detail).hint("the request had no effect. Try again")
             }
             ProposeError::Removed(_) => Self::new(Code::Unavailable, detail).hint(ASK_A_MEMBER),
             ProposeError::Unknown(_) => Self::new(Code::OutcomeUnknown, detail).hint(
-                "it may still take effect; send it again with the same Idempotency-Key to learn the outcome",
+                "the request may still take effect. To learn the outcome, send it again with the same Idempotency-Key",
             ),
         }
     }

@@ -89,7 +89,7 @@ impl Intent {
             Some(seen) if seen > current.revision => {
                 let message = format!("is {seen}, but the cluster is at revision {}", current.revision);
                 Err(Failure::invalid_header("Holm-Seen", &message)
-                    .hint("send a `Holm-Revision` that was answered before"))
+                    .hint("send the `Holm-Revision` of an earlier response"))
             }
             _ => Ok(()),
         }
@@ -137,7 +137,7 @@ pub(super) fn repeated(before: Reply) -> Result<Done> {
         Reply::Rejected(reason) => Err(Failure { duplicate: true, ..reason.into() }),
         Reply::Duplicate(_) => Err(Failure::new(
             Code::Internal,
-            "the stored answer to the repeated request is itself marked as a duplicate",
+            "the stored response to the repeated request is itself marked as a duplicate",
         )),
     }
 }

@@ -30,7 +30,10 @@ pub async fn create(
     let (id, secret) = (JoinTokenId(Uuid::now_v7()), new_secret());
     let command = |state: &Model| {
         if let Some(top) = state.top.as_ref().filter(|_| body.for_cells) {
-            let detail = format!("this cluster is itself a cell, of `{}`: make the token there", top.name);
+            let detail = format!(
+                "this cluster is a cell of `{}`, so it cannot have cells. Create the token in that cluster",
+                top.name
+            );
             return Err(Failure::new(Code::WrongState, detail).field("for_cells"));
         }
         let replaces = match &body.replaces {

@@ -32,7 +32,7 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<
         intent.caller.require(AccessRole::Administrator, "a network of the kind `bridge`")?;
     }
     if body.force {
-        intent.caller.require(AccessRole::Administrator, "`--force` (`force`)")?;
+        intent.caller.require(AccessRole::Administrator, "`--force`")?;
     }
     let hosts = hosts::survey(app).await;
     let id = NetworkId(Uuid::now_v7());
@@ -71,8 +71,8 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<
         }
         intent = intent.next_try();
     }
-    let busy = "networks that were created at the same time took each subnet chosen for this network";
-    Err(Failure::new(Code::Unavailable, busy).hint("try again, or give a `subnet`"))
+    let busy = "concurrent requests took every subnet that was chosen for this network";
+    Err(Failure::new(Code::Unavailable, busy).hint("try again, or specify a subnet"))
 }
 
 /// Finds a network that the project may change.
@@ -108,7 +108,12 @@ fn free_subnet(state: &Model, hosts: &[Host]) -> Result<Ipv4Net> {
     let subnets = candidates.filter_map(|second| Ipv4Net::new(Ipv4Addr::new(10, second, 0, 0), 16).ok());
     let is_free = |subnet: &Ipv4Net| taken.iter().all(|taken| !conflicts::overlap(*taken, *subnet));
     let free = subnets.into_iter().find(is_free);
-    free.ok_or_else(|| Failure::invalid("subnet", "no /16 of 10.0.0.0/8 is free: give one, as 172.20.0.0/24"))
+    free.ok_or_else(|| {
+        Failure::invalid(
+            "subnet",
+            "is required, because no /16 of 10.0.0.0/8 is free. Specify a subnet such as 172.20.0.0/24",
+        )
+    })
 }
 
 /// The interfaces of a VM, in the order in which its guest has them.

@@ -18,8 +18,8 @@ use crate::app::App;
 
 /// How long a removal waits for the node to lose its vote; `holm` waits five seconds for an answer.
 const LEAVING: Duration = Duration::from_secs(3);
-const STILL_VOTES: &str = "a removed node still votes, and a majority may need it: leave its machine on, start the nodes that \
-                           are down, and repeat the removal on a member until this message is gone";
+const STILL_VOTES: &str = "a removed node still votes, and the majority may depend on it. Leave its machine on, and start the nodes \
+     that are down. Then repeat the removal on a member until this message no longer appears";
 
 /// A node by name or id.
 pub fn find<'a>(state: &'a Model, name: &str) -> Result<&'a node::Node> {
@@ -64,12 +64,14 @@ fn check(body: &PatchNode) -> Result<()> {
     let described = given.into_iter().find_map(|(field, given)| given.then_some(field));
     let missing = |message: &str| Failure::new(Code::MissingField, message).field("enabled");
     match (body.enabled, &body.reason, described) {
-        (Some(_), _, Some(field)) => Err(Failure::invalid(field, "cannot be combined with `enabled`")
-            .hint("send two requests: one to cordon or uncordon, one for the rest")),
-        (None, Some(_), _) => Err(missing("`enabled` is missing: `reason` goes with `enabled: false`")),
-        (None, None, None) => {
-            Err(missing("the request names no field to change: `enabled`, `labels`, `taints` …"))
+        (Some(_), _, Some(field)) => {
+            Err(Failure::invalid(field, "cannot be changed while cordoning or uncordoning the node")
+                .hint("send one request to cordon or uncordon the node, and another for the other changes"))
         }
+        (None, Some(_), _) => {
+            Err(missing("enabled: is required with a reason, which applies only to cordoning a node"))
+        }
+        (None, None, None) => Err(missing("the request does not change any setting of the node")),
         (Some(_), Some(reason), None) => Ok(limits::text("reason", reason, limits::MESSAGE_MAX)?),
         (Some(_), None, None) | (None, None, Some(_)) => Ok(()),
     }
@@ -82,7 +84,7 @@ fn refuse_duplicates<'a>(
 ) -> Result<()> {
     let mut seen = BTreeSet::new();
     match all.into_iter().find(|item| !seen.insert(*item)) {
-        Some((name, _)) => Err(Failure::invalid(field, format!("has `{name}` twice"))),
+        Some((name, _)) => Err(Failure::invalid(field, format!("lists `{name}` twice"))),
         None => Ok(()),
     }
 }

@@ -37,9 +37,13 @@ impl Project {
         };
         match named {
             Some(name) if name != *only => {
-                let detail = format!("`{}` sees the project `{only}` only, not `{name}`", caller.name);
+                let detail = format!(
+                    "`{}` is limited to the project `{only}`, and cannot access `{name}`",
+                    caller.name
+                );
                 Err(Failure::new(Code::Forbidden, detail).field(Self::FIELD).hint(format!(
-                    "an administrator makes another token: `holm access token create NAME --role ROLE --project {name}`"
+                    "an administrator can create a token for that project: `holm access token create NAME \
+                     --role ROLE --project {name}`"
                 )))
             }
             _ => Ok(Self { name: only.clone(), is_only: true }),
@@ -82,7 +86,9 @@ impl Project {
         }
         Err(Failure::new(Code::InvalidHeader, format!("there is no project `{name}`"))
             .field(Self::FIELD)
-            .hint(format!("`holm project create {name}` makes it; `holm project list` lists the projects")))
+            .hint(format!(
+                "to create it, run `holm project create {name}`. `holm project list` lists the projects"
+            )))
     }
 
     /// A VM of the project by name, or of any project by id.

@@ -1,4 +1,4 @@
-//! Gets the state for a read: linearizable by default, this node's own copy when the client asks for stale reads.
+//! Gets the state for a read. Reads are linearizable, unless the client accepts this node's own copy.
 
 use std::sync::Arc;
 use std::time::Duration;

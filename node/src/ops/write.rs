@@ -1,10 +1,9 @@
-//! How a write is made: build the command from the state, propose it under an idempotency key, wait for the answer, and
-//! show the record in the resulting state.
+//! Writes: build a command from the state, propose it with an idempotency key, and wait for the outcome.
 //!
-//! A command is built from this node's own copy of the state, and names records by id. Most records keep their name while
-//! they exist, so a name that means another record by now leads to an id that apply does not find: then the name is looked
-//! up again, in a state that a quorum confirms, as is a name that this node does not know. A repeated request whose
-//! record is gone gets its first answer again, from the idempotency window.
+//! A command is built from this node's own copy of the state, and names records by id. If this node does not find a
+//! name, it looks the name up again in a state that a quorum confirms. It does the same if apply does not find the
+//! id, because the name may now belong to another record. A repeated request whose record is gone gets its first
+//! result from the idempotency window.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -206,10 +205,12 @@ fn applied(raft: &Handle, log_index: u64) -> Result<Arc<Published>> {
     if published.log_index >= log_index {
         return Ok(published);
     }
-    let detail =
-        format!("it is committed at log index {log_index}, but this node lags and cannot show the outcome");
+    let detail = format!(
+        "the request is committed at log index {log_index}, but this node has not applied it yet and cannot \
+             show the outcome"
+    );
     Err(Failure::new(Code::OutcomeUnknown, detail)
-        .hint("send it again with the same Idempotency-Key, perhaps to another node"))
+        .hint("send the request again with the same Idempotency-Key, to this node or another one"))
 }
 
 #[cfg(test)]

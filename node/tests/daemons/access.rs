@@ -42,7 +42,7 @@ async fn a_token_does_what_its_role_allows_until_it_is_deleted() {
     reader.get(&daemon, "/v1/vms").await.expect(200);
     let refused = reader.ask(&daemon, Method::POST, "/v1/vms", vm("web")).await.expect(403).json;
     assert_eq!(refused["code"], "forbidden");
-    assert_eq!(refused["detail"], "POST /v1/vms needs the role operator; `eve` is reader");
+    assert_eq!(refused["detail"], "POST /v1/vms requires the role operator, but `eve` has the role reader");
 
     let operator = Person::new(&daemon, json!({"name": "ops", "role": "operator"})).await;
     operator.ask(&daemon, Method::POST, "/v1/vms", vm("web")).await.expect(202);
@@ -119,7 +119,7 @@ async fn a_token_of_one_project_sees_and_changes_that_project_only() {
 
     let headers = [("authorization", till.0.as_str()), ("holm-project", "default")];
     let refused = daemon.send(Method::GET, "/v1/vms", &headers, Default::default()).await.expect(403).json;
-    assert_eq!(refused["detail"], "`till` sees the project `shop` only, not `default`");
+    assert_eq!(refused["detail"], "`till` is limited to the project `shop`, and cannot access `default`");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -166,7 +166,7 @@ async fn refusal_to_send_an_image_is_shown_as_a_sentence() {
     let web = top.until_status("web", "ERROR").await;
     let message = web["fault"]["message"].as_str().expect("a reason");
     assert!(
-        message.ends_with("the bytes of image `guest` are not here") && !message.contains('{'),
+        message.ends_with("this node does not have the file of image `guest`") && !message.contains('{'),
         "{message}"
     );
 }

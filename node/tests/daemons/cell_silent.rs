@@ -27,7 +27,7 @@ async fn requests_about_a_vm_of_a_silent_cell_name_the_cell_and_have_no_effect()
         assert_eq!((&shown["status"], &shown["node_up"]), (&json!("ACTIVE"), &json!(false)));
         for refused in [stop, log, explained] {
             let detail = refused.expect(502).json["detail"].to_string();
-            assert!(detail.contains("cell `berlin`, which has VM `web`, does not answer"), "{detail}");
+            assert!(detail.contains("VM `web` is in cell `berlin`, which is unreachable"), "{detail}");
         }
     }
     cells[0].signal(Signal::SIGCONT);

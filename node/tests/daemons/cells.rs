@@ -138,7 +138,7 @@ async fn equal_names_are_listed_before_anything_changes() {
         cell.put("/v1/top", json!({"token": token(&top).await, "name": "berlin"})).await.expect(409).json;
     assert_eq!(refused["field"], "accept_equal_names");
     let detail = refused["detail"].as_str().expect("a sentence");
-    assert!(detail.contains("default/web") && detail.ends_with("nothing was changed"), "{detail}");
+    assert!(detail.contains("default/web") && detail.starts_with("this cluster did not join"), "{detail}");
     assert_eq!(top.get("/v1/cells").await.expect(200).json["items"], json!([]));
 
     let body = json!({"token": token(&top).await, "name": "berlin", "accept_equal_names": true});

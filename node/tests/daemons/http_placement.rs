@@ -134,9 +134,9 @@ async fn dry_run_of_a_batch_predicts_the_host_of_each_vm() {
     assert_eq!(dry["placements"], planned);
     let summary = dry["summary"].as_str().unwrap_or_default();
     assert!(
-        summary.starts_with("2 of 5 VMs would be placed now;")
-            && summary.contains("1 would wait, `web-3` since no node fits it")
-            && summary.contains("2 would not be created, `web-4` since the quota of project"),
+        summary.starts_with("2 of 5 VMs would be placed now.")
+            && summary.contains("1 would wait, including `web-3`: no node fits it")
+            && summary.contains("2 would not be created, including `web-4`: the quota of project"),
         "{summary}"
     );
     let atomic = daemon.post("/v1/vms?dry_run=true", vm("web", json!({"count": 5, "atomic": true}))).await;

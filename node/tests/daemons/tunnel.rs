@@ -74,7 +74,7 @@ async fn a_tunnel_leads_to_the_guest_through_any_node_or_says_why_not() {
     let (code, why) = refused(&second, "/v1/vms/web/tunnel?port=81").await;
     assert_eq!(
         (code, why.as_str()),
-        (json!("guest_unreachable"), "nothing listens on port 81 of `web` (10.178.1.10)")
+        (json!("guest_unreachable"), "no process listens on port 81 of `web` (10.178.1.10)")
     );
     let (code, why) = refused(&second, "/v1/vms/alone/tunnel?port=80").await;
     assert_eq!((code, why.as_str()), (json!("wrong_state"), "VM `alone` has no network interface"));

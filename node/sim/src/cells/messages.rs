@@ -1,5 +1,5 @@
 //! Messages between a top and a cell, and how a cell performs them. The mapping of refusals follows `node/src/cells/errand.rs` and
-//! `node/src/http/cells/from_top.rs`, which speak HTTP: whoever changes one of those follows here.
+//! `node/src/ops/cells/from_top.rs`, which speak HTTP: whoever changes one of those follows here.
 
 use holm_model::command::{CopyCommon, CreateVm, DeleteVm};
 use holm_model::flavor::Size;

@@ -23,7 +23,9 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Create a token of a person or a program. Only this answer holds the `token` for `Authorization: Bearer`.
+/// Create an access token for a person or a program.
+///
+/// Only this response contains the `token` for `Authorization: Bearer`.
 #[utoipa::path(post, path = "/v1/access-tokens", tag = "access-tokens", params(WriteHeaders),
     request_body = CreateAccessToken,
     responses((status = 201, body = AccessToken)))]
@@ -50,7 +52,9 @@ async fn show(request: ShowRequest<AccessToken>) -> Result<Answer<AccessToken>> 
     request.answer().await
 }
 
-/// Delete an access token. Requests with it are refused from then on.
+/// Delete an access token.
+///
+/// Requests with this token are refused from then on.
 #[utoipa::path(delete, path = "/v1/access-tokens/{token}", tag = "access-tokens",
     params(("token" = String, Path, description = "Name"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

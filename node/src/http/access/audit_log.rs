@@ -18,14 +18,17 @@ use crate::ops::{Caller, Failure, Result, node_name, timestamp};
 use crate::peer;
 
 /// Time limit for the records of another node.
-const ANSWER: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub fn routes() -> Vec<Route> {
     vec![route!(list, Administrator, Cluster)]
 }
 
-/// List writes, joins of nodes and refused requests, newest first, as all nodes have recorded them. Each node keeps at least the
-/// latest 16 MiB of its writes and 4 MiB of its refusals. The answer needs no leader, and names the nodes that did not answer.
+/// List the audit records of all nodes, newest first.
+///
+/// The log contains writes, joins of nodes and refused requests. Each node keeps at least the latest 16 MiB of its
+/// writes and 4 MiB of its refusals. This request works without a leader. The response names the nodes that did not
+/// respond.
 #[utoipa::path(get, path = "/v1/audit", tag = "access", params(AuditQuery),
     responses((status = 200, body = AuditLog)))]
 async fn list(
@@ -46,7 +49,7 @@ async fn list(
     let is_wanted = |node: &&Node| only.is_none_or(|only| only == node.id);
     let me = app.raft.node_id();
     let others = state.nodes.values().filter(|node| node.id != me && !was_forwarded(&headers));
-    let others = join_all(others.filter(is_wanted).map(|node| ask(&app, node, &caller, &uri)));
+    let others = join_all(others.filter(is_wanted).map(|node| fetch(&app, node, &caller, &uri)));
     let own = async {
         match only {
             Some(only) if only != me => (Vec::new(), false),
@@ -79,19 +82,19 @@ fn unknown_node(name: &str) -> Failure {
 }
 
 fn selection(query: &AuditQuery) -> Result<Selection> {
-    let bad = |field: &str, message: &str| Failure::new(Code::InvalidQuery, message).field(field);
     let before = query.marker.as_deref().map(|marker| {
         let hint = "use the `next` value of the previous page";
-        marker
-            .parse::<Key>()
-            .map_err(|()| bad("marker", &format!("`marker` is invalid: {marker:?}")).hint(hint))
+        marker.parse::<Key>().map_err(|()| {
+            Failure::invalid_query("marker", format!("{marker:?} is not a valid marker")).hint(hint)
+        })
     });
     let since = query.since.as_deref().map(|since| {
         let time = humantime::parse_rfc3339_weak(since).ok();
         let since_1970 = time.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
         let ms = since_1970.and_then(|since| u64::try_from(since.as_millis()).ok());
-        let message = format!("{since:?} is not a time: write it as 2026-11-30T12:35:44Z");
-        ms.map(|ms| timestamp(holm_model::Timestamp(ms)).0).ok_or_else(|| bad("since", &message))
+        let message = format!("{since:?} is not a valid time. Write it as 2026-11-30T12:35:44Z");
+        ms.map(|ms| timestamp(holm_model::Timestamp(ms)).0)
+            .ok_or_else(|| Failure::invalid_query("since", message))
     });
     Ok(Selection {
         most: checked_limit(query.limit)?,
@@ -104,7 +107,7 @@ fn selection(query: &AuditQuery) -> Result<Selection> {
 }
 
 /// The records of another node, for the same query.
-async fn ask(
+async fn fetch(
     app: &App,
     node: &Node,
     caller: &Caller,
@@ -117,7 +120,7 @@ async fn ask(
         (holm::CALLER, caller.to_header()),
     ];
     let answer = peer::read_json(app.raft.trust(), node.id, &node.api_addr, target, headers);
-    let answer = tokio::time::timeout(ANSWER, answer).await;
+    let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
     let answer = answer.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
     answer.map_err(|error| UnreachableNode { node: node.name.clone(), reason: error.to_string() })
 }

@@ -22,7 +22,9 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Create a token that admits nodes, or cells with `for_cells`. Only this answer holds the `token` for `holmd join` or `holm cell join`.
+/// Create a join token for nodes, or for cells with `for_cells`.
+///
+/// Only this response contains the `token` for `holmd join` or `holm cell join`.
 #[utoipa::path(post, path = "/v1/join-tokens", tag = "join-tokens", params(WriteHeaders),
     request_body = Option<CreateJoinToken>,
     responses((status = 201, body = JoinToken)))]
@@ -34,14 +36,16 @@ async fn create(State(app): State<Shared>, change: Change<CreateJoinToken>) -> R
     Ok(answer)
 }
 
-/// List the tokens that admit nodes, oldest first.
+/// List join tokens, oldest first.
 #[utoipa::path(get, path = "/v1/join-tokens", tag = "join-tokens", params(ListQuery),
     responses((status = 200, body = List<JoinToken>)))]
 async fn list(request: ListRequest<JoinToken>) -> Result<Answer<List<JoinToken>>> {
     request.answer().await
 }
 
-/// Delete a token that admits nodes. The nodes that it admitted stay.
+/// Delete a join token.
+///
+/// Nodes that joined with the token remain members.
 #[utoipa::path(delete, path = "/v1/join-tokens/{token}", tag = "join-tokens",
     params(("token" = String, Path, description = "Id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

@@ -26,8 +26,10 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
     Ok(Answer::read(&snapshot, shown(snapshot.state())))
 }
 
-/// Change which credentials the cluster requires. Set an open cluster to `switching` first, so that its nodes create their
-/// keys: `closed` is refused until every node has a key and the cluster has a certificate authority.
+/// Change which credentials the cluster requires.
+///
+/// Set an open cluster to `switching` first, so that its nodes create their keys. `closed` is refused until every
+/// node has a key and the cluster has a certificate authority.
 #[utoipa::path(put, path = "/v1/access", tag = "access", params(WriteHeaders),
     request_body = SetAccess,
     responses((status = 200, body = AccessStatus)))]
@@ -38,9 +40,11 @@ async fn set(State(app): State<Shared>, change: Change<SetAccess>) -> Result<Ans
     Ok(Answer::accepted(StatusCode::OK, &accepted, status))
 }
 
-/// Replace the certificate authority and the keys of all nodes, as after a machine was stolen: remove its node first. The leader
-/// and the nodes do so one by one after this answer, a node that is down when it is back. VMs, access tokens and logins go on;
-/// join tokens end.
+/// Replace the certificate authority and the keys of all nodes.
+///
+/// Use this after a machine was stolen, and remove its node first. The keys are replaced one by one after this
+/// response. A node that is down replaces its key when it returns. VMs, access tokens and logins keep working. Join
+/// tokens become invalid.
 #[utoipa::path(post, path = "/v1/access/rotate", tag = "access", params(WriteHeaders),
     responses((status = 202, body = AccessStatus)))]
 async fn rotate(
@@ -68,7 +72,7 @@ fn shown(state: &Model) -> AccessStatus {
     }
 }
 
-/// Show name, role and project of the caller.
+/// Show the name, role and project of the caller.
 #[utoipa::path(get, path = "/v1/whoami", tag = "access", responses((status = 200, body = WhoAmI)))]
 async fn whoami(caller: Caller) -> axum::Json<WhoAmI> {
     let Caller { name, role, project } = caller;

@@ -1,5 +1,5 @@
-//! Requests about one VM that a cell has, or is to have. They go to the cell, over a connection that it has opened; what the top
-//! knows itself it answers itself: a VM that waits for a cell, and one whose cell does not answer.
+//! Routes requests about a VM that is in a cell or waits for one. They go to the cell, over a connection that the
+//! cell has opened. The top responds itself if the VM waits for a cell, or if its cell is unreachable.
 
 use axum::extract::{FromRequest, MatchedPath, Request};
 use axum::http::{Method, StatusCode};
@@ -59,9 +59,10 @@ async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Req
             delete(&app, request, &vm).await
         }
         _ if !is_known_there => {
-            let detail = format!("VM `{}` waits for a cell, and has not been built yet", vm.name());
+            let detail =
+                format!("VM `{}` has not been built yet, because it is waiting for a cell", vm.name());
             Err(Failure::new(Code::WrongState, detail)
-                .hint(format!("`holm vm explain {}` says what it waits for", vm.name())))
+                .hint(format!("run `holm vm explain {}` to see the reason", vm.name())))
         }
         (&Method::DELETE, "") => {
             let query = axum::extract::Query::<DeleteVmQuery>::try_from_uri(request.uri());
@@ -81,7 +82,7 @@ async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Req
         (&Method::POST | &Method::PUT | &Method::PATCH, _) if leaves(&vm) => {
             let detail = format!("VM `{}` is moving to another cell", vm.name());
             Err(Failure::new(Code::WrongState, detail).hint(format!(
-                "wait until the move has ended: `holm vm show {}` shows its progress",
+                "wait until the move has ended. `holm vm show {}` shows its progress",
                 vm.name()
             )))
         }

@@ -1,4 +1,5 @@
-//! `/v1/from-cells`: what cells ask of their top: to join, to be linked, to leave. The gate knows them by their secrets.
+//! `/v1/from-cells`: the requests that cells send to their top to join, connect and leave. The gate identifies
+//! cells by their secrets.
 
 use axum::Json;
 use axum::extract::{Request, State};

@@ -1,4 +1,4 @@
-//! `/v1/from-top`: what a top asks of its cells: news, images, to create a VM under its id, and to take it back.
+//! `/v1/from-top`: the requests that a top sends to its cells.
 
 use axum::body::to_bytes;
 use axum::extract::{Path, Request, State};
@@ -41,7 +41,7 @@ fn check(origin: Origin) -> Result<()> {
     match origin {
         Origin::Top => Ok(()),
         Origin::Local | Origin::Remote { .. } => {
-            Err(Failure::new(Code::Forbidden, "only the top of this cluster calls this path"))
+            Err(Failure::new(Code::Forbidden, "only the top of this cluster can use this path"))
         }
     }
 }

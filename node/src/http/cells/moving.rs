@@ -12,8 +12,10 @@ pub fn routes() -> Vec<Route> {
     vec![route!(move_vm, Operator, Project)]
 }
 
-/// Move a VM of a cell, with its disk, to another cell. It is shut down for that, and started again there if it was on. If the other
-/// cell does not take it, it goes on where it was, and `cell_move` says why.
+/// Move a VM with its disk from one cell to another.
+///
+/// The VM is shut down for the move. If it was running, it is started in the new cell. If that cell refuses the VM,
+/// the VM remains in its current cell and `cell_move` gives the reason.
 #[utoipa::path(post, path = "/v1/vms/{vm}/move", tag = "cells",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = MoveVm,

@@ -32,7 +32,7 @@ async fn list(request: ListRequest<Cell>) -> Result<Answer<List<Cell>>> {
     request.answer().await
 }
 
-/// Show a cell, and its room for new VMs.
+/// Show a cell and its free capacity.
 #[utoipa::path(get, path = "/v1/cells/{cell}", tag = "cells",
     params(("cell" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = Cell)))]
@@ -40,7 +40,7 @@ async fn show(request: ShowRequest<Cell>) -> Result<Answer<Cell>> {
     request.answer().await
 }
 
-/// Change whether a cell gets new VMs, and whether it keeps those that it has.
+/// Change whether a cell receives new VMs, and whether it is drained.
 #[utoipa::path(patch, path = "/v1/cells/{cell}", tag = "cells",
     params(("cell" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchCell,
@@ -54,8 +54,10 @@ async fn patch(
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
-/// Remove a cell. Its VMs run on there, and leave the lists of this cluster. A cell that still exists leaves by itself with
-/// `DELETE /v1/top`.
+/// Remove a cell.
+///
+/// Its VMs keep running in the cell, but this cluster no longer lists them. If the cell still exists, use `DELETE
+/// /v1/top` in the cell instead.
 #[utoipa::path(delete, path = "/v1/cells/{cell}", tag = "cells",
     params(("cell" = String, Path, description = "Name or id"), RemoveCellQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

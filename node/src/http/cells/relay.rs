@@ -23,8 +23,8 @@ use crate::ops::{Failure, Result, timestamp};
 
 /// Time in which a reachable cell responds to a short request. `holm` gives a node 5 s, and must get the reason before that.
 const RESPONSE_TIME: Duration = Duration::from_secs(3);
-const SILENT: &str = "no response came over its connection";
-const NO_LINK: &str = "it has no connection to the top";
+const SILENT: &str = "a request over its connection timed out";
+const NO_LINK: &str = "the cell is not connected to the top";
 /// Time limit for the head of a cell's answer. Disks are written with requests that take long.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -71,13 +71,14 @@ pub async fn pass_on(
         let (name, cell) = (vm.name(), &cell.name);
         let failure = Failure::new(
             Code::CellUnreachable,
-            format!("cell `{cell}`, which has VM `{name}`, does not answer{since}: {why}"),
+            format!("VM `{name}` is in cell `{cell}`, which is unreachable{since}: {why}"),
         );
         match is_delete {
             true => failure.hint(format!(
-                "`holm vm delete {name} --when-back` deletes it when the cell is back; `holm cell list` says which are away"
+                "run `holm vm delete {name} --when-back` to delete the VM when the cell returns. `holm cell \
+                 list` shows which cells are down"
             )),
-            false => failure.hint("the VM may still be running: ask a node of that cell"),
+            false => failure.hint("the VM may still be running. Send the request to a node of that cell"),
         }
     };
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
@@ -104,7 +105,7 @@ pub async fn pass_on(
     let lost = |why: String| match is_read {
         true => unreachable(why),
         false => Failure::new(Code::OutcomeUnknown, format!("cell `{}`: {why}", cell.name))
-            .hint(format!("the request may have taken effect: check with `holm vm show {}`", vm.name())),
+            .hint(format!("the request may have taken effect. Check with `holm vm show {}`", vm.name())),
     };
     let response = sent.map_err(|_| lost(SILENT.to_owned()))?.map_err(|error| match error {
         links::Error::Away => unreachable(error.to_string()),
@@ -146,7 +147,7 @@ async fn edited(response: Response, cell: &str, edit: impl FnOnce(&mut Object)) 
     }
     let (mut parts, body) = response.into_parts();
     let lost = |error: Box<dyn std::error::Error + Send + Sync>| {
-        Failure::new(Code::OutcomeUnknown, format!("the answer of cell `{cell}` was cut off: {error}"))
+        Failure::new(Code::OutcomeUnknown, format!("the response of cell `{cell}` is incomplete: {error}"))
             .hint("check the outcome with `holm vm show NAME`")
     };
     let bytes = Limited::new(body, RECORD_MAX).collect().await.map_err(lost)?.to_bytes();

@@ -18,7 +18,9 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Show the top of this cluster. 404 if the cluster has joined none.
+/// Show the top of this cluster.
+///
+/// Returns 404 if this cluster is not a cell.
 #[utoipa::path(get, path = "/v1/top", tag = "top", params(ReadQuery),
     responses((status = 200, body = Top)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<Top>> {
@@ -38,8 +40,10 @@ fn shown(state: &Model) -> Option<Top> {
     })
 }
 
-/// Join another cluster, the top, as a cell. VMs and everything else stay; the top shows the VMs too, and gives this cluster new
-/// ones. Refused if both have VMs of the same names, unless `accept_equal_names`.
+/// Join another cluster, the top, as a cell.
+///
+/// This cluster keeps its VMs and other records. The top lists these VMs too, and places new VMs here. The request
+/// is refused if both clusters have a VM with the same name, unless you set `accept_equal_names`.
 #[utoipa::path(put, path = "/v1/top", tag = "top", params(WriteHeaders),
     request_body = JoinTop,
     responses((status = 200, body = Top)))]
@@ -49,7 +53,9 @@ async fn join(State(app): State<Shared>, change: Change<JoinTop>) -> Result<Answ
     Ok(Answer::accepted(StatusCode::OK, &accepted, top))
 }
 
-/// Leave the top. VMs stay here, and leave the lists of the top.
+/// Leave the top.
+///
+/// The VMs remain in this cluster, and the top no longer lists them.
 #[utoipa::path(delete, path = "/v1/top", tag = "top", params(LeaveTopQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
 async fn leave(

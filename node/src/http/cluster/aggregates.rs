@@ -71,7 +71,9 @@ async fn patch(
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
-/// Delete an aggregate. Refused while it has nodes.
+/// Delete an aggregate.
+///
+/// The request is refused while the aggregate has nodes.
 #[utoipa::path(delete, path = "/v1/aggregates/{aggregate}", tag = "aggregates",
     params(("aggregate" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
@@ -80,7 +82,9 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
     request.answer::<Aggregate>(&accepted)
 }
 
-/// List availability zones. Aggregates whose metadata has `availability_zone` make them.
+/// List availability zones.
+///
+/// An aggregate defines a zone with `availability_zone` in its metadata.
 #[utoipa::path(get, path = "/v1/availability-zones", tag = "availability-zones", params(ListQuery),
     responses((status = 200, body = List<AvailabilityZone>)))]
 async fn zones(request: ListRequest<AvailabilityZone>) -> Result<Answer<List<AvailabilityZone>>> {
@@ -98,8 +102,9 @@ async fn zone(
 ) -> Result<Answer<AvailabilityZone>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     let zone = all_zones(snapshot.state()).remove(&name).ok_or_else(|| {
-        Failure::new(Code::NotFound, format!("there is no availability zone `{name}`"))
-            .hint("`holm az list` lists the zones; an aggregate makes one: `holm aggregate create NAME --zone ZONE`")
+        Failure::new(Code::NotFound, format!("there is no availability zone `{name}`")).hint(
+            "`holm az list` lists the zones. To create one, run `holm aggregate create NAME --zone ZONE`",
+        )
     })?;
     Ok(Answer::read(&snapshot, zone))
 }

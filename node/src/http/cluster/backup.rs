@@ -17,8 +17,9 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// The whole state of the cluster as of one revision, with its keys: what `holm cluster backup` encrypts and saves. Images and disks
-/// of VMs are not part of it.
+/// Download the cluster state at one revision, including its keys.
+///
+/// `holm cluster backup` encrypts and saves this data. It does not include images or the disks of VMs.
 #[utoipa::path(get, path = "/v1/cluster/backup", tag = "cluster",
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 async fn save(

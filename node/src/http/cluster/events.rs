@@ -25,8 +25,10 @@ pub fn routes() -> Vec<Route> {
     vec![route!(since, Reader, Project)]
 }
 
-/// Events after a revision. As a stream, each `id` is a revision to resume from (`Last-Event-ID`); the stream waits for
-/// a revision in the future.
+/// List or stream the events after a revision.
+///
+/// In a stream, each `id` is a revision that you can resume from with `Last-Event-ID`. If the revision is in the
+/// future, the stream waits for it.
 #[utoipa::path(get, path = "/v1/events", tag = "events", params(EventsQuery),
     responses((status = 200, content((Event = "text/event-stream"), (List<Event> = "application/json")))))]
 async fn since(
@@ -43,15 +45,17 @@ async fn since(
         return Ok(Answer::read(&snapshot, list).into_response());
     }
     if query.limit.is_some() {
-        let failure = Failure::new(Code::InvalidQuery, "needs `follow=false`: a stream has no end");
-        return Err(failure.field("limit"));
+        return Err(Failure::invalid_query(
+            "limit",
+            "cannot be used while following events, because a stream has no end",
+        ));
     }
     let since = resume(&headers)?.or(query.since.map(Revision)).unwrap_or(state.revision);
     happened(state, since)?;
     // A client that loses its connection before the first event resumes from here.
     let ready = [sse::Event::default().id(since.to_string())].into();
     let project = caller.project;
-    let stream = Follow { updates: app.raft.watch(), since, ready, done: false, project }.stream();
+    let stream = EventStream { updates: app.raft.watch(), since, ready, done: false, project }.stream();
     let stream = stream.take_until(app.stopping.clone().cancelled_owned());
     Ok(Sse::new(stream).keep_alive(KeepAlive::default()).into_response())
 }
@@ -82,15 +86,18 @@ fn happened(state: &Model, since: Revision) -> Result<Vec<shared::Shared<holm_mo
         Since::Events(events) => Ok(events),
         Since::Compacted { oldest } => Err(Failure::new(
             Code::Compacted,
-            format!("events after revision {since} are no longer kept; the oldest are after {oldest}"),
+            format!(
+                "events after revision {since} are no longer stored. The oldest stored events are after \
+                 revision {oldest}"
+            ),
         )
         .field("since")
-        .hint("read the records you care about, then follow from the revision of that answer")),
+        .hint("read the records that you need again, then follow events from the revision of that response")),
     }
 }
 
 /// An open stream: the events left to send, and the revision that it has reached.
-struct Follow {
+struct EventStream {
     updates: watch::Receiver<Arc<Published>>,
     since: Revision,
     ready: VecDeque<sse::Event>,
@@ -107,7 +114,7 @@ fn sees(project: Option<&String>, state: &Model, event: &holm_model::Event) -> b
     event.kind == Kind::Flavor || owner == Some(project)
 }
 
-impl Follow {
+impl EventStream {
     fn stream(self) -> impl Stream<Item = std::result::Result<sse::Event, Infallible>> {
         stream::unfold(self, |mut follow| async move {
             loop {

@@ -42,7 +42,7 @@ async fn list(request: ListRequest<ServerGroup>) -> Result<Answer<List<ServerGro
     request.answer().await
 }
 
-/// Show a server group and where its members are.
+/// Show a server group and the nodes of its members.
 #[utoipa::path(get, path = "/v1/server-groups/{group}", tag = "server-groups",
     params(("group" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = ServerGroup)))]
@@ -64,7 +64,9 @@ async fn patch(
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
-/// Delete a server group. Refused while it has members.
+/// Delete a server group.
+///
+/// The request is refused while the group has members.
 #[utoipa::path(delete, path = "/v1/server-groups/{group}", tag = "server-groups",
     params(("group" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

@@ -21,7 +21,9 @@ pub fn routes() -> Vec<Route> {
     vec![route!(probe, Reader, Public), route!(metrics, Reader, Cluster)]
 }
 
-/// Whether this node can serve. 200 when ready, 503 when not; it is live when it answers at all.
+/// Check whether this node is ready to serve requests.
+///
+/// Returns 200 if the node is ready, and 503 if it is not. Any response means that the node is live.
 #[utoipa::path(get, path = "/health", tag = "health",
     responses((status = 200, body = Health), (status = 503, body = Health)))]
 async fn probe(State(app): State<Shared>) -> impl IntoResponse {
@@ -46,7 +48,9 @@ async fn probe(State(app): State<Shared>) -> impl IntoResponse {
     (status, Json(health))
 }
 
-/// Metrics in Prometheus' text format, from this node's own copy of the state.
+/// Get metrics in the Prometheus text format.
+///
+/// The values come from this node's own copy of the state.
 #[utoipa::path(get, path = "/metrics", tag = "health",
     responses((status = 200, body = String, content_type = "text/plain")))]
 async fn metrics(

@@ -25,7 +25,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Show the cluster as the answering node sees it.
+/// Show the cluster from the view of the responding node.
 #[utoipa::path(get, path = "/v1/cluster", tag = "cluster", params(ReadQuery),
     responses((status = 200, body = Cluster)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<Cluster>> {
@@ -34,8 +34,10 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
     Ok(Answer::read(&snapshot, cluster))
 }
 
-/// Raise the cluster to the highest version that the leader supports: from then on the features of later releases can
-/// be used, and older releases cannot be started any more. A request that uses a new feature does the same.
+/// Raise the cluster to the highest version that the leader supports.
+///
+/// Afterwards you can use the features of the new release, and older releases can no longer start. A request that
+/// uses a new feature also raises the version.
 #[utoipa::path(post, path = "/v1/cluster/upgrade", tag = "cluster", params(WriteHeaders),
     responses((status = 200, body = Cluster)))]
 async fn upgrade(
@@ -113,7 +115,9 @@ fn recovery(state: &Model) -> ClusterRecovery {
     }
 }
 
-/// The hash of the state that this node has applied; nodes at the same log index have the same. Never asks a leader.
+/// Show the hash of the state that this node has applied.
+///
+/// Nodes at the same log index have the same hash. This request works without a leader.
 #[utoipa::path(get, path = "/v1/cluster/checkpoint", tag = "cluster",
     responses((status = 200, body = Checkpoint)))]
 async fn checkpoint(State(app): State<Shared>) -> Result<Answer<Checkpoint>> {

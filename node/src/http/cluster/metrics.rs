@@ -41,7 +41,7 @@ pub fn render(app: &App, traffic: &Traffic) -> String {
     let mut text = Text(String::with_capacity(8192));
     text.family("holm_build_info", "gauge", "The daemon's version.");
     text.sample("holm_build_info", &[("version", &env!("CARGO_PKG_VERSION"))], 1);
-    text.gauge("holm_uptime_seconds", "Since the daemon started.", app.started_at.elapsed().as_secs());
+    text.gauge("holm_uptime_seconds", "Time since the daemon started.", app.started_at.elapsed().as_secs());
     if let Some(bytes) = resident_bytes() {
         text.gauge("process_resident_memory_bytes", "Resident memory of the daemon.", bytes);
     }
@@ -56,14 +56,18 @@ fn raft(text: &mut Text, app: &App) {
     let leader = status.leader.map_or(0, |leader| leader.0);
     text.gauge("holm_raft_term", "Raft's term.", status.term);
     text.gauge("holm_raft_leader", "Node id of the leader, 0 while there is none.", leader);
-    text.gauge("holm_raft_leading", "1 on the node whose controllers decide.", u8::from(status.leading));
+    text.gauge("holm_raft_leading", "1 on the node that runs the controllers.", u8::from(status.leading));
     text.gauge("holm_raft_voters", "Voting members.", status.voters.len());
     text.gauge("holm_raft_learners", "Members that do not vote.", status.learners.len());
     text.gauge("holm_raft_last_log_index", "Last entry in the log.", status.last_log_index);
     text.gauge("holm_raft_applied_index", "Last entry applied.", status.applied_index);
     text.gauge("holm_raft_snapshot_index", "Last entry in the snapshot.", status.snapshot_index);
     text.gauge("holm_raft_purged_index", "Last entry removed from the log.", status.purged_index);
-    text.family("holm_raft_silent_seconds", "gauge", "On the leader: since a member last answered.");
+    text.family(
+        "holm_raft_silent_seconds",
+        "gauge",
+        "Time since a member last responded. Only the leader reports it.",
+    );
     for (node, silent_ms) in &status.silent_ms {
         text.sample("holm_raft_silent_seconds", &[("node_id", node)], *silent_ms as f64 / 1000.0);
     }
@@ -75,8 +79,8 @@ fn state(text: &mut Text, app: &App) {
     text.gauge("holm_revision", "Commands applied.", state.revision);
     text.gauge("holm_flavors", "Flavors.", state.flavors.len());
     text.gauge("holm_images", "Images.", state.images.len());
-    text.gauge("holm_idempotency_keys", "Answers kept for repeated requests.", state.window.len());
-    text.gauge("holm_vms_waiting", "VMs without a host.", state.waiting.len());
+    text.gauge("holm_idempotency_keys", "Responses stored for repeated requests.", state.window.len());
+    text.gauge("holm_vms_waiting", "VMs that are waiting for a node.", state.waiting.len());
     text.family("holm_vms", "gauge", "VMs by status.");
     let mut by_status = BTreeMap::<&str, u64>::new();
     for vm in state.vms.values() {
@@ -86,7 +90,7 @@ fn state(text: &mut Text, app: &App) {
         let count = by_status.get(status.as_str()).copied().unwrap_or_default();
         text.sample("holm_vms", &[("status", &status)], count);
     }
-    text.family("holm_node_up", "gauge", "Whether the leader hears from a node.");
+    text.family("holm_node_up", "gauge", "1 if the leader receives heartbeats from the node.");
     for node in state.nodes.values() {
         text.sample("holm_node_up", &[("node", &node.name)], u8::from(node.up));
     }
@@ -94,7 +98,7 @@ fn state(text: &mut Text, app: &App) {
     for node in state.nodes.values() {
         text.sample("holm_node_enabled", &[("node", &node.name)], u8::from(node.enabled));
     }
-    text.family("holm_node_conditions", "gauge", "How many things are wrong with a node.");
+    text.family("holm_node_conditions", "gauge", "Number of problems that the node reports.");
     for node in state.nodes.values() {
         let conditions = node.report.as_ref().map_or(0, |report| report.conditions.len());
         text.sample("holm_node_conditions", &[("node", &node.name)], conditions);
@@ -116,7 +120,7 @@ fn state(text: &mut Text, app: &App) {
 
 fn requests(text: &mut Text, traffic: &Traffic) {
     let served = traffic.served();
-    text.family("holm_http_request_seconds", "summary", "Time to the head of the answer.");
+    text.family("holm_http_request_seconds", "summary", "Time until the response headers were ready.");
     for ((method, route, status), served) in &served {
         let labels: [(&str, &dyn Display); 3] = [("method", method), ("route", route), ("status", status)];
         text.sample("holm_http_request_seconds_sum", &labels, served.total.as_secs_f64());

@@ -24,7 +24,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Show the cluster's policy: leases, fencing, and how long a rebooted node waits.
+/// Show the cluster's policy for leases, fencing and the start of VMs after a reboot.
 #[utoipa::path(get, path = "/v1/policy", tag = "policy", params(ReadQuery),
     responses((status = 200, body = ClusterPolicy)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<ClusterPolicy>> {
@@ -34,7 +34,9 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
     Ok(Answer::read(&snapshot, policy).etag(revision))
 }
 
-/// Change the cluster's policy. A lower ttl affects fencing once earlier leases have ended.
+/// Change the cluster's policy.
+///
+/// A shorter lease time affects fencing after the earlier leases have expired.
 #[utoipa::path(patch, path = "/v1/policy", tag = "policy", params(WriteHeaders, MatchHeader),
     request_body = PatchClusterPolicy,
     responses((status = 200, body = ClusterPolicy)))]
@@ -49,7 +51,9 @@ async fn patch(
     Ok(Answer::accepted(StatusCode::OK, &accepted, policy).etag(revision))
 }
 
-/// Show the announced network work, if there is any.
+/// Show the current freeze.
+///
+/// Returns 404 if the cluster is not frozen.
 #[utoipa::path(get, path = "/v1/freeze", tag = "policy", params(ReadQuery),
     responses((status = 200, body = Freeze)))]
 async fn show_freeze(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<Freeze>> {
@@ -58,8 +62,10 @@ async fn show_freeze(State(app): State<Shared>, Query(query): Query<ReadQuery>) 
     Ok(Answer::read(&snapshot, shown_freeze(freeze, app.raft.now())))
 }
 
-/// Announce network work: every node that hears of it keeps its leases until the end, and no node is fenced before the
-/// end, a ttl and the margin have passed.
+/// Freeze the cluster for planned network work.
+///
+/// Every node that receives the freeze keeps its leases until the freeze ends. No node is fenced until the freeze,
+/// one lease time and the margin have passed.
 #[utoipa::path(put, path = "/v1/freeze", tag = "policy", params(WriteHeaders),
     request_body = BeginFreeze,
     responses((status = 200, body = Freeze)))]
@@ -67,7 +73,9 @@ async fn begin_freeze(State(app): State<Shared>, change: Change<BeginFreeze>) ->
     set(&app, &change.intent, Some(&change.body)).await
 }
 
-/// Call off the announced work. Leases become short again; the cluster waits for the long ones given meanwhile.
+/// End a freeze.
+///
+/// New leases have their normal length again. Fencing waits until the long leases of the freeze have expired.
 #[utoipa::path(delete, path = "/v1/freeze", tag = "policy", params(WriteHeaders),
     responses((status = 200, body = Freeze)))]
 async fn end_freeze(
@@ -86,7 +94,7 @@ async fn set(app: &Shared, intent: &Intent, body: Option<&BeginFreeze>) -> Resul
 
 fn not_frozen() -> Failure {
     Failure::new(Code::NotFound, "the cluster is not frozen")
-        .hint("`holm cluster freeze --for 30m` freezes it")
+        .hint("to freeze it, run `holm cluster freeze --for 30m`")
 }
 
 fn shown(state: &Model) -> ClusterPolicy {

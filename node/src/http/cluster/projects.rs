@@ -26,8 +26,10 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Create a project: names, quotas and placement are its own, and a token may be bound to it. Requests choose it by
-/// `Holm-Project`.
+/// Create a project.
+///
+/// Each project has its own names, quotas and placement rules, and a token can be limited to it. Requests select a
+/// project with `Holm-Project`.
 #[utoipa::path(post, path = "/v1/projects", tag = "projects", params(WriteHeaders),
     request_body = CreateProject,
     responses((status = 201, body = Project)))]
@@ -38,14 +40,16 @@ async fn create(State(app): State<Shared>, change: Change<CreateProject>) -> Res
         .location(format!("/v1/projects/{}", body.name)))
 }
 
-/// List projects by name; `default` always exists.
+/// List projects by name.
+///
+/// The project `default` always exists.
 #[utoipa::path(get, path = "/v1/projects", tag = "projects", params(ListQuery),
     responses((status = 200, body = List<Project>)))]
 async fn list(request: ListRequest<Project>) -> Result<Answer<List<Project>>> {
     request.answer().await
 }
 
-/// Show a project and how much belongs to it.
+/// Show a project and the number of its records.
 #[utoipa::path(get, path = "/v1/projects/{project}", tag = "projects",
     params(("project" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = Project)))]
@@ -53,7 +57,9 @@ async fn show(request: ShowRequest<Project>) -> Result<Answer<Project>> {
     request.answer().await
 }
 
-/// Change a project's description. Its name stays: all records refer to the project by name.
+/// Change a project's description.
+///
+/// The name cannot be changed, because all records refer to the project by name.
 #[utoipa::path(patch, path = "/v1/projects/{project}", tag = "projects",
     params(("project" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchProject,
@@ -67,7 +73,10 @@ async fn patch(
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
-/// Delete a project. Refused while VMs, server groups, images, volumes or a quota belong to it; `default` stays.
+/// Delete a project.
+///
+/// The request is refused while the project has VMs (also in cells), server groups, images, volumes, networks, key
+/// pairs, access tokens or a quota. The project `default` cannot be deleted.
 #[utoipa::path(delete, path = "/v1/projects/{project}", tag = "projects",
     params(("project" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

@@ -32,7 +32,7 @@ async fn list(request: ListRequest<Quota>) -> Result<Answer<List<Quota>>> {
     request.answer().await
 }
 
-/// Show a project's quota: limits and usage.
+/// Show a project's limits and usage.
 #[utoipa::path(get, path = "/v1/quotas/{project}", tag = "quotas",
     params(("project" = String, Path, description = "Name or id of the project"), ReadQuery),
     responses((status = 200, body = Quota)))]
@@ -47,7 +47,9 @@ async fn show(
     Ok(Answer::read(&snapshot, quota))
 }
 
-/// Change limits of a project. A limit below the present usage refuses new records and removes none.
+/// Change the limits of a project.
+///
+/// A limit below the current usage prevents new records, but does not remove existing ones.
 #[utoipa::path(put, path = "/v1/quotas/{project}", tag = "quotas",
     params(("project" = String, Path, description = "Name or id of the project"), WriteHeaders),
     request_body = SetQuota,
@@ -64,8 +66,10 @@ async fn set(
     Ok(Answer::accepted(StatusCode::OK, &accepted, quota))
 }
 
-/// Change what a cell may use of a project's quota for VMs that are created there, so that it goes on when it is cut off. VMs that are
-/// created here need none of it.
+/// Change a cell's share of a project's quota.
+///
+/// VMs that are created directly in the cell use this share, so the cell can create VMs while it is disconnected.
+/// VMs that are created through this cluster do not use it.
 #[utoipa::path(put, path = "/v1/quotas/{project}/cells/{cell}", tag = "quotas",
     params(("project" = String, Path, description = "Name or id of the project"),
         ("cell" = String, Path, description = "Name or id of the cell"), WriteHeaders),

@@ -19,11 +19,14 @@ pub fn routes() -> Vec<Route> {
     vec![route!(create, Operator, Project)]
 }
 
-/// Import an image: the body is the file. Disks may be raw, qcow2, vmdk, vdi, vhd, vhdx or ova, and packed.
+/// Import an image.
+///
+/// The body is the file. A disk can be raw, qcow2, vmdk, vdi, vhd, vhdx or ova, and it can be compressed or in an
+/// archive.
 #[utoipa::path(post, path = "/v1/images", tag = "images",
     params(CreateImageQuery, WriteHeaders,
         ("property" = Option<Vec<String>>, Query, description = "KEY=VALUE, once for each property"),
-        ("Holm-Sha256" = Option<String>, Header, description = "What the bytes must hash to, in hex")),
+        ("Holm-Sha256" = Option<String>, Header, description = "The expected SHA-256 of the file, in hex")),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 201, body = Image)))]
 async fn create(
@@ -80,9 +83,8 @@ impl<S: Send + Sync> FromRequestParts<S> for ImportQuery {
         let query = repeated.others()?;
         let mut properties = BTreeMap::new();
         for (_, property) in repeated.given {
-            let bad =
-                |why: &str| Failure::new(Code::InvalidQuery, format!("{property:?} {why}")).field("property");
-            let (key, value) = property.split_once('=').ok_or_else(|| bad("is not KEY=VALUE"))?;
+            let bad = |why: &str| Failure::invalid_query("property", format!("{property:?} {why}"));
+            let (key, value) = property.split_once('=').ok_or_else(|| bad("is not in the form KEY=VALUE"))?;
             if properties.insert(key.to_owned(), value.to_owned()).is_some() {
                 return Err(bad("repeats the key of an earlier property"));
             }

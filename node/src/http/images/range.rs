@@ -22,19 +22,22 @@ const CHUNK: usize = 128 * 1024;
 /// Serves the file at `path`, with `etag` as the tag of its content.
 pub async fn serve(path: &Path, etag: &str, headers: &HeaderMap) -> Result<Response> {
     let failed =
-        |error: std::io::Error| Failure::new(Code::Internal, format!("cannot read the bytes: {error}"));
+        |error: std::io::Error| Failure::new(Code::Internal, format!("cannot read the image file: {error}"));
     let wants_sparse = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
     if wants_sparse.is_some_and(|accept| accept.starts_with(SPARSE)) {
         return serve_sparse(path, headers).map_err(failed);
     }
     let mut file = File::open(path).await.map_err(failed)?;
     let size = file.metadata().await.map_err(failed)?.len();
-    let asked = headers.get(header::RANGE).and_then(|range| range.to_str().ok());
-    let (status, start, length) = match asked.map_or(Asked::All, |range| parse(range, size)) {
-        Asked::All => (StatusCode::OK, 0, size),
-        Asked::Part { start, length } => (StatusCode::PARTIAL_CONTENT, start, length),
-        Asked::Outside => {
-            let failure = Failure::new(Code::RangeNotSatisfiable, format!("there are {size} bytes"));
+    let requested = headers.get(header::RANGE).and_then(|range| range.to_str().ok());
+    let (status, start, length) = match requested.map_or(Range::All, |range| parse(range, size)) {
+        Range::All => (StatusCode::OK, 0, size),
+        Range::Part { start, length } => (StatusCode::PARTIAL_CONTENT, start, length),
+        Range::Outside => {
+            let failure = Failure::new(
+                Code::RangeNotSatisfiable,
+                format!("the range is outside the file, which has {size} bytes"),
+            );
             let mut response = failure.field("Range").into_response();
             response.headers_mut().insert(header::CONTENT_RANGE, value(format!("bytes */{size}")));
             return Ok(response);
@@ -70,7 +73,7 @@ fn value(text: String) -> HeaderValue {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Asked {
+enum Range {
     All,
     Part { start: u64, length: u64 },
     Outside,
@@ -78,17 +81,17 @@ enum Asked {
 
 /// Reads the header `Range` for a file of `size` bytes. A range that is malformed, or has several parts, asks for the
 /// whole file: a server may ignore it.
-fn parse(range: &str, size: u64) -> Asked {
+fn parse(range: &str, size: u64) -> Range {
     let Some((first, last)) = range.strip_prefix("bytes=").and_then(|range| range.split_once('-')) else {
-        return Asked::All;
+        return Range::All;
     };
     let (start, end) = match (first.trim().parse::<u64>(), last.trim().parse::<u64>()) {
         (Ok(first), Ok(last)) if first <= last => (first, last.saturating_add(1).min(size)),
         (Ok(first), Err(_)) if last.trim().is_empty() => (first, size),
         (Err(_), Ok(suffix)) if first.trim().is_empty() => (size.saturating_sub(suffix), size),
-        _ => return Asked::All,
+        _ => return Range::All,
     };
-    if start < end { Asked::Part { start, length: end - start } } else { Asked::Outside }
+    if start < end { Range::Part { start, length: end - start } } else { Range::Outside }
 }
 
 #[cfg(test)]
@@ -97,23 +100,23 @@ mod tests {
 
     #[test]
     fn range_header_selects_bytes_within_the_file() {
-        let part = |start, length| Asked::Part { start, length };
-        for (range, asked) in [
+        let part = |start, length| Range::Part { start, length };
+        for (range, requested) in [
             ("bytes=0-3", part(0, 4)),
             ("bytes=4-", part(4, 6)),
             ("bytes=-3", part(7, 3)),
             ("bytes=-30", part(0, 10)),
             ("bytes=8-99", part(8, 2)),
-            ("bytes=10-", Asked::Outside),
-            ("bytes=10-12", Asked::Outside),
-            ("bytes=-0", Asked::Outside),
-            ("bytes=3-1", Asked::All),
-            ("bytes=0-1,4-5", Asked::All),
-            ("lines=0-1", Asked::All),
-            ("bytes=x-y", Asked::All),
+            ("bytes=10-", Range::Outside),
+            ("bytes=10-12", Range::Outside),
+            ("bytes=-0", Range::Outside),
+            ("bytes=3-1", Range::All),
+            ("bytes=0-1,4-5", Range::All),
+            ("lines=0-1", Range::All),
+            ("bytes=x-y", Range::All),
         ] {
-            assert_eq!(parse(range, 10), asked, "{range}");
+            assert_eq!(parse(range, 10), requested, "{range}");
         }
-        assert_eq!(parse("bytes=0-", 0), Asked::Outside);
+        assert_eq!(parse("bytes=0-", 0), Range::Outside);
     }
 }

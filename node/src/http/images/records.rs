@@ -25,7 +25,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// List the images a project may use, its own and those of `default`, oldest first.
+/// List the images of the project and of `default`, oldest first.
 #[utoipa::path(get, path = "/v1/images", tag = "images", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Image>)))]
 async fn list(request: ListRequest<Image>) -> Result<Answer<List<Image>>> {
@@ -40,7 +40,9 @@ async fn show(request: ShowRequest<Image>) -> Result<Answer<Image>> {
     request.answer().await
 }
 
-/// Delete an image. Refused while a VM uses it.
+/// Delete an image.
+///
+/// The request is refused while a VM uses the image.
 #[utoipa::path(delete, path = "/v1/images/{image}", tag = "images",
     params(("image" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
@@ -49,7 +51,9 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
     request.answer::<Image>(&accepted)
 }
 
-/// The image's bytes, from this node or another holder. Takes `Range`.
+/// Download an image's file.
+///
+/// The file comes from this node or from another node that holds it. `Range` is supported.
 #[utoipa::path(get, path = "/v1/images/{image}/data", tag = "images",
     params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader,
         ("Range" = Option<String>, Header, description = "One range of bytes")),
@@ -73,10 +77,11 @@ async fn data(
     let holder = others.filter_map(|holder| state.nodes.get(holder)).max_by_key(|node| node.up);
     match holder {
         Some(holder) if !was_forwarded(request.headers()) => forward(&app, holder, request).await,
-        _ => {
-            Err(Failure::new(Code::Unavailable, format!("the bytes of image `{}` are not here", image.name))
-                .hint("ask a node that the image's `holders` field lists"))
-        }
+        _ => Err(Failure::new(
+            Code::Unavailable,
+            format!("this node does not have the file of image `{}`", image.name),
+        )
+        .hint("send the request to a node that holds the image. `holm image show NAME` lists these nodes")),
     }
 }
 

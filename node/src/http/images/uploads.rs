@@ -24,9 +24,11 @@ fn id(Named(name): Named) -> Result<Uuid> {
         .map_err(|_| Failure::new(Code::NotFound, format!("`{name}` is not a valid upload id. Use a UUID")))
 }
 
-/// Send a part of a file; the first one begins the upload. `POST /v1/images?upload=` makes an image of it.
+/// Upload a part of a file.
+///
+/// The first part begins the upload. `POST /v1/images?upload=ID` creates an image from the complete file.
 #[utoipa::path(put, path = "/v1/uploads/{upload}", tag = "uploads",
-    params(("upload" = Uuid, Path, description = "Chosen by the sender"), UploadQuery),
+    params(("upload" = Uuid, Path, description = "A UUID that the client chooses"), UploadQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Upload)))]
 async fn append(
@@ -43,7 +45,7 @@ async fn append(
 
 /// Show how much of a file was received.
 #[utoipa::path(get, path = "/v1/uploads/{upload}", tag = "uploads",
-    params(("upload" = Uuid, Path, description = "Chosen by the sender")),
+    params(("upload" = Uuid, Path, description = "A UUID that the client chooses")),
     responses((status = 200, body = Upload)))]
 async fn show(State(app): State<Shared>, name: Named) -> Result<axum::Json<Upload>> {
     uploads::show(&app, id(name)?).await.map(axum::Json)
@@ -51,7 +53,7 @@ async fn show(State(app): State<Shared>, name: Named) -> Result<axum::Json<Uploa
 
 /// Cancel an upload.
 #[utoipa::path(delete, path = "/v1/uploads/{upload}", tag = "uploads",
-    params(("upload" = Uuid, Path, description = "Chosen by the sender")),
+    params(("upload" = Uuid, Path, description = "A UUID that the client chooses")),
     responses((status = 204)))]
 async fn delete(State(app): State<Shared>, caller: Caller, name: Named) -> Result<StatusCode> {
     uploads::cancel(&app, &caller, id(name)?)?;

@@ -31,8 +31,11 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Empty a node: it is cordoned, failover VMs leave it, and pinned ones are stopped or kept. On a node that is being
-/// drained, given fields change. With `dry_run` nothing changes, and the answer says what would happen.
+/// Drain a node.
+///
+/// The node is cordoned, its failover VMs move to other nodes, and its pinned VMs are stopped or kept. If the node
+/// is already being drained, the given fields change. With `dry_run`, the response describes the result and the
+/// node is not changed.
 #[utoipa::path(post, path = "/v1/nodes/{node}/drain", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), DrainQuery, WriteHeaders, MatchHeader),
     request_body = Option<DrainNode>,
@@ -61,7 +64,7 @@ async fn drain(
     Ok(answer.into_response())
 }
 
-/// Show the VMs that are left on a node that is being drained, and what happens to each.
+/// Show the VMs that remain on a node during a drain, and the next step for each.
 #[utoipa::path(get, path = "/v1/nodes/{node}/drain", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = DrainProgress)))]
@@ -76,8 +79,9 @@ async fn show_drain(
     Ok(Answer::read(&snapshot, progress))
 }
 
-/// Call off a drain. VMs that have left stay away, stopped ones stay off, and the node stays cordoned until it is
-/// uncordoned.
+/// Cancel a drain.
+///
+/// VMs that have moved do not return, and stopped VMs stay off. The node stays cordoned until you uncordon it.
 #[utoipa::path(delete, path = "/v1/nodes/{node}/drain", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 200, body = Node)))]
@@ -90,8 +94,10 @@ async fn cancel_drain(
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
-/// Announce work on a machine: its node is cordoned and drained, and not fenced until maintenance ends, even while it
-/// is off or reboots.
+/// Begin maintenance of a node.
+///
+/// The node is cordoned and drained. It is not fenced until the maintenance ends, even while it is off or
+/// rebooting.
 #[utoipa::path(put, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = Option<BeginMaintenance>,
@@ -106,7 +112,9 @@ async fn begin_maintenance(
     changed(&app, &intent, StatusCode::ACCEPTED, &accepted)
 }
 
-/// End maintenance: the node takes VMs again, and the VMs that its drain stopped are started.
+/// End maintenance of a node.
+///
+/// The node accepts VMs again, and the VMs that its drain stopped are started.
 #[utoipa::path(delete, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 200, body = Node)))]
@@ -122,7 +130,7 @@ async fn end_maintenance(
 fn progress(state: &Model, node: &node::Node) -> Result<DrainProgress> {
     let drain = convert::node_drain(state, node).ok_or_else(|| {
         Failure::new(Code::NotFound, format!("node `{}` is not being drained", node.name))
-            .hint("POST to the same path begins a drain")
+            .hint("to begin a drain, run `holm node drain NODE`")
     })?;
     let policy = Policy::of(&state.scheduler);
     let outlook = DrainOutlook::new(state, &policy, &BTreeSet::new());

@@ -38,8 +38,9 @@ async fn show(request: ShowRequest<Node>) -> Result<Answer<Node>> {
     request.answer().await
 }
 
-/// Cordon (`enabled: false`) or uncordon a node, or change its labels, taints, traits and inventory overrides. VMs that
-/// run there stay.
+/// Cordon or uncordon a node, or change its labels, taints, traits and inventory overrides.
+///
+/// `enabled: false` cordons the node. Running VMs stay on it.
 #[utoipa::path(patch, path = "/v1/nodes/{node}", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchNode,
@@ -53,7 +54,9 @@ async fn patch(
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
-/// Remove a node for good. Refused while VMs have claims there, unless you confirm that the machine is off.
+/// Remove a node permanently.
+///
+/// The request is refused while VMs are placed on the node, unless you confirm that the machine is off.
 #[utoipa::path(delete, path = "/v1/nodes/{node}", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), RemoveNodeQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]

@@ -3,7 +3,7 @@
 //! The scheduler explains a hypothetical VM, so that candidates are judged by the very filters that a creation would
 //! meet. Answers are bounded: every node is judged, but only `limit` of them are described one by one.
 
-mod question;
+mod request;
 
 use std::collections::BTreeMap;
 
@@ -15,13 +15,14 @@ use holm_model::feasible::{self, RESOURCES, claim_of};
 use holm_model::flavor::Size;
 use holm_model::node::Node;
 use holm_model::reply::Kind;
+use holm_model::resources::PCPU;
 use holm_model::vm::{Availability, OnNoHost, Power, StopMode, TaskState, Vm, VmSpec, VmStatus, WantPower};
 use holm_model::{FlavorId, ImageId, NodeId, Resources, State as Model, Timestamp, VmId, limits};
 use holm_sched::candidates::Demand;
 use holm_sched::{Batch, Policy};
 use uuid::Uuid;
 
-use self::question::{Of, Question};
+use self::request::{CandidatesRequest, Workload};
 use crate::app::Shared;
 use crate::http::server::{Answer, ProjectHeader, Route, route};
 use crate::ops::placement::convert;
@@ -32,27 +33,29 @@ pub fn routes() -> Vec<Route> {
     vec![route!(list, Reader, Cluster)]
 }
 
-/// Say which nodes would take a VM now, by every enabled filter but those about its image.
+/// List the nodes that would accept a VM now.
+///
+/// All enabled filters apply, except the filters that depend on the image.
 #[utoipa::path(get, path = "/v1/allocation-candidates", tag = "allocation-candidates",
     params(CandidatesQuery, ProjectHeader,
-        ("required" = Option<Vec<String>>, Query, description = "Traits: `A,!B` for nodes with A and without B, \
-            `in:A,B` for nodes with one of these; may be repeated, and each must hold"),
-        ("member_of" = Option<Vec<String>>, Query, description = "An aggregate by name or id, or a zone: nodes in it; \
-            `in:A,B` in any of these, `!A` or `!in:A,B` in none; may be repeated, and each must hold")),
+        ("required" = Option<Vec<String>>, Query, description = "Required traits. `A,!B` selects nodes with A and without B. `in:A,B` selects nodes with either. If \
+             you repeat the parameter, all conditions apply."),
+        ("member_of" = Option<Vec<String>>, Query, description = "An aggregate or a zone that the nodes must be in. `in:A,B` selects nodes in either. `!A` and \
+             `!in:A,B` exclude nodes. If you repeat the parameter, all conditions apply.")),
     responses((status = 200, body = AllocationCandidates)))]
 async fn list(
     State(app): State<Shared>,
     project: Project,
-    question: Question,
+    request: CandidatesRequest,
 ) -> Result<Answer<AllocationCandidates>> {
-    let snapshot = Snapshot::take(&app.raft, question.consistency).await?;
+    let snapshot = Snapshot::take(&app.raft, request.consistency).await?;
     let published = snapshot.published();
     let found = run_blocking(move || {
         let state = &published.state;
-        let spec = spec(state, &question.of)?;
+        let spec = spec(state, &request.workload)?;
         let vm = hypothetical_vm(project.known(state)?, spec);
-        let demands = [question.traits.clone(), question.member_of(state)?].concat();
-        Ok::<_, Failure>(candidates(state, &vm, demands, question.limit))
+        let demands = [request.traits.clone(), request.member_of(state)?].concat();
+        Ok::<_, Failure>(candidates(state, &vm, demands, request.limit))
     });
     Ok(Answer::read(&snapshot, found.await??))
 }
@@ -108,14 +111,22 @@ fn unknown_names(state: &Model, vm: &Vm, demands: &[Demand]) -> Vec<String> {
     let mut warnings = Vec::new();
     for class in claim_of(&vm.spec).0.keys() {
         if !state.nodes.values().any(|node| node.inventory.contains_key(class)) {
-            let help = format!("`holm node set-inventory NODE {class} --total N` gives it some");
-            warnings.push(format!("no node has any {class}; {help}"));
+            let help = match class.name() {
+                PCPU => {
+                    "To dedicate CPUs to VMs, set `cpu.dedicated` in a node's holmd.toml and restart holmd"
+                        .to_owned()
+                }
+                _ => format!("To add some, run `holm node set-inventory NODE {class} --total N`"),
+            };
+            warnings.push(format!("no node has any {class}. {help}"));
         }
     }
     for demand in demands {
         let Demand::AnyTrait(any) = demand else { continue };
         for name in any.iter().filter(|name| !state.nodes.values().any(|node| node.has_trait(name))) {
-            warnings.push(format!("no node has the trait `{name}`; `holm node trait NODE {name}` gives it"));
+            warnings.push(format!(
+                "no node has the trait `{name}`. To add it, run `holm node trait NODE {name}`"
+            ));
         }
     }
     warnings
@@ -142,7 +153,7 @@ fn free(node: &Node, claim: &Resources) -> Resources {
 }
 
 /// The specification of the hypothetical VM.
-fn spec(state: &Model, of: &Of) -> Result<VmSpec> {
+fn spec(state: &Model, of: &Workload) -> Result<VmSpec> {
     let none = VmSpec {
         flavor: FlavorId(Uuid::nil()),
         flavor_name: String::new(),
@@ -160,7 +171,7 @@ fn spec(state: &Model, of: &Of) -> Result<VmSpec> {
         image_properties: Default::default(),
     };
     match of {
-        Of::Flavor(name) => {
+        Workload::Flavor(name) => {
             let flavor = state.find_flavor(name).ok_or_else(|| Failure {
                 code: holm_api::Code::InvalidQuery,
                 ..Failure::unknown_reference("flavor", Kind::Flavor, name)
@@ -173,7 +184,7 @@ fn spec(state: &Model, of: &Of) -> Result<VmSpec> {
                 ..none
             })
         }
-        Of::Resources(amounts) => {
+        Workload::Resources(amounts) => {
             let amounts = amounts.0.iter();
             let extra_specs =
                 amounts.map(|(class, amount)| (format!("{RESOURCES}{class}"), amount.to_string()));

@@ -15,7 +15,7 @@ pub fn routes() -> Vec<Route> {
     vec![route!(show, Reader, Cluster)]
 }
 
-/// Say whether the cluster could lose any one node and still hold its failover VMs.
+/// Check whether the cluster could lose any one node and still run its failover VMs.
 #[utoipa::path(get, path = "/v1/n-plus-one", tag = "what-if", params(ReadQuery),
     responses((status = 200, body = NPlusOneVerdict)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<NPlusOneVerdict>> {
@@ -58,10 +58,17 @@ fn summary(verdict: &holm_sched::NPlusOne, hindrances: &[String]) -> String {
     match (verdict.vms, verdict.holds()) {
         (0, _) => "there are no failover VMs".to_owned(),
         _ if !hindrances.is_empty() => hindrances.join("; "),
-        (vms, true) => format!("any one node may be lost: all {vms} failover VMs would find a host"),
-        (_, false) if verdict.losses.is_empty() => "some failover VMs fit on no node even now".to_owned(),
+        (vms, true) => {
+            format!("any one node may be lost: all {vms} failover VMs would fit on the remaining nodes")
+        }
+        (_, false) if verdict.losses.is_empty() => {
+            "some failover VMs do not fit on any node even now".to_owned()
+        }
         (_, false) => {
-            format!("failover VMs would find no host after the loss of any of {} nodes", verdict.losses.len())
+            format!(
+                "some failover VMs could not restart after the loss of any one of {} nodes",
+                verdict.losses.len()
+            )
         }
     }
 }

@@ -13,7 +13,7 @@ pub fn routes() -> Vec<Route> {
     vec![route!(plan, Reader, Cluster), route!(start, Administrator, Cluster)]
 }
 
-/// Plan moves for a better balance. Nothing changes.
+/// Plan moves for a better balance, without starting them.
 #[utoipa::path(get, path = "/v1/rebalance", tag = "rebalance", params(RebalanceQuery),
     responses((status = 200, body = Rebalance)))]
 async fn plan(State(app): State<Shared>, Query(query): Query<RebalanceQuery>) -> Result<Answer<Rebalance>> {
@@ -21,11 +21,13 @@ async fn plan(State(app): State<Shared>, Query(query): Query<RebalanceQuery>) ->
     Ok(Answer::read(&snapshot, plan))
 }
 
-/// Begin the moves of a new plan: a few at a time, each only if its node has room for it now; call again for the rest.
-/// Each VM is stopped and started on its new node.
+/// Begin the moves of a new plan.
+///
+/// Only a few moves begin at a time, and only if the destination has enough capacity now. Repeat the request for
+/// the remaining moves. Each VM is stopped, and then started on its new node.
 #[utoipa::path(post, path = "/v1/rebalance", tag = "rebalance", params(WriteHeaders),
     request_body = StartRebalance,
-    responses((status = 202, body = Rebalance), (status = 200, description = "Nothing to begin", body = Rebalance)))]
+    responses((status = 202, body = Rebalance), (status = 200, description = "No move can begin now", body = Rebalance)))]
 async fn start(
     State(app): State<Shared>,
     Change { body, intent }: Change<StartRebalance>,

@@ -16,7 +16,9 @@ pub fn routes() -> Vec<Route> {
     vec![route!(replay, Reader, Project)]
 }
 
-/// Repeat the last decision about a VM, on the state on which it was made, and compare.
+/// Repeat the last placement decision about a VM, and compare the results.
+///
+/// The decision is repeated on the state on which it was made.
 #[utoipa::path(get, path = "/v1/vms/{vm}/replay", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Replay)))]
@@ -30,7 +32,10 @@ async fn replay(
     let state = snapshot.state();
     let vm = project.find_vm(state, &name)?;
     let made = vm.decision.as_ref().ok_or_else(|| {
-        Failure::new(Code::WrongState, format!("nothing was decided about VM `{}` yet", vm.name))
+        Failure::new(
+            Code::WrongState,
+            format!("the scheduler has not made a decision about VM `{}` yet", vm.name),
+        )
     })?;
     let turn = tokio::time::timeout(READ_TIMEOUT, app.replaying.lock()).await.map_err(|_| {
         Failure::new(Code::Unavailable, "this node is busy replaying other decisions").hint("try again")
@@ -52,8 +57,8 @@ async fn replay(
 fn unknown(error: &HistoryError) -> Failure {
     match error {
         HistoryError::Gone { .. } => Failure::new(Code::Compacted, error.to_string()).hint(
-            "a node can replay only decisions that are newer than its snapshot: try another node (`holm \
-             --endpoint`)",
+            "a node can replay only decisions that are newer than its snapshot. Try another node with `holm \
+             --endpoint`",
         ),
         HistoryError::Ahead { .. } => Failure::new(Code::Unavailable, error.to_string()).hint("try again"),
         HistoryError::Snapshot(_) | HistoryError::Log(_) | HistoryError::Entry(_) => {
@@ -75,8 +80,8 @@ fn differences(state: &Model, made: &Decision, again: &Decision) -> Vec<String> 
         }
     };
     compare("node", host(made), host(again));
-    compare("nodes that fitted", made.candidates.to_string(), again.candidates.to_string());
-    compare("policy of revision", made.policy.to_string(), again.policy.to_string());
+    compare("suitable nodes", made.candidates.to_string(), again.candidates.to_string());
+    compare("revision of the policy", made.policy.to_string(), again.policy.to_string());
     compare("scores", scores(state, made), scores(state, again));
     differences
 }

@@ -30,7 +30,9 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
     Ok(Answer::read(&snapshot, policy).etag(revision))
 }
 
-/// Replace the scheduler's policy. It applies from the next decision on; placed VMs do not move.
+/// Replace the scheduler's policy.
+///
+/// The policy applies from the next decision. VMs that are already placed do not move.
 #[utoipa::path(put, path = "/v1/scheduler", tag = "scheduler", params(WriteHeaders, MatchHeader),
     request_body = SetSchedulerPolicy,
     responses((status = 200, body = SchedulerPolicy)))]
@@ -41,7 +43,7 @@ async fn set(
     put(&app, &change.intent, Some(&change.body)).await
 }
 
-/// Go back to the default policy.
+/// Restore the default policy.
 #[utoipa::path(delete, path = "/v1/scheduler", tag = "scheduler", params(WriteHeaders, MatchHeader),
     responses((status = 200, body = SchedulerPolicy)))]
 async fn reset(

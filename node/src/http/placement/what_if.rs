@@ -20,33 +20,36 @@ pub fn routes() -> Vec<Route> {
     vec![route!(ask, Reader, Cluster)]
 }
 
-/// Show where the VMs of nodes would go if these were lost or drained.
+/// Show where VMs would be placed if their nodes were lost or drained.
 #[utoipa::path(get, path = "/v1/what-if", tag = "what-if",
     params(ReadQuery,
-        ("lose" = Option<Vec<String>>, Query, description = "A node that would be gone; may be repeated"),
-        ("drain" = Option<Vec<String>>, Query, description = "A node that would be emptied; may be repeated")),
+        ("lose" = Option<Vec<String>>, Query, description = "A node that would be lost. You can repeat this parameter."),
+        ("drain" = Option<Vec<String>>, Query, description = "A node that would be drained. You can repeat this parameter.")),
     responses((status = 200, body = WhatIf)))]
-async fn ask(State(app): State<Shared>, question: Question) -> Result<Answer<WhatIf>> {
-    let snapshot = Snapshot::take(&app.raft, question.read.consistency).await?;
+async fn ask(State(app): State<Shared>, query: WhatIfQuery) -> Result<Answer<WhatIf>> {
+    let snapshot = Snapshot::take(&app.raft, query.read.consistency).await?;
     let state = snapshot.state();
-    let lose = nodes(state, "lose", &question.lose)?;
-    let drain = nodes(state, "drain", &question.drain)?;
+    let lose = nodes(state, "lose", &query.lose)?;
+    let drain = nodes(state, "drain", &query.drain)?;
     if let Some(both) = lose.iter().find(|id| drain.contains(id)) {
         let name = node_name(state, *both);
-        return Err(bad("drain", format!("node `{name}` is in `lose` too; name it once")));
+        return Err(Failure::invalid_query(
+            "drain",
+            format!("names node `{name}`, which is also listed as lost. Name each node only once"),
+        ));
     }
     let (published, voters) = (snapshot.published(), voters(&app));
-    let foreseen = run_blocking(move || answer(&published.state, &lose, &drain, &voters)).await?;
-    Ok(Answer::read(&snapshot, foreseen))
+    let forecast = run_blocking(move || answer(&published.state, &lose, &drain, &voters)).await?;
+    Ok(Answer::read(&snapshot, forecast))
 }
 
-struct Question {
+struct WhatIfQuery {
     read: ReadQuery,
     lose: Vec<String>,
     drain: Vec<String>,
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for Question {
+impl<S: Send + Sync> FromRequestParts<S> for WhatIfQuery {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
@@ -55,16 +58,12 @@ impl<S: Send + Sync> FromRequestParts<S> for Question {
         let (lose, drain): (Vec<_>, Vec<_>) =
             repeated.given.into_iter().partition(|(name, _)| name == "lose");
         let values = |pairs: Vec<(String, String)>| pairs.into_iter().map(|(_, value)| value).collect();
-        let question = Self { read, lose: values(lose), drain: values(drain) };
-        if question.lose.is_empty() && question.drain.is_empty() {
-            return Err(bad("lose", "name at least one node to `lose` or `drain`"));
+        let query = Self { read, lose: values(lose), drain: values(drain) };
+        if query.lose.is_empty() && query.drain.is_empty() {
+            return Err(Failure::invalid_query("lose", "is required, unless you name a node to drain"));
         }
-        Ok(question)
+        Ok(query)
     }
-}
-
-fn bad(field: &str, message: impl Into<String>) -> Failure {
-    Failure::new(Code::InvalidQuery, message).field(field)
 }
 
 /// Looks up the nodes by `names`, keeps their order, and drops repeated ones.
@@ -84,7 +83,7 @@ fn nodes(state: &Model, field: &str, names: &[String]) -> Result<Vec<NodeId>> {
 }
 
 fn answer(state: &Model, lose: &[NodeId], drain: &[NodeId], voters: &Voters) -> WhatIf {
-    let foreseen = holm_sched::what_if(state, lose, drain, voters);
+    let forecast = holm_sched::what_if(state, lose, drain, voters);
     let vm = |id, from| Move {
         vm: vm_name(state, id),
         vm_id: id.0,
@@ -95,20 +94,20 @@ fn answer(state: &Model, lose: &[NodeId], drain: &[NodeId], voters: &Voters) -> 
         refusals: Vec::new(),
         refused: BTreeMap::new(),
     };
-    let moved = foreseen.moves.iter().map(|moved| Move {
+    let moved = forecast.moves.iter().map(|moved| Move {
         to: Some(node_name(state, moved.to)),
         by_itself: moved.by_itself,
         ..vm(moved.vm, moved.from)
     });
-    let stuck = foreseen.stuck.iter().map(|stuck| Move {
+    let stuck = forecast.stuck.iter().map(|stuck| Move {
         by_itself: stuck.by_itself,
         refusals: stuck.refusals.iter().map(|reason| convert::host_reason(state, reason)).collect(),
         refused: stuck.counts.clone(),
         ..vm(stuck.vm, stuck.from)
     });
     let stays =
-        foreseen.stays.iter().map(|stays| Move { stays: Some(stay(stays.how)), ..vm(stays.vm, stays.from) });
-    let waiting = foreseen.waiting.iter().map(|waiting| PlannedPlacement {
+        forecast.stays.iter().map(|stays| Move { stays: Some(stay(stays.how)), ..vm(stays.vm, stays.from) });
+    let waiting = forecast.waiting.iter().map(|waiting| PlannedPlacement {
         vm: vm_name(state, waiting.vm),
         node: waiting.to.map(|node| node_name(state, node)),
         why: None,
@@ -117,13 +116,13 @@ fn answer(state: &Model, lose: &[NodeId], drain: &[NodeId], voters: &Voters) -> 
     WhatIf {
         lose: names(lose),
         drain: names(drain),
-        summary: summary(&foreseen),
-        hindrances: foreseen.hindrances.clone(),
+        summary: summary(&forecast),
+        hindrances: forecast.hindrances.clone(),
         vms: moved.chain(stuck).chain(stays).collect(),
         waiting: waiting.collect(),
-        advice: convert::advice(state, &foreseen.advice),
-        fits: foreseen.moves.len() as u64,
-        stranded: foreseen.stuck.len() as u64,
+        advice: convert::advice(state, &forecast.advice),
+        fits: forecast.moves.len() as u64,
+        stranded: forecast.stuck.len() as u64,
         revision: state.revision.0,
     }
 }
@@ -138,15 +137,15 @@ fn stay(how: what_if::StayReason) -> StayReason {
     }
 }
 
-fn summary(foreseen: &what_if::WhatIf) -> String {
-    let (fits, stranded, stays) = (foreseen.moves.len(), foreseen.stuck.len(), foreseen.stays.len());
+fn summary(forecast: &what_if::WhatIf) -> String {
+    let (fits, stranded, stays) = (forecast.moves.len(), forecast.stuck.len(), forecast.stays.len());
     let room = match (fits, stranded) {
-        (0, 0) if stays > 0 => "no VM is moved".to_owned(),
-        (0, 0) => "these nodes hold no VM".to_owned(),
+        (0, 0) if stays > 0 => "no VM would move".to_owned(),
+        (0, 0) => "these nodes have no VMs".to_owned(),
         (fits, 0) => format!("all {fits} VMs would fit elsewhere"),
-        (fits, stranded) => format!("{stranded} of {} VMs would fit nowhere", fits + stranded),
+        (fits, stranded) => format!("{stranded} of {} VMs would not fit on any node", fits + stranded),
     };
-    let stay = (stays > 0).then(|| format!("{stays} stay with their node"));
-    let parts = foreseen.hindrances.iter().cloned().chain([room]).chain(stay);
+    let stay = (stays > 0).then(|| format!("{stays} would stay on their node"));
+    let parts = forecast.hindrances.iter().cloned().chain([room]).chain(stay);
     parts.collect::<Vec<_>>().join("; ")
 }

@@ -1,4 +1,4 @@
-//! A successful answer: JSON, the revision it was made from, and what else its headers say.
+//! A successful response: its JSON body, and the revision and other facts in its headers.
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};

@@ -53,7 +53,7 @@ impl Caller {
     /// When the request did not pass the gate.
     pub fn of(extensions: &Extensions) -> Result<Self> {
         let caller = extensions.get::<Self>().cloned();
-        caller.ok_or_else(|| Failure::new(Code::Internal, "the request came in without a caller"))
+        caller.ok_or_else(|| Failure::new(Code::Internal, "the request has no identified caller"))
     }
 
     /// Finds the owner of the credential in `access`, in a cluster of `mode`. Returns none for an unknown token, which this replica may not have
@@ -76,7 +76,7 @@ impl Caller {
             Credential::None => Err(Self::unauthenticated("this cluster requires an access token")),
             Credential::Top => match headers.get(holm::CALLER) {
                 Some(caller) => Self::from_header(caller).map(Some),
-                None => Err(Failure::new(Code::InvalidHeader, "the top did not name the caller")),
+                None => Err(Failure::new(Code::InvalidHeader, "the top did not identify the caller")),
             },
             Credential::Node(node) => match headers.get(holm::CALLER) {
                 Some(caller) => Self::from_header(caller).map(Some),
@@ -102,7 +102,10 @@ impl Caller {
     }
 
     fn from_header(value: &HeaderValue) -> Result<Self> {
-        let bad = || Failure::new(Code::InvalidHeader, "`Holm-Caller` names no caller").field("Holm-Caller");
+        let bad = || {
+            Failure::new(Code::InvalidHeader, "`Holm-Caller` is not a valid description of a caller")
+                .field("Holm-Caller")
+        };
         let parts: Vec<&str> = value.to_str().map_err(|_| bad())?.split(' ').collect();
         let [role, project, name] = parts[..] else { return Err(bad()) };
         let roles = [AccessRole::Reader, AccessRole::Operator, AccessRole::Administrator];

@@ -68,7 +68,7 @@ fn panicked(panic: &(dyn Any + Send)) -> Failure {
         .unwrap_or_default();
     tracing::error!(message, "a request handler panicked");
     Failure::new(Code::Internal, "the daemon failed to handle the request")
-        .hint("this is a defect: report it with the daemon's log for this request id")
+        .hint("this is a bug. Report it with the daemon's log for this request id")
 }
 
 #[cfg(test)]

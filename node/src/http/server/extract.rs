@@ -72,7 +72,9 @@ pub struct NoBody {}
 async fn whole(headers: &HeaderMap, body: Body, limit: Duration) -> Result<Bytes> {
     let late = |_| {
         let detail = format!("the body did not end within {} s", limit.as_secs());
-        Failure::new(Code::TruncatedUpload, detail).field("body").hint("nothing was changed; send it again")
+        Failure::new(Code::TruncatedUpload, detail)
+            .field("body")
+            .hint("the request had no effect. Send it again")
     };
     tokio::time::timeout(limit, read_whole(headers, body)).await.map_err(late)?
 }
@@ -101,7 +103,7 @@ async fn read_whole(headers: &HeaderMap, body: Body) -> Result<Bytes> {
     }
     drain(Body::from_stream(body)).await;
     Err(Failure::new(Code::BodyTooLarge, format!("the body is larger than {JSON_MAX} bytes"))
-        .hint("images are uploaded to /v1/images; everything else is small"))
+        .hint("only images can be larger. Upload them to /v1/images"))
 }
 
 /// Reads a refused body to its end, within bounds.
@@ -139,7 +141,7 @@ fn json<T: DeserializeOwned>(headers: &HeaderMap, bytes: &[u8]) -> Result<T> {
 fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     // serde would take an array of the fields' values as well.
     if bytes.trim_ascii_start().first() != Some(&b'{') {
-        return Err(malformed("a JSON object is needed"));
+        return Err(malformed("the body must be an object"));
     }
     let mut deserializer = serde_json::Deserializer::from_slice(bytes);
     let parsed = serde_path_to_error::deserialize(&mut deserializer).map_err(bad_body)?;
@@ -158,7 +160,7 @@ fn bad_body(error: serde_path_to_error::Error<serde_json::Error>) -> Failure {
         return Failure::new(Code::UnknownField, message.clone()).field(field);
     }
     if let Some(field) = quoted(&message, "missing field") {
-        return Failure::new(Code::MissingField, format!("`{field}` is missing")).field(field);
+        return Failure::new(Code::MissingField, format!("{field}: is required")).field(field);
     }
     let named = quoted(&message, "duplicate field").map(str::to_owned);
     let field = named.unwrap_or(path);
@@ -169,7 +171,8 @@ fn refuse_repeated_keys(bytes: &[u8]) -> Result<()> {
     let mut again = serde_json::Deserializer::from_slice(bytes);
     serde_path_to_error::deserialize::<_, Unique>(&mut again).map_err(|error| {
         let field = error.path().to_string();
-        Failure::new(Code::InvalidField, format!("{field} is given twice: give it once")).field(field)
+        Failure::new(Code::InvalidField, format!("{field}: is given twice. Specify it only once"))
+            .field(field)
     })?;
     Ok(())
 }

@@ -36,7 +36,7 @@ pub async fn gate<F: Future<Output = Response>>(
     next: impl FnOnce(Request) -> F,
 ) -> Response {
     let Some(origin) = request.extensions().get::<Origin>().copied() else {
-        return Failure::new(Code::Internal, "the request came in without its origin").into_response();
+        return Failure::new(Code::Internal, "the source of the request is unknown").into_response();
     };
     let matched = request.extensions().get::<MatchedPath>().cloned();
     let route = matched.as_ref().map(MatchedPath::as_str);
@@ -48,8 +48,9 @@ pub async fn gate<F: Future<Output = Response>>(
     let credential = Credential::of(&origin, request.headers());
     let is_write = route.is_some() && changes_something(request.method(), rights);
     let caller = if is_too_fast(app, &origin) {
-        let detail = format!("this node takes {REQUESTS_A_SECOND} requests a second from one address");
-        Err(Failure::new(Code::TooManyRequests, detail).hint("wait a second"))
+        let detail =
+            format!("this node accepts at most {REQUESTS_A_SECOND} requests per second from one address");
+        Err(Failure::new(Code::TooManyRequests, detail).hint("wait a second, and try again"))
     } else if let Err(failure) = cross_site::check(&app.origins, &origin, request.headers(), is_write) {
         Err(failure)
     } else if is_public {

@@ -18,21 +18,21 @@ use super::rights::{Rights, Scope};
 #[into_params(parameter_in = Header)]
 #[allow(dead_code)] // Only its description is used; `intent.rs` reads the headers.
 pub struct WriteHeaders {
-    /// Makes the write happen once however often it is sent; 1 to 128 visible ASCII characters. It is remembered,
-    /// with the answer, for the last 16,384 changes of the cluster. A client that may send it again later than that
-    /// sends `Holm-Seen` too.
+    /// Makes the write take effect once, however often you send it. The key has 1 to 128 visible ASCII characters. The
+    /// cluster stores it with the response for its last 16,384 changes. Also send `Holm-Seen` if you might repeat the
+    /// request later than that.
     #[param(rename = "Idempotency-Key", required = false, max_length = 128)]
     idempotency_key: Option<String>,
-    /// The revision the client knew before its first attempt (`Holm-Revision` of any answer), the same with every
-    /// attempt. A key that is sent again when it is no longer remembered is then refused as `expired`; without this
-    /// header it would act a second time.
+    /// The `Holm-Revision` of any response that you received before the first attempt. Send the same value with every
+    /// attempt. A repeated request whose key is no longer stored is then refused as `expired`. Without this header it
+    /// would take effect a second time.
     #[param(rename = "Holm-Seen", required = false)]
     holm_seen: Option<u64>,
-    /// The project by name; `default` if not given. Names are looked up in this project, new records belong to it, and
-    /// it has idempotency keys of its own.
+    /// The name of the project. The default is `default`. Names are looked up in this project, and new records belong
+    /// to it. Each project has its own idempotency keys.
     #[param(rename = "Holm-Project", required = false, max_length = 63)]
     holm_project: Option<String>,
-    /// `wait=N`: answer within so many seconds, 10 if not given and at most (RFC 7240).
+    /// `wait=N` limits the time until the response to N seconds (RFC 7240). The default and the maximum are 10.
     #[param(rename = "Prefer", required = false, example = "wait=3")]
     prefer: Option<String>,
 }
@@ -42,7 +42,7 @@ pub struct WriteHeaders {
 #[into_params(parameter_in = Header)]
 #[allow(dead_code)] // As above; `project.rs` reads it.
 pub struct ProjectHeader {
-    /// The project by name; `default` if not given. Names are looked up in this project, and lists show its records.
+    /// The name of the project. The default is `default`. Names are looked up in this project, and lists show its records.
     #[param(rename = "Holm-Project", required = false, max_length = 63)]
     holm_project: Option<String>,
 }
@@ -52,14 +52,17 @@ pub struct ProjectHeader {
 #[into_params(parameter_in = Header)]
 #[allow(dead_code)] // As above.
 pub struct MatchHeader {
-    /// The revision the record must still have, in double quotes.
+    /// The revision that the record must still have, in double quotes.
     #[param(rename = "If-Match", required = false, example = "\"42\"")]
     if_match: Option<String>,
 }
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
-    info(title = "Holm", description = "Virtual machines on a handful of machines. Every node answers."),
+    info(
+        title = "Holm",
+        description = "The REST API of Holm, which runs virtual machines on a few machines. Every node serves the whole API."
+    ),
     components(schemas(Problem))
 )]
 struct Base;
@@ -117,5 +120,5 @@ fn add_rights(operation: &mut Operation, rights: Rights) {
 
 fn reason(status: &str) -> &'static str {
     let status = status.parse().ok().and_then(|status| StatusCode::from_u16(status).ok());
-    status.and_then(|status| status.canonical_reason()).unwrap_or("The answer")
+    status.and_then(|status| status.canonical_reason()).unwrap_or("The response")
 }

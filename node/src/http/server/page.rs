@@ -5,8 +5,8 @@ use std::fmt::Display;
 use std::ops::Bound;
 use std::str::FromStr;
 
+use holm_api::List;
 use holm_api::list::{DEFAULT_LIMIT, MAX_LIMIT};
-use holm_api::{Code, List};
 use holm_model::Revision;
 
 use super::record::Keys;
@@ -24,8 +24,7 @@ impl<K: FromStr + Display + Ord + Clone> Page<K> {
         let after = marker
             .map(|marker| {
                 marker.parse::<K>().map_err(|_| {
-                    Failure::new(Code::InvalidQuery, format!("`marker` is invalid: {marker:?}"))
-                        .field("marker")
+                    Failure::invalid_query("marker", format!("{marker:?} is not a valid marker"))
                         .hint("use the `next` value of the previous page")
                 })
             })
@@ -60,7 +59,7 @@ pub fn checked_limit(limit: Option<u32>) -> Result<usize> {
     if (1..=MAX_LIMIT).contains(&limit) {
         Ok(limit as usize)
     } else {
-        Err(Failure::new(Code::InvalidQuery, format!("is {limit}, must be 1 to {MAX_LIMIT}")).field("limit"))
+        Err(Failure::invalid_query("limit", format!("must be between 1 and {MAX_LIMIT}, not {limit}")))
     }
 }
 

@@ -99,6 +99,6 @@ pub fn no_such_route(path: &str) -> Failure {
 
 /// The path exists, but not with this method.
 pub fn method_not_allowed(method: &str, path: &str) -> Failure {
-    Failure::new(Code::MethodNotAllowed, format!("{method} is not possible on `{path}`"))
+    Failure::new(Code::MethodNotAllowed, format!("`{path}` does not support the method {method}"))
         .hint("the `Allow` header lists the methods of this path")
 }

@@ -32,7 +32,7 @@ fn named(headers: &HeaderMap) -> Result<Option<String>> {
     let Ok(name) = value.to_str() else { return bad(format!("`{HEADER}` is not text")) };
     match limits::name(HEADER, name) {
         Ok(()) => Ok(Some(name.to_owned())),
-        Err(reason) => bad(format!("{reason}; it takes the name of a project")),
+        Err(reason) => bad(format!("{reason}. The header must contain the name of a project")),
     }
 }
 

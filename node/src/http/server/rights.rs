@@ -54,12 +54,14 @@ impl Rights {
     pub fn check(self, caller: &Caller, method: &Method, uri: &Uri) -> Result<()> {
         let request = format!("{method} {}", uri.path());
         if !self.for_cells && (caller.cell().is_some() || caller.cell_token().is_some()) {
-            return Err(Failure::new(Code::Forbidden, format!("{request} is not for cells")));
+            return Err(Failure::new(Code::Forbidden, format!("a cell cannot use {request}")));
         }
         caller.require(self.role, &request)?;
         let Some(project) = &caller.project else { return Ok(()) };
         match self.scope {
-            Scope::Project if asks_for_all_projects(uri) => caller.require_all_projects("`all_projects`"),
+            Scope::Project if asks_for_all_projects(uri) => {
+                caller.require_all_projects("listing all projects")
+            }
             Scope::Public | Scope::Project => Ok(()),
             Scope::NamedProject if uri.path().split('/').nth(3) == Some(project) => Ok(()),
             Scope::NamedProject | Scope::Cluster => caller.require_all_projects(&request),
@@ -141,7 +143,7 @@ mod tests {
     fn a_refusal_names_the_role_and_the_command_that_gives_it() {
         let (rights, uri) = (Rights::new(Operator, Scope::Project), Uri::from_static("/v1/vms"));
         let refused = rights.check(&caller(Reader, None), &Method::POST, &uri).unwrap_err();
-        assert_eq!(refused.detail, "POST /v1/vms needs the role operator; `ci` is reader");
+        assert_eq!(refused.detail, "POST /v1/vms requires the role operator, but `ci` has the role reader");
         assert!(
             refused
                 .hint

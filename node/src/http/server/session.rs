@@ -66,7 +66,7 @@ impl Session {
         while self.is_valid() {
             tokio::time::sleep(PERIOD).await;
         }
-        tracing::info!("an open stream ends, since its credential is no longer valid");
+        tracing::info!("closing a stream because its credential is no longer valid");
     }
 
     /// Ends the body of an answer with the session, unless the body is complete already.

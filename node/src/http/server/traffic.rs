@@ -8,11 +8,11 @@ use parking_lot::Mutex;
 
 /// Requests answered, by method, route and status.
 #[derive(Debug, Default)]
-pub struct Traffic(Mutex<BTreeMap<(String, String, u16), Served>>);
+pub struct Traffic(Mutex<BTreeMap<(String, String, u16), Totals>>);
 
 /// Number of requests, and the sum of their durations.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Served {
+pub struct Totals {
     pub count: u64,
     pub total: Duration,
 }
@@ -42,7 +42,7 @@ impl Traffic {
     }
 
     /// The counts so far, by method, route and status.
-    pub fn served(&self) -> BTreeMap<(String, String, u16), Served> {
+    pub fn served(&self) -> BTreeMap<(String, String, u16), Totals> {
         self.0.lock().clone()
     }
 }

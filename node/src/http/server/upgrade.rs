@@ -17,7 +17,7 @@ pub fn require(headers: &HeaderMap, protocol: &'static str, command: &str) -> Re
         return Ok(());
     }
     let failure =
-        Failure::new(Code::UpgradeRequired, format!("this path only speaks the protocol `{protocol}`"));
+        Failure::new(Code::UpgradeRequired, format!("this path requires the protocol `{protocol}`"));
     Err(failure
         .field("Upgrade")
         .hint(format!("use `{command}`, or send `Connection: upgrade` and `Upgrade: {protocol}`")))

@@ -19,8 +19,11 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// The VM's record and its disk as of one moment, for `holm vm backup`: parts of one byte for the kind, four for the length, and
-/// the content, which is news in JSON (0) or the next bytes of the disk, packed with zstd (1).
+/// Download a VM's record and its disk, as of one moment.
+///
+/// `holm vm backup` uses this route. The body is a sequence of parts. Each part has one byte for its kind, four
+/// bytes for its length, and its content. Kind 0 is a status message in JSON. Kind 1 is the next bytes of the disk,
+/// compressed with zstd.
 #[utoipa::path(get, path = "/v1/vms/{vm}/backup", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), BackupQuery, ProjectHeader),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]

@@ -1,5 +1,4 @@
-//! A VM's console and its log, from the node that holds the VM. If possible, the VM is found in this node's own copy of
-//! the state, so that an operator reaches a guest while the cluster has no leader.
+//! A VM's console and its log, from the node that holds the VM.
 
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
@@ -31,7 +30,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// The last output of the guest, as raw bytes.
+/// Get the latest console output of the guest, as raw bytes.
 #[utoipa::path(get, path = "/v1/vms/{vm}/log", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), LogQuery, ProjectHeader),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
@@ -44,8 +43,8 @@ async fn log(
 ) -> Result<Response> {
     let bytes = query.bytes.unwrap_or(LOG_BYTES);
     if !(1..=LOG_BYTES_MAX).contains(&bytes) {
-        let detail = format!("is {bytes}, must be 1 to {LOG_BYTES_MAX}");
-        return Err(Failure::new(Code::InvalidQuery, detail).field("bytes"));
+        let detail = format!("must be between 1 and {LOG_BYTES_MAX}, not {bytes}");
+        return Err(Failure::invalid_query("bytes", detail));
     }
     let vm = match place(&app, &project, &name).await? {
         Place::Here(vm) => vm,
@@ -125,16 +124,18 @@ fn overlap(printed: &[u8], live: &[u8]) -> usize {
     (0..=most).rev().find(|length| printed.ends_with(&live[..*length])).unwrap_or(0)
 }
 
-/// The guest's serial console: upgrades the connection to `holm-console`, then raw bytes both ways.
+/// Open the guest's serial console.
+///
+/// The connection is upgraded to `holm-console`, and then carries raw bytes in both directions.
 #[utoipa::path(get, path = "/v1/vms/{vm}/console", tag = "vms",
     params(
         ("vm" = String, Path, description = "Name or id"),
         ProjectHeader,
         ("Upgrade" = String, Header, description = "`holm-console`"),
         ("Connection" = String, Header, description = "`upgrade`"),
-        ("Holm-Framing" = Option<String>, Header, description = "`1` asks for frames with keep-alives and an explicit end"),
+        ("Holm-Framing" = Option<String>, Header, description = "`1` requests frames with keep-alives and an explicit end"),
     ),
-    responses((status = 101, description = "The console follows")))]
+    responses((status = 101, description = "The connection now carries the console")))]
 async fn console(
     State(app): State<Shared>,
     project: Project,

@@ -143,19 +143,19 @@ pub fn cell_move(state: &State, vm: &CellVm) -> Option<api::CellMove> {
     let away = cells.filter(|_| vm.move_under_way().is_some()).find(|cell| !cell.up);
     let message = match &moving.phase {
         MovePhase::Copying { total_bytes: 0, .. } if moving.is_preparing => {
-            "that cell is preparing a place for it".to_owned()
+            "the destination cell is preparing for the VM".to_owned()
         }
-        MovePhase::Copying { total_bytes: 0, .. } => "it is shut down, and copied".to_owned(),
+        MovePhase::Copying { total_bytes: 0, .. } => "shutting down the VM and copying its disk".to_owned(),
         MovePhase::Copying { done_bytes, total_bytes } => {
             let what = if moving.is_preparing { "image" } else { "disk" };
-            format!("its {what} is copied: {} %", done_bytes.saturating_mul(100) / total_bytes)
+            format!("copying the {what}: {} %", done_bytes.saturating_mul(100) / total_bytes)
         }
-        MovePhase::Switching { .. } => "the copy takes its place".to_owned(),
-        MovePhase::Abandoning { message } => format!("it stays: {message}"),
+        MovePhase::Switching { .. } => "switching to the copy".to_owned(),
+        MovePhase::Abandoning { message } => format!("the VM stays in its cell: {message}"),
         MovePhase::Ended => moving.refusals.last().map(|refusal| refusal.message.clone()).unwrap_or_default(),
     };
     let message = match away {
-        Some(cell) => format!("{message} (waiting for cell {}, which does not answer)", cell.name),
+        Some(cell) => format!("{message} (waiting for cell {}, which is unreachable)", cell.name),
         None => message,
     };
     Some(api::CellMove { to, under_way: vm.move_under_way().is_some(), message })

@@ -15,8 +15,10 @@ pub fn routes() -> Vec<Route> {
     vec![route!(create, Operator, Project)]
 }
 
-/// Create a VM, or `count` of them. The answer comes once the records are durable; the VMs are then in BUILD.
-/// With `dry_run`, nothing is created and the answer explains the request on every node.
+/// Create a VM, or `count` VMs.
+///
+/// The response is sent when the records are durable. The VMs are then in BUILD. With `dry_run`, no VM is created,
+/// and the response explains the placement on every node.
 #[utoipa::path(post, path = "/v1/vms", tag = "vms", params(CreateVmQuery, WriteHeaders),
     request_body = CreateVm,
     responses((status = 202, body = Created), (status = 200, body = Explanation)))]
@@ -54,7 +56,7 @@ pub fn render(created: ops::vms::create::Created, project: &Project, is_batch: b
         .into_response())
 }
 
-/// The answer: one VM, or a list when `count` was given.
+/// One VM, or a list if the request has `count`.
 #[derive(utoipa::ToSchema)]
 #[serde(untagged)]
 #[allow(dead_code)] // Only its description is used.

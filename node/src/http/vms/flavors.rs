@@ -48,7 +48,9 @@ async fn show(request: ShowRequest<Flavor>) -> Result<Answer<Flavor>> {
     request.answer().await
 }
 
-/// Delete a flavor. VMs made from it keep their sizes.
+/// Delete a flavor.
+///
+/// VMs that were created from the flavor keep their sizes.
 #[utoipa::path(delete, path = "/v1/flavors/{flavor}", tag = "flavors",
     params(("flavor" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

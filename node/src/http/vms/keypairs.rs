@@ -24,7 +24,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Create a key pair, of which only the public half is sent.
+/// Create a key pair from a public SSH key.
 #[utoipa::path(post, path = "/v1/keypairs", tag = "keypairs", params(WriteHeaders),
     request_body = CreateKeypair,
     responses((status = 201, body = Keypair)))]
@@ -49,7 +49,9 @@ async fn show(request: ShowRequest<Keypair>) -> Result<Answer<Keypair>> {
     request.answer().await
 }
 
-/// Delete a key pair. VMs that have it keep it.
+/// Delete a key pair.
+///
+/// VMs that were created with the key keep it.
 #[utoipa::path(delete, path = "/v1/keypairs/{keypair}", tag = "keypairs",
     params(("keypair" = String, Path, description = "Name"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

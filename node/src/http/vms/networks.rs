@@ -13,8 +13,10 @@ pub fn routes() -> Vec<Route> {
     vec![route!(set_networks, Operator, Project), route!(patch_networks, Operator, Project)]
 }
 
-/// Connect a VM that is off to other networks, or replace the published ports of any VM. `closed_ports` in the answer
-/// lists the ports that are no longer published.
+/// Replace the networks or the published ports of a VM.
+///
+/// The VM must be off to change its networks. `closed_ports` in the response lists the ports that are no longer
+/// published.
 #[utoipa::path(put, path = "/v1/vms/{vm}/networks", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = SetVmNetworks,
@@ -28,7 +30,9 @@ async fn set_networks(
     render(&app, &intent, networks::replace(&app, &intent, &name, &body).await?)
 }
 
-/// Publish or close single ports of a VM. Its other ports stay, also those that a concurrent request publishes.
+/// Publish or close single ports of a VM.
+///
+/// The other ports stay published, including ports that a concurrent request publishes.
 #[utoipa::path(patch, path = "/v1/vms/{vm}/networks", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchVmNetworks,

@@ -65,7 +65,9 @@ async fn show(
     Ok(Answer::read(&snapshot, vm).etag(revision))
 }
 
-/// Delete a VM with its disks. The VM is gone when a read answers 404.
+/// Delete a VM with its disks.
+///
+/// The deletion is complete when a request for the VM returns 404.
 #[utoipa::path(delete, path = "/v1/vms/{vm}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), DeleteVmQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
@@ -74,7 +76,7 @@ async fn delete(_: Query<DeleteVmQuery>, request: DeleteRequest) -> Result<Answe
     request.answer::<Vm>(&accepted)
 }
 
-/// Start a VM that is off, or schedule a VM again that found no host.
+/// Start a VM that is off, or retry the placement of a VM that found no node.
 #[utoipa::path(post, path = "/v1/vms/{vm}/start", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Vm)))]
@@ -86,7 +88,10 @@ async fn start(
     powered(&app, &intent, power::start(&app, &intent, &name).await?)
 }
 
-/// Stop a VM: power button, then power off after the time-out; or at once with `force`.
+/// Stop a VM.
+///
+/// Holm presses the power button, and powers the VM off after the timeout. With `force`, the VM is powered off
+/// immediately.
 #[utoipa::path(post, path = "/v1/vms/{vm}/stop", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = Option<StopVm>,

@@ -22,8 +22,10 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Change how a VM is kept running. `pinned` holds at once, `failover` as soon as its node has bound the VM to its
-/// lease: see `availability_in_force`.
+/// Change the availability and the restart settings of a VM.
+///
+/// `pinned` takes effect immediately. `failover` takes effect when the node has bound the VM to its lease.
+/// `availability_in_force` shows the setting that is in effect.
 #[utoipa::path(patch, path = "/v1/vms/{vm}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchVm,
@@ -35,8 +37,10 @@ async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) 
     render(&app, &intent, StatusCode::OK, &before, admitted)
 }
 
-/// Take a VM from a node that is down, because you know that the machine is off: the VM is placed anew, without its
-/// disk on that machine. Refused while the node is up.
+/// Evacuate a VM from a node that is down.
+///
+/// Use this only if you know that the machine is off. The VM is placed again, without its disk on that machine. The
+/// request is refused while the node is up.
 #[utoipa::path(post, path = "/v1/vms/{vm}/evacuate", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = EvacuateVm,
@@ -48,7 +52,9 @@ async fn evacuate(State(app): State<Shared>, name: Named, change: Change<Evacuat
     render(&app, &intent, StatusCode::ACCEPTED, &before, admitted)
 }
 
-/// Take a VM out of a step that does not end. The next report of its node restores its status.
+/// Reset the task state of a VM that is stuck.
+///
+/// The next report of its node restores the VM's status.
 #[utoipa::path(post, path = "/v1/vms/{vm}/reset-state", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Vm)))]

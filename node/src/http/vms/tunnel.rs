@@ -2,8 +2,8 @@
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use holm_api::TunnelQuery;
 use holm_api::header::TUNNEL_PROTOCOL;
-use holm_api::{Code, TunnelQuery};
 
 use crate::app::Shared;
 use crate::http::server::framing::GuestError;
@@ -20,8 +20,10 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// A TCP port of the guest: upgrades the connection to `holm-tunnel`, then raw bytes both ways. `guest_unreachable`
-/// means that the guest may still boot, or that no process listens on the port.
+/// Connect to a TCP port of the guest.
+///
+/// The connection is upgraded to `holm-tunnel`, and then carries raw bytes in both directions. `guest_unreachable`
+/// means that the guest may still be booting, or that no process listens on the port.
 #[utoipa::path(get, path = "/v1/vms/{vm}/tunnel", tag = "vms",
     params(
         ("vm" = String, Path, description = "Name or id"),
@@ -29,9 +31,9 @@ pub fn routes() -> Vec<Route> {
         ProjectHeader,
         ("Upgrade" = String, Header, description = "`holm-tunnel`"),
         ("Connection" = String, Header, description = "`upgrade`"),
-        ("Holm-Framing" = Option<String>, Header, description = "`1` asks for frames with keep-alives and an explicit end"),
+        ("Holm-Framing" = Option<String>, Header, description = "`1` requests frames with keep-alives and an explicit end"),
     ),
-    responses((status = 101, description = "The connection follows")))]
+    responses((status = 101, description = "The connection now leads to the guest's port")))]
 async fn tunnel(
     State(app): State<Shared>,
     caller: Caller,
@@ -41,7 +43,7 @@ async fn tunnel(
     request: Request,
 ) -> Result<Response> {
     if query.port == 0 {
-        return Err(Failure::new(Code::InvalidQuery, "is 0, must be 1 to 65535").field("port"));
+        return Err(Failure::invalid_query("port", "must be between 1 and 65535, not 0"));
     }
     upgrade::require(request.headers(), TUNNEL_PROTOCOL, &format!("holm vm ssh {name}"))?;
     let vm = match place(&app, &project, &name).await? {

@@ -44,7 +44,7 @@ pub async fn report_changes(app: &Shared, query: NewsQuery) -> Result<News> {
     Ok(news)
 }
 
-/// Takes over where the top is now, and by which authority it is known.
+/// Records the top's current addresses and certificate authority.
 fn follow_top(app: &Shared, query: &NewsQuery) {
     let state = &app.raft.state().state;
     let Some(top) = state.top.clone().filter(|_| !query.addresses.is_empty()) else { return };
@@ -78,13 +78,13 @@ pub async fn create(
 ) -> Result<Created> {
     let known = app.raft.state().state.top.as_ref().map(|top| top.common.as_of.generation);
     if generation.is_some_and(|generation| known.is_some_and(|known| generation < known)) {
-        return Err(Failure::new(Code::Expired, "the top was recovered since it sent this request"));
+        return Err(Failure::new(Code::Expired, "the top was recovered after it sent this request"));
     }
     let flavor = &body.flavor;
     let state = &app.raft.state().state;
     let is_common = state.top.as_ref().is_some_and(|top| top.common.flavors.contains(flavor));
     if !flavor.is_empty() && !is_common {
-        let detail = format!("it has another flavor `{flavor}` of its own");
+        let detail = format!("the cell has its own, different flavor `{flavor}`");
         return Err(Failure::new(Code::WrongState, detail).field("flavor"));
     }
     create_for_top(app, intent, vm, body).await
@@ -129,7 +129,7 @@ pub async fn release(
         Reply::Duplicate(_) => {
             return Err(Failure::new(
                 Code::Internal,
-                "the stored answer to the repeated request is itself marked as a duplicate",
+                "the stored response to the repeated request is itself marked as a duplicate",
             ));
         }
     })

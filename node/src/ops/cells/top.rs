@@ -21,23 +21,23 @@ pub async fn join(app: &App, intent: &Intent, body: &JoinTop) -> Result<Accepted
     intent.refuse_if_match()?;
     let invitation = body.token.parse::<CellInvitation>().map_err(|_| {
         let what = match body.token.trim() {
-            token if token.starts_with("holm-join-") => "it is a token for nodes",
-            token if token.starts_with("holm-login-") => "it is a login",
-            _ => "it is not a token for cells, or is incomplete",
+            token if token.starts_with("holm-join-") => "is a token for nodes, not for cells",
+            token if token.starts_with("holm-login-") => "is a login, not a token for cells",
+            _ => "is incomplete, or is not a token for cells",
         };
         Failure::invalid("token", what)
-            .hint("`holm cell token create` at the top makes one, which begins with `holm-cell-`")
+            .hint("run `holm cell token create` at the top. A token for cells begins with `holm-cell-`")
     })?;
     let fingerprint = invitation.fingerprint.as_deref().map(str::parse::<Digest>).transpose();
-    let fingerprint = fingerprint.map_err(|_| Failure::invalid("token", "it is damaged: copy all of it"))?;
+    let fingerprint =
+        fingerprint.map_err(|_| Failure::invalid("token", "is damaged. Copy the whole token"))?;
     let published = app.raft.read(READ_TIMEOUT).await?;
     let state = &published.state;
     let cluster = state.cluster.as_ref().ok_or_else(no_cell)?;
     if let Some(top) = &state.top {
-        let detail = format!("this cluster is cell `{}` of `{}` already", top.cell, top.name);
-        return Err(
-            Failure::new(Code::WrongState, detail).hint("`holm cell leave` first, to join another one")
-        );
+        let detail = format!("this cluster is already cell `{}` of `{}`", top.cell, top.name);
+        return Err(Failure::new(Code::WrongState, detail)
+            .hint("to join another cluster, run `holm cell leave` first"));
     }
     let name = body.name.clone().unwrap_or_else(|| cluster.name.clone());
     limits::name("name", &name)?;
@@ -75,7 +75,8 @@ pub async fn leave(app: &App, intent: &Intent, without_top: bool) -> Result<(Acc
         Err(call::Error::Unreachable(_)) if without_top => {}
         left => drop(left.map_err(|error| match refused(error) {
             failure if failure.code == Code::TopUnreachable => failure.hint(
-                "`holm cell leave --without-top` leaves nevertheless; `holm cell remove` there removes this cluster from its list",
+                "to leave anyway, run `holm cell leave --without-top`. Later, run `holm cell remove` at the top \
+                 to remove this cluster from its list",
             ),
             failure => failure,
         })?),
@@ -87,7 +88,7 @@ pub async fn leave(app: &App, intent: &Intent, without_top: bool) -> Result<(Acc
 
 pub fn no_cell() -> Failure {
     Failure::new(Code::NotFound, "this cluster is not a cell")
-        .hint("`holm cell token create` at the top makes the token for `holm cell join`")
+        .hint("to join a top, run `holm cell token create` there, and then `holm cell join` here")
 }
 
 /// Refuses to join while VMs have the names of VMs of the top.
@@ -103,10 +104,11 @@ async fn refuse_clashes(state: &Model, way: Way<'_>) -> Result<()> {
     }
     let (count, shown) = (equal.len(), equal.iter().take(SHOWN).cloned().collect::<Vec<_>>().join(", "));
     let more = if count > SHOWN { format!(" and {} more", count - SHOWN) } else { String::new() };
-    let detail = format!("the top has VMs of these names too: {shown}{more}; nothing was changed");
-    Err(Failure::new(Code::NameTaken, detail)
-        .field("accept_equal_names")
-        .hint("`--accept-equal-names` joins nevertheless; at the top such VMs are named by their ids"))
+    let detail =
+        format!("this cluster did not join, because the top has VMs with the same names: {shown}{more}");
+    Err(Failure::new(Code::NameTaken, detail).field("accept_equal_names").hint(
+        "to join anyway, add `--accept-equal-names`. At the top, you must then refer to these VMs by id",
+    ))
 }
 
 fn refused(error: call::Error) -> Failure {
@@ -114,12 +116,15 @@ fn refused(error: call::Error) -> Failure {
         call::Error::Refused(problem) => Failure {
             field: problem.field.clone(),
             hint: problem.hint.clone(),
-            ..Failure::new(problem.code, format!("the top refuses: {}", problem.detail))
+            ..Failure::new(problem.code, format!("the top refused the request: {}", problem.detail))
         },
-        call::Error::Unreachable(why) => {
-            Failure::new(Code::TopUnreachable, format!("no node of the top can be reached: {why}")).hint(
-                "this cluster connects to the top, not the other way round: check the route and the firewall to these addresses",
-            )
-        }
+        call::Error::Unreachable(why) => Failure::new(
+            Code::TopUnreachable,
+            format!("no node of the top can be reached: {why}"),
+        )
+        .hint(
+            "a cell opens the connections to its top. Check the route and the firewall from this cluster to \
+                 these addresses",
+        ),
     }
 }

@@ -12,7 +12,7 @@ use holm_model::{Command, State as Model, VmId};
 use crate::app::App;
 use crate::ops::{Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, perform};
 
-/// The VM of a cell that a request names; none if it is one of this cluster, or of nobody.
+/// Finds the VM of a cell that a request names. Returns none if the VM is in this cluster or does not exist.
 pub async fn find(app: &App, project: &Project, name: &str) -> Result<Option<(Model, CellVm)>> {
     let here = app.raft.state();
     if let Some(found) = look_up(&here.state, project, name)? {
@@ -65,9 +65,9 @@ pub async fn move_to(app: &App, intent: &Intent, name: &str, cell: &str) -> Resu
     let Some((_, vm)) = find(app, &intent.project, name).await? else {
         let published = app.raft.read(READ_TIMEOUT).await?;
         let vm = intent.project.find_vm(&published.state, name)?;
-        let detail = format!("VM `{}` is on a node of this cluster itself, not in a cell", vm.name);
+        let detail = format!("VM `{}` is on a node of this cluster, not in a cell", vm.name);
         return Err(Failure::new(Code::WrongState, detail)
-            .hint("`holm vm backup` and `holm vm restore` bring it to another cluster"));
+            .hint("to move it to another cluster, use `holm vm backup` and `holm vm restore`"));
     };
     let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
         let to =

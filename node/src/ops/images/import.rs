@@ -147,8 +147,8 @@ async fn receive(app: &App, file: ByteStream) -> Result<Upload> {
     match fill(&mut upload, file, std::future::pending()).await {
         Ok(()) => Ok(upload),
         Err(Interruption::Link(why)) => {
-            let failure = Failure::new(Code::TruncatedUpload, format!("{why}; nothing was stored"));
-            Err(failure.field("body").hint("upload it again"))
+            let failure = Failure::new(Code::TruncatedUpload, format!("{why}. The image was not stored"));
+            Err(failure.field("body").hint("upload the file again"))
         }
         Err(Interruption::Store(failure)) => Err(failure),
     }

@@ -123,7 +123,9 @@ fn properties(os: GuestOs) -> BTreeMap<String, String> {
 fn kind_failure(refusal: image_check::Refusal) -> Failure {
     match refusal {
         image_check::Refusal::Empty => store_failure(image_store::Error::Empty),
-        image_check::Refusal::Io(error) => Failure::new(Code::Internal, format!("cannot read it: {error}")),
+        image_check::Refusal::Io(error) => {
+            Failure::new(Code::Internal, format!("cannot read the uploaded file: {error}"))
+        }
         refusal => Failure::new(Code::InvalidField, format!("kind: {refusal}")).field("kind"),
     }
 }

@@ -40,9 +40,8 @@ pub async fn append(
         let upload = turn.upload().ok_or_else(|| unknown(&id))?;
         match fill(upload, part, over).await {
             Ok(()) => progress(&mut turn, &id),
-            Err(Interruption::Link(why)) => {
-                Err(Failure::new(Code::TruncatedUpload, why).hint("resume the upload at `received_bytes`"))
-            }
+            Err(Interruption::Link(why)) => Err(Failure::new(Code::TruncatedUpload, why)
+                .hint("request the progress of the upload, and resume from there")),
             Err(Interruption::Store(failure)) => {
                 store.abandon(&id);
                 Err(failure)
@@ -106,7 +105,7 @@ pub(super) async fn fill(
             }
             Ok(None) => return Ok(()),
             Err(_) => {
-                return Err(Interruption::Link(format!("no bytes came for {} s", UPLOAD_IDLE.as_secs())));
+                return Err(Interruption::Link(format!("no data arrived for {} s", UPLOAD_IDLE.as_secs())));
             }
         }
     }

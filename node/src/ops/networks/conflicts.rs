@@ -9,7 +9,7 @@ use ipnet::Ipv4Net;
 use super::hosts::Host;
 use crate::ops::{Failure, Result};
 
-const OVERRIDE: &str = "an administrator can create the network anyway with `--force` (`force` in REST)";
+const OVERRIDE: &str = "An administrator can create the network anyway with `--force`";
 
 /// The IPv4 addresses of all nodes with their prefixes, by node name. Only the recorded addresses are known for a node
 /// that did not respond. The loopback interface is on no network.
@@ -39,7 +39,7 @@ pub fn check(kind: &NetworkKind, hosts: &[Host]) -> Result<()> {
             let message =
                 format!("{subnet} overlaps {}, a subnet that node `{node}` uses itself", own.trunc());
             Err(Failure::invalid("subnet", message)
-                .hint(format!("choose another `--subnet`, or omit it to get a free one; {OVERRIDE}")))
+                .hint(format!("choose another `--subnet`, or omit it to get a free one. {OVERRIDE}")))
         }
         NetworkKind::Bridge(bridge) => check_range(bridge, hosts).and_then(|()| check_device(bridge, hosts)),
     }
@@ -53,7 +53,7 @@ fn check_range(bridge: &Bridge, hosts: &[Host]) -> Result<()> {
         return Ok(());
     };
     Err(Failure::invalid("range", format!("contains {}, an address of node `{node}`", own.addr()))
-        .hint(format!("choose a `--range` that no machine uses; {OVERRIDE}")))
+        .hint(format!("choose a `--range` that no machine uses. {OVERRIDE}")))
 }
 
 fn check_device(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Result<()> {
@@ -77,8 +77,8 @@ fn check_device(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Result<
         _ => format!("`holm network bridge-config {device} --node NODE` prints it for the other nodes. "),
     };
     Err(Failure::invalid("device", message).hint(format!(
-        "put {device} into a bridge in the host's own configuration, then repeat this command; {OVERRIDE}. {others}The \
-         configuration for node `{first}` is:\n\n{config}"
+        "put {device} into a bridge in the host's own configuration, then repeat this command. {OVERRIDE}. \
+         {others}The configuration for node `{first}` is:\n\n{config}"
     )))
 }
 

@@ -13,7 +13,7 @@ use crate::ops::{Caller, Failure, Result, run_blocking};
 use crate::peer;
 
 /// Time limit for another node's answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The interfaces of one node, or the reason why they are not known.
 pub struct Host {
@@ -24,17 +24,17 @@ pub struct Host {
 /// Asks every node that is up for its interfaces.
 pub async fn survey(app: &App) -> Vec<Host> {
     let published = app.raft.state();
-    let host = async |node: &Node| Host { node: node.clone(), interfaces: ask(app, node).await };
+    let host = async |node: &Node| Host { node: node.clone(), interfaces: fetch(app, node).await };
     join_all(published.state.nodes.values().map(host)).await
 }
 
-async fn ask(app: &App, node: &Node) -> std::result::Result<Vec<HostInterface>, String> {
+async fn fetch(app: &App, node: &Node) -> std::result::Result<Vec<HostInterface>, String> {
     if node.id == app.raft.node_id() {
         return own().await.map_err(|failure| failure.detail);
     }
     // A node that has just joined counts as down until its first report.
     if !node.up && node.report.is_some() {
-        return Err("it is down".to_owned());
+        return Err("the node is down".to_owned());
     }
     let path = format!("/v1/nodes/{}/interfaces", node.id);
     let headers = [
@@ -42,9 +42,9 @@ async fn ask(app: &App, node: &Node) -> std::result::Result<Vec<HostInterface>, 
         (holm::CALLER, Caller::root().encode().parse().expect("the name of root is ASCII")),
     ];
     let answer = peer::read_json::<HostInterfaces>(app.raft.trust(), node.id, &node.api_addr, &path, headers);
-    match tokio::time::timeout(ANSWER_TIMEOUT, answer).await {
+    match tokio::time::timeout(RESPONSE_TIMEOUT, answer).await {
         Ok(answer) => answer.map(|list| list.items).map_err(|error| error.to_string()),
-        Err(_) => Err("it did not respond in time".to_owned()),
+        Err(_) => Err("the node did not respond in time".to_owned()),
     }
 }
 

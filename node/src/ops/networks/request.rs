@@ -8,7 +8,7 @@ use ipnet::Ipv4Net;
 
 use crate::ops::{Failure, Result};
 
-/// The kind of network that the body asks for; none for a `nat` network whose subnet the cluster chooses.
+/// The requested kind of network, or none for a `nat` network whose subnet the cluster chooses.
 pub fn kind(body: &CreateNetwork) -> Result<Option<NetworkKind>> {
     let subnet = body.subnet.as_deref().map(read_subnet).transpose()?;
     if body.kind == holm_api::NetworkKind::Nat {
@@ -19,27 +19,31 @@ pub fn kind(body: &CreateNetwork) -> Result<Option<NetworkKind>> {
             ("range", body.range.is_some()),
         ];
         return match of_bridges.into_iter().find(|(_, given)| *given) {
-            Some((field, _)) => Err(Failure::invalid(field, "goes with `kind: bridge`")),
+            Some((field, _)) => Err(Failure::invalid(field, "applies only to a bridge network")),
             None => Ok(subnet.map(|subnet| NetworkKind::Nat { subnet })),
         };
     }
     let Some(device) = body.device.clone() else {
-        let message =
-            "is needed with `kind: bridge`: the bridge or interface of the LAN on each node, as eth0";
+        let message = "is required for a bridge network. Specify the bridge or interface that connects each node to the \
+             LAN, such as eth0";
         return Err(Failure::invalid("device", message));
     };
     let addresses = match (subnet, &body.range) {
         (None, None) if body.gateway.is_some() => {
-            return Err(Failure::invalid("gateway", "needs `subnet` and `range`"));
+            return Err(Failure::invalid("gateway", "requires a subnet and an address range"));
         }
         (None, None) => None,
         (None, Some(_)) => {
-            return Err(Failure::invalid("subnet", "is needed with `range`, as 192.168.1.0/24"));
+            return Err(Failure::invalid(
+                "subnet",
+                "is required with an address range. Specify a subnet such as 192.168.1.0/24",
+            ));
         }
         (Some(subnet), None) => {
             let message = format!(
-                "is needed with `subnet`: addresses of {subnet} that no other machine uses and the site's DHCP does \
-                 not give out. Without both, the site's DHCP gives VMs their addresses"
+                "is required with a subnet. Specify addresses of {subnet} that no other machine uses and that \
+                 the site's DHCP server does not assign. Omit both to let that server assign the addresses of \
+                 VMs"
             );
             return Err(Failure::invalid("range", message));
         }
@@ -53,19 +57,19 @@ pub fn kind(body: &CreateNetwork) -> Result<Option<NetworkKind>> {
 }
 
 fn read_subnet(text: &str) -> Result<Ipv4Net> {
-    let message = || format!("{text:?} is not an IPv4 subnet: write it as 10.90.0.0/16");
+    let message = || format!("{text:?} is not an IPv4 subnet. Write it as 10.90.0.0/16");
     text.trim().parse().map_err(|_| Failure::invalid("subnet", message()))
 }
 
 /// An IPv4 address in `field`.
 pub fn read_ip(field: &str, text: &str) -> Result<Ipv4Addr> {
-    let message = || format!("{text:?} is not an IPv4 address: write it as 10.90.0.7");
+    let message = || format!("{text:?} is not an IPv4 address. Write it as 10.90.0.7");
     text.trim().parse().map_err(|_| Failure::invalid(field, message()))
 }
 
 fn read_range(text: &str) -> Result<(Ipv4Addr, Ipv4Addr)> {
     let Some((first, last)) = text.split_once(['-', '–']) else {
-        let message = format!("{text:?} is not a range: write it as 192.168.1.100-192.168.1.150");
+        let message = format!("{text:?} is not an address range. Write it as 192.168.1.100-192.168.1.150");
         return Err(Failure::invalid("range", message));
     };
     Ok((read_ip("range", first)?, read_ip("range", last)?))
@@ -96,7 +100,7 @@ mod tests {
         assert_eq!(refused(|body| body.gateway = Some("192.168.1.1".into())).0, "gateway");
         let (field, detail) = refused(|body| body.subnet = Some("192.168.1.0".into()));
         assert_eq!(field, "subnet");
-        assert!(detail.contains("write it as 10.90.0.0/16"), "{detail}");
+        assert!(detail.contains("Write it as 10.90.0.0/16"), "{detail}");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Requests drains and maintenance. The leader's drain controller carries them out.
 
-use holm_api::{BeginMaintenance, Code, DrainNode};
+use holm_api::{BeginMaintenance, DrainNode};
 use holm_model::access::AccessRole;
 use holm_model::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance};
 use holm_model::reply::Kind;
@@ -127,11 +127,11 @@ fn missing_pinned(node: &node::Node, names: &[String]) -> Failure {
     let listed = names[..names.len().min(NAMES_MAX)].join(", ");
     let verb = if names.len() == 1 { "runs" } else { "run" };
     let detail = format!(
-        "`pinned` is missing: {listed}{more} {verb} on {} and {verb} nowhere else; choose what the drain does with them",
+        "is required, because {listed}{more} {verb} on {} and cannot move to another node",
         node.name
     );
-    Failure::new(Code::MissingField, detail).field("pinned").hint(
-        "`stop` shuts them down, and starts them when the node is uncordoned; `keep` lets them run, so the machine \
-         cannot be switched off",
+    Failure::missing("pinned", detail).hint(
+        "`stop` shuts the VMs down, and starts them when the node is uncordoned. `keep` leaves them running, so \
+         you cannot switch the machine off",
     )
 }

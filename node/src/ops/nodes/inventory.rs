@@ -28,7 +28,7 @@ fn to_override(class: &str, change: &api::PatchInventory) -> Result<model::resou
     let field = format!("inventory.{class}.allocation_ratio");
     let ratio = change.allocation_ratio.flatten().map(|ratio| {
         let positive = u64::try_from(thousandths(&field, ratio)?).ok().filter(|ratio| *ratio > 0);
-        positive.ok_or_else(|| Failure::invalid(&field, "must be above 0, such as 4 or 1.5"))
+        positive.ok_or_else(|| Failure::invalid(&field, "must be greater than 0, such as 4 or 1.5"))
     });
     let nulls = [
         (Total, change.total == Some(None)),

@@ -1,5 +1,5 @@
-//! Converts a VM's demands on its host, and decisions about it, between REST and the model. Decimal numbers of REST
-//! become the model's thousandths here.
+//! Converts placement constraints and decisions between the API's types and the model. The API's decimal numbers
+//! become thousandths in the model.
 
 use std::collections::BTreeMap;
 
@@ -123,7 +123,7 @@ pub fn thousandths(field: &str, number: f64) -> Result<i64> {
     }
     let rounded = scaled.round();
     if (scaled - rounded).abs() > 1e-6 * scaled.abs().max(1.0) {
-        return Err(Failure::invalid(field, format!("{number} has more than three decimals")));
+        return Err(Failure::invalid(field, format!("{number} has more than three decimal places")));
     }
     Ok(rounded as i64)
 }

@@ -1,5 +1,5 @@
-//! Dry runs: applies the command to a copy of the state, so that every refusal is the one that the request would get,
-//! and asks the scheduler about the result.
+//! Dry runs. The command is applied to a copy of the state, so a dry run gets the same refusals as the real
+//! request. The scheduler then explains the result.
 
 use holm_api::{Eviction, Explanation, PlannedPlacement};
 use holm_model::vm::OnNoHost;
@@ -25,7 +25,7 @@ pub fn explain(
 ) -> Result<Explanation> {
     let batch = matches!(command, Command::CreateVms(_));
     let command = holm_sched::admission::admitted_at(command, state.revision);
-    let (command, warnings) = admission::judge_imagined(state, &actor, project, command)?;
+    let (command, warnings) = admission::assess_dry_run(state, &actor, project, command)?;
     let (after, outcome) = state_after(state, actor, command)?;
     if let Outcome::Vms { created, refused } = &outcome
         && created.is_empty()
@@ -34,7 +34,7 @@ pub fn explain(
     }
     let vms: Vec<VmId> = ids.iter().copied().filter(|id| after.vms.contains_key(id)).collect();
     let Some(first) = vms.first().and_then(|id| after.vms.get(id)) else {
-        return Err(Failure::new(holm_api::Code::Internal, "the request would create nothing"));
+        return Err(Failure::new(holm_api::Code::Internal, "the request would not create a VM"));
     };
     let mut explanation = explanation(&holm_sched::at_its_turn(&after, first.id), project, first);
     explanation.dry_run = true;
@@ -67,7 +67,7 @@ pub fn state_after(state: &State, actor: Actor, command: Command) -> Result<(Sta
         Reply::Rejected(reason) => Err(reason.into()),
         Reply::Duplicate(_) => Err(Failure::new(
             holm_api::Code::Internal,
-            "a dry run without an idempotency key was answered as a duplicate",
+            "a dry run without an idempotency key was treated as a duplicate",
         )),
     }
 }
@@ -91,17 +91,17 @@ fn summary(explanation: &Explanation, on_no_host: OnNoHost) -> String {
             let equal: Vec<&str> =
                 fits.filter(|host| host.score == best.score).map(|host| host.node.as_str()).collect();
             let best = match equal.as_slice() {
-                [] | [_] => format!("{} best", best.node),
-                equal => format!("one of {} gets it, all equally good", equal.join(", ")),
+                [] | [_] => format!("and {} is the best", best.node),
+                equal => format!("and {} are equally good", equal.join(", ")),
             };
-            format!("{count} of {all} nodes fit, {best}; nothing was created")
+            format!("{count} of {all} nodes fit, {best}. No VM was created")
         }
         None => match &explanation.eviction {
             Some(Eviction { node, victims }) => {
                 let victims = victims.join(", ");
-                format!("{}: it would evict {victims} from {node}; nothing was created", none_fits(hosts))
+                format!("{}. The VM would evict {victims} from {node}. No VM was created", none_fits(hosts))
             }
-            None => format!("{}: it {}; nothing was created", none_fits(hosts), without_host(on_no_host)),
+            None => format!("{}. The VM {}. No VM was created", none_fits(hosts), without_host(on_no_host)),
         },
     }
 }
@@ -119,24 +119,24 @@ fn summary_of_batch(explanation: &Explanation, on_no_host: OnNoHost) -> String {
     let nowhere: Vec<&PlannedPlacement> = planned.iter().filter(|planned| planned.node.is_none()).collect();
     let (all, placed) = (planned.len() + refused.len(), planned.len() - nowhere.len());
     let mut parts = vec![format!(
-        "{placed} of {all} VMs would be placed now; a VM's id breaks the tie between equally good nodes"
+        "{placed} of {all} VMs would be placed now. A VM's id breaks the tie between equally good nodes"
     )];
     if let Some(first) = nowhere.first() {
         let end = without_host(on_no_host);
         let why = first.why.as_deref().unwrap_or_default();
-        parts.push(format!("{} {end}, `{}` since {why}", nowhere.len(), first.vm));
+        parts.push(format!("{} {end}, including `{}`: {why}", nowhere.len(), first.vm));
     }
     if let Some(Eviction { node, victims }) = &explanation.eviction {
         parts.push(format!("{} would be evicted from {node}", victims.join(", ")));
     }
     if let Some(first) = refused.first() {
         parts.push(format!(
-            "{} would not be created, `{}` since {}",
+            "{} would not be created, including `{}`: {}",
             refused.len(),
             first.name,
             first.detail
         ));
     }
-    parts.push("nothing was created".to_owned());
-    parts.join("; ")
+    parts.push("No VM was created".to_owned());
+    parts.join(". ")
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use holm_api::{Explanation, HostVerdict, Refusal, Verdict, Weight};
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{NodeId, State as Model, feasible};
-use holm_sched::explain::{FurtherRefusal, Verdict as Answered};
+use holm_sched::explain::{FurtherRefusal, Verdict as SchedulerVerdict};
 use holm_sched::{Policy, ignored};
 
 use super::convert;
@@ -57,7 +57,7 @@ pub fn explanation_by(state: &Model, project: &Project, policy: &Policy, vm: &Vm
     }
 }
 
-fn verdict(vm: &Vm, node: NodeId, name: &str, answered: &Answered) -> HostVerdict {
+fn verdict(vm: &Vm, node: NodeId, name: &str, outcome: &SchedulerVerdict) -> HostVerdict {
     let holds = vm.claim.as_ref().is_some_and(|claim| claim.node == node);
     let mut host = HostVerdict {
         node: name.to_owned(),
@@ -69,8 +69,8 @@ fn verdict(vm: &Vm, node: NodeId, name: &str, answered: &Answered) -> HostVerdic
         score: None,
         weights: Vec::new(),
     };
-    match answered {
-        Answered::Refused { by, message, also } => {
+    match outcome {
+        SchedulerVerdict::Refused { by, message, also } => {
             host.by = Some(by.clone());
             host.message = Some(message.clone());
             let further = |it: &FurtherRefusal| Refusal { by: it.by.clone(), message: it.message.clone() };
@@ -79,7 +79,7 @@ fn verdict(vm: &Vm, node: NodeId, name: &str, answered: &Answered) -> HostVerdic
                 host.verdict = Verdict::Refuses;
             }
         }
-        Answered::Fits { score_millionths, weights } => {
+        SchedulerVerdict::Fits { score_millionths, weights } => {
             host.score = Some(*score_millionths as f64 / 1e6);
             host.weights = weights
                 .iter()
@@ -104,39 +104,44 @@ fn summary(state: &Model, project: &Project, vm: &Vm, best: Option<NodeId>, host
     if let Some(claim) = &vm.claim {
         let name = node_name(state, claim.node);
         return match state.nodes.get(&claim.node) {
-            Some(node) if !node.up => format!("placed on {name}, which is down: the VM waits for it"),
+            Some(node) if !node.up => {
+                format!("placed on {name}, which is down. The VM is waiting for that node")
+            }
             _ if vm.status == VmStatus::Error => {
                 let why = vm.fault.as_ref().map_or("no reason was recorded", |fault| fault.message.as_str());
-                format!("placed on {name}, in ERROR: {why}; start it to try again there")
+                format!("placed on {name}, in ERROR: {why}. Start the VM to try again on that node")
             }
             _ => format!("placed on {name} at revision {}", claim.epoch),
         };
     }
     let all = hosts.len();
     if vm.spec.node.is_some_and(|asked| !state.nodes.contains_key(&asked)) {
-        return "only a node that was removed is allowed for it: delete it and create it anew".into();
+        return "the VM is restricted to a node that was removed. Delete the VM and create it again".into();
     }
     match (vm.status, best) {
         (VmStatus::Error, _) => {
             let why = vm.fault.as_ref().map_or("no reason was recorded", |fault| fault.message.as_str());
-            format!("not placed: {why}; start it to try again ({fits} of {all} nodes fit now)")
+            format!("not placed: {why}. Start the VM to try again ({fits} of {all} nodes fit now)")
         }
         (VmStatus::Shutoff, Some(best)) => {
             let best = node_name(state, best);
-            format!("off, and on no node; {fits} of {all} nodes fit now, {best} best")
+            format!("off, and not placed on a node. {fits} of {all} nodes fit now, and {best} is the best")
         }
         (_, Some(_)) if vm.batch.is_some() => {
-            let why = vm.fault.as_ref().map_or("nothing was decided yet", |fault| fault.message.as_str());
-            format!("waiting with its batch: {why}; tried again whenever something changes")
+            let why = vm
+                .fault
+                .as_ref()
+                .map_or("the scheduler has not made a decision yet", |fault| fault.message.as_str());
+            format!("waiting with its batch: {why}. The scheduler tries again whenever the cluster changes")
         }
         (_, Some(best)) => {
-            format!("waiting; {fits} of {all} nodes fit now, {} best", node_name(state, best))
+            format!("waiting. {fits} of {all} nodes fit now, and {} is the best", node_name(state, best))
         }
-        (VmStatus::Shutoff, None) => format!("off, and on no node; {}", none_fits(hosts)),
+        (VmStatus::Shutoff, None) => format!("off, and not placed on a node: {}", none_fits(hosts)),
         (_, None) => {
-            let lost = vm.recovery.lost_host.as_ref().map(|why| format!("; it lost its node: {why}"));
+            let lost = vm.recovery.lost_host.as_ref().map(|why| format!(". The VM lost its node: {why}"));
             format!(
-                "waiting: {}{}; {}",
+                "waiting: {}{}. {}",
                 none_fits(hosts),
                 lost.unwrap_or_default(),
                 waits_for(state, project, vm)
@@ -156,16 +161,18 @@ pub fn none_fits(hosts: &[HostVerdict]) -> String {
 
 /// Describes what a VM that fits nowhere waits for.
 fn waits_for(state: &Model, project: &Project, vm: &Vm) -> String {
-    let Some(reserved) = &vm.reserved else { return "tried again whenever something changes".to_owned() };
+    let Some(reserved) = &vm.reserved else {
+        return "The scheduler tries again whenever the cluster changes".to_owned();
+    };
     let node = node_name(state, reserved.node);
     let leaving =
         reserved.evicted.iter().filter(|id| state.vms.get(*id).is_some_and(|vm| vm.claim.is_some()));
     let leaving: Vec<String> = leaving.map(|id| project.vm_name(state, *id)).collect();
     if leaving.is_empty() {
-        format!("{node} is reserved for it until there is room")
+        format!("Node {node} is reserved for the VM until it has enough capacity")
     } else {
         format!(
-            "{node} is reserved for it, and these VMs are being evicted from that node: {}",
+            "Node {node} is reserved for the VM, and these VMs are being evicted from it: {}",
             leaving.join(", ")
         )
     }

@@ -47,12 +47,12 @@ pub fn explain_cell_vm(state: &State, vm: &CellVm, now: model::Timestamp) -> api
         (Some(cell), None) => format!("being handed over to cell {}", cell.cell),
         (None, Some(fault)) if vm.status == VmStatus::Error => {
             format!(
-                "in no cell: {}; start it to try again ({fits} of {} cells could take it now)",
+                "not placed in a cell: {}. Start the VM to try again ({fits} of {} cells fit now)",
                 **fault,
                 cells.len()
             )
         }
-        (None, _) => format!("waiting for a cell; {fits} of {} could take it now", cells.len()),
+        (None, _) => format!("waiting for a cell. {fits} of {} cells fit now", cells.len()),
     };
     api::Explanation {
         vm: vm.name().to_owned(),

@@ -73,7 +73,7 @@ fn to_policy(sent: &api::SetSchedulerPolicy) -> Result<model::policy::SchedulerP
     let mut policy = model::policy::SchedulerPolicy::default();
     let sent = sent.clone();
     if let Some(name) = sent.filters.iter().flatten().find(|name| ALWAYS.contains(&name.as_str())) {
-        let message = format!("filters: {name} always runs, after the listed filters: leave it out");
+        let message = format!("filters: must not list {name}, which always runs after the listed filters");
         return Err(Failure::new(api::Code::InvalidField, message).field("filters"));
     }
     if let Some(weighers) = sent.weighers {
@@ -122,7 +122,7 @@ fn isolate_by_id(state: &State, project: &str, policy: &mut model::policy::Sched
             Some(image) => *item = image.id.to_string(),
             None => {
                 let unknown = Failure::unknown_reference("isolated_images", Kind::Image, item);
-                return Err(unknown.hint("an image of another project is written PROJECT/NAME"));
+                return Err(unknown.hint("write an image of another project as PROJECT/NAME"));
             }
         }
     }

@@ -100,13 +100,16 @@ fn bounds(max_moves: Option<u32>, min_gain: Option<f64>) -> Result<Bounds> {
     let usual = Bounds::default();
     let max_moves = max_moves.unwrap_or(usual.max_moves as u32);
     if max_moves == 0 || max_moves > MOVES_MAX {
-        return Err(Failure::invalid("max_moves", format!("is {max_moves}, must be 1 to {MOVES_MAX}")));
+        return Err(Failure::invalid(
+            "max_moves",
+            format!("must be between 1 and {MOVES_MAX}, not {max_moves}"),
+        ));
     }
     let min_gain = min_gain.unwrap_or(usual.min_gain as f64 / 1e4);
     if !(0.01..=100.0).contains(&min_gain) {
         return Err(Failure::invalid(
             "min_gain",
-            format!("is {min_gain}, must be 0.01 to 100 percentage points"),
+            format!("must be between 0.01 and 100 percentage points, not {min_gain}"),
         ));
     }
     Ok(Bounds { max_moves: max_moves as usize, min_gain: (min_gain * 1e4).round() as u64 })

@@ -20,12 +20,12 @@ pub fn none_created(refused: &[(VmId, Reason)], names: &[String]) -> Failure {
         }
     }
     let sentence = |(reason, names): &(&Reason, Vec<&str>)| format!("{}: {reason}", first_names(names));
-    let told: Vec<String> = reasons.iter().take(REASONS_MAX).map(sentence).collect();
+    let listed: Vec<String> = reasons.iter().take(REASONS_MAX).map(sentence).collect();
     let more = match reasons.len().saturating_sub(REASONS_MAX) {
         0 => String::new(),
-        more => format!("; and {more} more reasons"),
+        more => format!(". There are {more} more reasons"),
     };
-    let detail = format!("none of the {} VMs was created: {}{more}", refused.len(), told.join("; "));
+    let detail = format!("none of the {} VMs was created: {}{more}", refused.len(), listed.join(". "));
     match reasons.first() {
         Some((first, _)) => Failure { detail, ..Failure::from((*first).clone()) },
         None => Failure::new(Code::Internal, detail),

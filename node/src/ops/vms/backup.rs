@@ -68,9 +68,9 @@ pub async fn start(
         check_is_finished(record)?;
         let image = state.images.get(&record.spec.image);
         if image.is_some_and(|image| image.kind == ImageKind::Qcow2Disk && image.disk.is_none()) {
-            let detail = format!("the disk of VM `{name}` is a qcow2 file, as the first release made them");
+            let detail = format!("the disk of VM `{name}` is a qcow2 file that the first release created");
             return Err(Failure::new(Code::WrongState, detail)
-                .hint("copy the data from inside the guest: a backup holds raw disks only"));
+                .hint("a backup can contain only raw disks. Copy the data from inside the guest instead"));
         }
         let project = project.of_record(&record.project);
         (
@@ -85,7 +85,7 @@ pub async fn start(
     tokio::spawn(async move {
         let backup = Backup { app, vm, epoch, must_have_disk, parts };
         if let Err(Some((detail, hint))) = backup.make(record, pause_limit).await {
-            tracing::warn!(%vm, detail, "no backup of the VM");
+            tracing::warn!(%vm, detail, "the backup of a VM failed");
             let hint = hint.map(str::to_owned);
             let _ = backup.report(BackupProgress::Failed { detail, hint }).await;
         }
@@ -98,10 +98,10 @@ fn received(receiver: mpsc::Receiver<Bytes>) -> impl futures::Stream<Item = Byte
     futures::stream::unfold(receiver, |mut receiver| async move { Some((receiver.recv().await?, receiver)) })
 }
 
-/// Why there is no backup, with a hint; none if the client is gone.
+/// The reason why a backup ended early, with a hint. None if the client has disconnected.
 type Interruption = Option<(String, Option<&'static str>)>;
 
-/// Whether only a statement of an operator takes the VM from its node.
+/// Whether the VM can leave its node only by an operator's command.
 fn is_pinned(state: &Model, vm: VmId) -> bool {
     state.vms.get(&vm).is_some_and(|vm| !vm.is_failover_in_force())
 }
@@ -128,8 +128,8 @@ impl Backup {
             }
             None if self.must_have_disk => {
                 return Err(Some((
-                    "its disk is not on its node".to_owned(),
-                    Some("`holm vm show` and `holm node orphans` say more"),
+                    "the VM's disk is missing from its node".to_owned(),
+                    Some("run `holm vm show` and `holm node orphans` for details"),
                 )));
             }
             None => None,
@@ -191,13 +191,15 @@ fn refused(error: &Error) -> Interruption {
             "the guest may be frozen until its disks respond, and Holm then resumes it. Check the storage of its \
              disk and volumes, and try again when `holm vm show NAME` reports ACTIVE",
         ),
-        Error::Pause(_) => Some("a VM that is off needs no pause: `holm vm stop NAME`"),
-        Error::NoSpace(_) => {
-            Some("a VM that is off needs no copy, and neither does one whose disk is on XFS or btrfs")
+        Error::Pause(_) => {
+            Some("stop the VM with `holm vm stop NAME`, so that the backup does not need to pause it")
         }
-        Error::WouldTakeTooLong { .. } | Error::TooLong(_) => {
-            Some("allow more with --max-pause, stop the VM first, or keep the disks of VMs on XFS or btrfs")
-        }
+        Error::NoSpace(_) => Some(
+            "stop the VM first, or keep its disk on XFS or btrfs. The backup then needs no temporary copy",
+        ),
+        Error::WouldTakeTooLong { .. } | Error::TooLong(_) => Some(
+            "allow a longer pause with --max-pause, stop the VM first, or keep the disks of VMs on XFS or btrfs",
+        ),
         Error::Io(_) => None,
     };
     Some((chain(error), hint))

@@ -161,10 +161,12 @@ fn new_id() -> VmId {
 fn names(body: &CreateVm) -> Result<Vec<String>> {
     let most = limits::BATCH_MAX;
     let names: Vec<String> = match body.count {
-        None if body.atomic.is_some() => return Err(Failure::invalid("atomic", "needs `count`")),
+        None if body.atomic.is_some() => {
+            return Err(Failure::invalid("atomic", "applies only when you create several VMs"));
+        }
         None => vec![body.name.clone()],
         Some(count) if count == 0 || count as usize > most => {
-            return Err(Failure::invalid("count", format!("is {count}, must be 1 to {most}")));
+            return Err(Failure::invalid("count", format!("must be between 1 and {most}, not {count}")));
         }
         Some(count) => (1..=count).map(|n| format!("{}-{n}", body.name)).collect(),
     };
@@ -176,7 +178,7 @@ fn names(body: &CreateVm) -> Result<Vec<String>> {
 
 fn check(body: &CreateVm) -> Result<()> {
     if body.restore.is_some() && body.count.is_some() {
-        return Err(Failure::invalid("restore", "cannot be combined with `count`"));
+        return Err(Failure::invalid("restore", "cannot be used when you create several VMs"));
     }
     if let Some(cmdline) = &body.cmdline {
         limits::cmdline("cmdline", cmdline)?;

@@ -1,6 +1,6 @@
-//! `POST /v1/vms` in a cluster that has cells: where the VM is to go, and its request for a cell.
+//! Chooses between this cluster and its cells for a new VM, and builds the request for a cell.
 
-use holm_api::{Code, CreateVm};
+use holm_api::CreateVm;
 use holm_model::cell_vm::Demands;
 use holm_model::command::{CreateCellVms, NewCellVm};
 use holm_model::extra_specs::TRAIT;
@@ -61,8 +61,11 @@ pub fn to_command(
 ) -> Result<Command> {
     let known = project.known(state)?;
     if body.atomic == Some(true) {
-        return Err(Failure::invalid("atomic", "cells take VMs one by one")
-            .hint("create such a batch in the cell itself, or leave `atomic` out"));
+        return Err(Failure::invalid(
+            "atomic",
+            "is not supported for VMs in cells, because cells accept VMs one by one",
+        )
+        .hint("create the batch directly in the cell, or create the VMs independently of each other"));
     }
     if !body.allow_reserved_ports {
         publish::refuse_standard(&body.publish)?;
@@ -90,11 +93,7 @@ pub fn to_command(
         (None, None) => None,
     };
     let size = size.ok_or_else(|| {
-        Failure::new(
-            Code::MissingField,
-            "this cluster does not know the image, so the request must name a flavor",
-        )
-        .field("flavor")
+        Failure::missing("flavor", "is required, because this cluster does not have the image")
     })?;
     let keys = guest::keys(state, known, body)?;
     let name_of = |image: Option<&Image>, name: &str| {

@@ -1,7 +1,7 @@
 //! Resolves the size of a VM without a flavor, its networks, and the keys and user data for its guest: from the names
 //! in a request to the values that the cluster records.
 
-use holm_api::{Code, CreateVm, PortRequest, user_data};
+use holm_api::{CreateVm, PortRequest, user_data};
 use holm_model::command::{NewGuest, NewPort};
 use holm_model::flavor::{Flavor, Size};
 use holm_model::guest::GuestSeed;
@@ -29,8 +29,8 @@ pub fn size(body: &CreateVm, flavor: Option<&Flavor>, image: &Image) -> Result<O
         })),
         None => {
             let Some(memory_mib) = body.memory_mib else {
-                let failure = Failure::new(Code::MissingField, "a VM without a flavor needs `memory_mib`");
-                return Err(failure.field("memory_mib").hint("`--memory 2G`, or `--flavor NAME`"));
+                let failure = Failure::missing("memory_mib", "is required for a VM without a flavor");
+                return Err(failure.hint("add `--memory 2G` or `--flavor NAME`, for example"));
             };
             // Without a given size, the disk is large enough for its image.
             let disk_gib = body.disk_gib.unwrap_or_else(|| image.disk_bytes().div_ceil(1 << 30));
@@ -76,7 +76,7 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     Ok(NewGuest { ports, seed: Some(seed).filter(|seed| !seed.is_empty()), off: body.off, restore })
 }
 
-/// A warning for a guest in which nobody can log in.
+/// A warning if the user may be unable to log in to the guest.
 pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
     let image = state.images.get(&vm.spec.image)?;
     if let Some(seed) = state.seeds.get(&vm.id) {
@@ -87,10 +87,10 @@ pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
         return None;
     }
     let fix = match state.version() {
-        1 => "`holm cluster upgrade` brings SSH keys, once every node runs this release",
-        _ => "`holm keypair create NAME`, then `--keypair NAME` at its creation",
+        1 => "To use SSH keys, install this release on every node and run `holm cluster upgrade`",
+        _ => "Run `holm keypair create NAME`, and create the VM with `--keypair NAME`",
     };
-    Some(format!("no SSH key is given, so nobody may be able to log in to its guest: {fix}"))
+    Some(format!("no SSH key was given, so you may not be able to log in to the guest. {fix}"))
 }
 
 /// The requested networks; a request that names none gets the network `default`, if there is one.
@@ -125,8 +125,7 @@ pub fn with_published(state: &Model, mut ports: Vec<NewPort>, publish: Vec<Publi
         network.is_some_and(|network| matches!(network.kind, NetworkKind::Nat { .. }))
     };
     let Some(port) = ports.iter_mut().find(is_nat) else {
-        let message =
-            "needs a network of the kind `nat`, since a VM on the site's LAN is reached by its own address";
+        let message = "requires a NAT network. A VM on the site's LAN is reachable at its own address";
         return Err(Failure::invalid("publish", message));
     };
     port.publish = publish;

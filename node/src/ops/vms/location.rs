@@ -26,8 +26,8 @@ pub async fn place(app: &App, project: &Project, name: &str) -> Result<Place> {
 fn placed(app: &App, state: &Model, project: &Project, name: &str) -> Result<Place> {
     let vm = project.find_vm(state, name)?;
     let Some(claim) = &vm.claim else {
-        return Err(Failure::new(Code::WrongState, format!("VM `{}` is on no node", vm.name))
-            .hint(format!("`holm vm explain {}` says why", vm.name)));
+        return Err(Failure::new(Code::WrongState, format!("VM `{}` is not placed on a node", vm.name))
+            .hint(format!("run `holm vm explain {}` to see the reason", vm.name)));
     };
     if claim.node == app.raft.node_id() {
         return Ok(Place::Here(vm.id));

@@ -34,8 +34,7 @@ pub async fn replace(app: &App, intent: &Intent, name: &str, body: &SetVmNetwork
 /// Publishes or closes single ports, and keeps the others.
 pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchVmNetworks) -> Result<PortsChanged> {
     if body.publish_add.is_empty() && body.unpublish.is_empty() {
-        let failure = Failure::new(Code::MissingField, "the request needs `publish_add` or `unpublish`");
-        return Err(failure.field("publish_add"));
+        return Err(Failure::missing("publish_add", "is required, unless the request closes a port"));
     }
     let ports = |state: &Model, vm: &vm::Vm| {
         let present = state.ports_of(vm.id);
@@ -88,6 +87,9 @@ async fn replace_ports(
             }
         }
     }
-    Err(Failure::new(Code::WrongState, "other requests kept changing the VM, so its ports were not changed")
-        .hint("try again"))
+    Err(Failure::new(
+        Code::WrongState,
+        "the ports were not changed, because other requests kept changing the VM",
+    )
+    .hint("try again"))
 }

@@ -11,9 +11,7 @@ use crate::reserved_ports::{parse, standard_use};
 /// Checks that the caller may use `allow_reserved_ports`, if the request sets it.
 pub fn check_override(caller: &Caller, allow_reserved_ports: bool) -> Result<()> {
     match allow_reserved_ports {
-        true => {
-            caller.require(AccessRole::Administrator, "`--allow-reserved-ports` (`allow_reserved_ports`)")
-        }
+        true => caller.require(AccessRole::Administrator, "`--allow-reserved-ports`"),
         false => Ok(()),
     }
 }
@@ -38,8 +36,8 @@ fn refuse<'a>(
     let (protocol, number) = port.key();
     let message = format!("port {number} of the nodes is reserved for {purpose} ({number}/{protocol})");
     Err(Failure::invalid("publish", message).hint(
-        "publish another port of the nodes, such as 2222:22; an administrator can publish this one with \
-         `--allow-reserved-ports` (`allow_reserved_ports` in REST)",
+        "publish another port of the nodes, such as 2222:22. An administrator can publish this port with \
+         `--allow-reserved-ports`",
     ))
 }
 
@@ -84,7 +82,7 @@ pub fn patched(mut ports: Vec<Publish>, patch: &PatchVmNetworks) -> Result<Vec<P
                     "publish_add",
                     format!("{port} conflicts with the VM's port {other}"),
                 )
-                .hint(format!("to replace it, also give `--unpublish {other}`")));
+                .hint(format!("to replace it, add `--unpublish {other}`")));
             }
         }
     }
@@ -99,8 +97,9 @@ pub fn read_all(field: &str, texts: &[String]) -> Result<Vec<Publish>> {
 
 fn read(field: &str, text: &str) -> Result<Publish> {
     parse(text).ok_or_else(|| {
-        let message =
-            format!("{text:?} is not a pair of ports: write it as 8080:80, the node's first, or 5353:53/udp");
+        let message = format!(
+            "{text:?} is not a pair of ports. Write the node's port first, as in 8080:80 or 5353:53/udp"
+        );
         Failure::invalid(field, message)
     })
 }

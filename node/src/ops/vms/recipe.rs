@@ -1,4 +1,4 @@
-//! Everything but its disk that makes a VM again, from its records.
+//! Describes a VM without its disk, so that a restore or a move can create it again.
 
 use holm_api::{BackupImage, CreateVm, PortRequest, VmBackup, backup};
 use holm_model::image::Image;
@@ -11,7 +11,7 @@ use crate::ops::placement::convert::scheduling;
 use crate::ops::volumes::volume_names;
 use crate::ops::{Project, node_name, timestamp};
 
-/// What a backup of `vm` at `now` says about it; the disk and the pause are the caller's to add.
+/// The description of `vm` in a backup at `now`. The caller adds the size of the disk and the length of the pause.
 pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timestamp) -> VmBackup {
     let image = |id: ImageId| state.images.get(&id);
     let images = [Some(vm.spec.image), vm.spec.kernel];

@@ -11,10 +11,10 @@ use crate::ops::{Failure, Intent, Result};
 /// Changes the availability and the restart settings of a VM.
 pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -> Result<Admitted> {
     if *body == PatchVm::default() {
-        return Err(Failure::new(Code::MissingField, "the request names no field to change")
+        return Err(Failure::new(Code::MissingField, "the request does not change any setting")
             .field("availability")
             .hint(
-                "give `availability`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s` or `any_node`",
+                "specify `availability`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s` or `any_node`",
             ));
     }
     let expected = intent.expected;

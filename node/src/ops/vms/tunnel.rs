@@ -22,7 +22,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 pub async fn connect(app: &App, caller: &Caller, vm: VmId, port: u16) -> Result<TcpStream> {
     caller.require(AccessRole::Operator, "a connection to a guest")?;
     let published = app.raft.state();
-    let vm = published.state.vms.get(&vm).ok_or_else(|| Failure::new(Code::NotFound, "the VM is gone"))?;
+    let vm =
+        published.state.vms.get(&vm).ok_or_else(|| Failure::new(Code::NotFound, "the VM was deleted"))?;
     check_status(vm)?;
     let GuestAddress { address, network } = guest_address(&published.state, vm)?;
     let device =
@@ -41,10 +42,10 @@ fn check_status(vm: &Vm) -> Result<()> {
             Err(Failure::new(Code::GuestUnreachable, format!("VM `{name}` is still being started")))
         }
         VmStatus::Shutoff => Err(Failure::new(Code::WrongState, format!("VM `{name}` is off"))
-            .hint(format!("`holm vm start {name}` starts it"))),
+            .hint(format!("to start it, run `holm vm start {name}`"))),
         VmStatus::Paused | VmStatus::Error | VmStatus::Deleting => {
-            Err(Failure::new(Code::WrongState, format!("VM `{name}` does not run"))
-                .hint(format!("`holm vm show {name}` says more")))
+            Err(Failure::new(Code::WrongState, format!("VM `{name}` is not running"))
+                .hint(format!("run `holm vm show {name}` for details")))
         }
     }
 }
@@ -64,10 +65,13 @@ fn guest_address(state: &Model, vm: &Vm) -> Result<GuestAddress> {
     let Some((port, address)) = ports.iter().find_map(|port| Some((port, port.ip?))) else {
         let name = &vm.name;
         let (why, hint) = match ports {
-            [] => ("has no network interface", format!("`holm vm console {name}` works without one")),
+            [] => (
+                "has no network interface",
+                format!("use `holm vm console {name}`, which works without a network"),
+            ),
             _ => (
-                "has its address from the site's own DHCP, which Holm does not know",
-                "connect to it directly: it is on the site's network".to_owned(),
+                "gets its address from the site's DHCP server, so Holm has no record of the address",
+                "connect to the VM directly on the site's network".to_owned(),
             ),
         };
         return Err(Failure::new(Code::WrongState, format!("VM `{name}` {why}")).hint(hint));
@@ -79,8 +83,13 @@ fn guest_address(state: &Model, vm: &Vm) -> Result<GuestAddress> {
 
 fn no_network(vm: &Vm) -> Failure {
     let name = &vm.name;
-    Failure::new(Code::WrongState, format!("VM `{name}` runs without a network, since its node makes none"))
-        .hint(format!("`holm vm show {name}` says why; `holm vm console {name}` works without one"))
+    Failure::new(
+        Code::WrongState,
+        format!("VM `{name}` runs without a network, because its node cannot create networks"),
+    )
+    .hint(format!(
+        "run `holm vm show {name}` to see the reason. `holm vm console {name}` works without a network"
+    ))
 }
 
 async fn dial(target: SocketAddrV4, device: Option<&str>) -> io::Result<TcpStream> {
@@ -98,15 +107,15 @@ fn unreachable(name: &str, target: SocketAddrV4, error: &io::Error) -> Failure {
     let (address, port) = (target.ip(), target.port());
     let why = match error.kind() {
         io::ErrorKind::ConnectionRefused => {
-            format!("nothing listens on port {port} of `{name}` ({address})")
+            format!("no process listens on port {port} of `{name}` ({address})")
         }
         io::ErrorKind::TimedOut | io::ErrorKind::HostUnreachable => {
-            format!("`{name}` ({address}) does not answer on port {port}")
+            format!("`{name}` ({address}) does not respond on port {port}")
         }
         _ => format!("cannot connect to port {port} of `{name}` ({address}): {error}"),
     };
     Failure::new(Code::GuestUnreachable, why)
-        .hint(format!("the guest may still be booting: see `holm vm log {name}`"))
+        .hint(format!("the guest may still be booting. Check `holm vm log {name}`"))
 }
 
 #[cfg(test)]
@@ -121,8 +130,8 @@ mod tests {
         drop(listener);
         let error = dial(target, None).await.expect_err("closed");
         let refused = unreachable("web", target, &error).detail;
-        assert_eq!(refused, format!("nothing listens on port {} of `web` (127.0.0.1)", target.port()));
+        assert_eq!(refused, format!("no process listens on port {} of `web` (127.0.0.1)", target.port()));
         let silent = unreachable("web", target, &io::ErrorKind::TimedOut.into()).detail;
-        assert!(silent.contains("`web` (127.0.0.1) does not answer"), "{silent}");
+        assert!(silent.contains("`web` (127.0.0.1) does not respond"), "{silent}");
     }
 }

@@ -95,7 +95,7 @@ async fn batch_that_is_not_atomic_is_created_as_far_as_n_plus_one_admits() {
         (&json!("web-5"), &json!("n_plus_one"))
     );
     let warning = made["warnings"][0].as_str().unwrap_or_default();
-    assert!(warning.starts_with("N+1: with one more, without node `n"), "{warning}");
+    assert!(warning.starts_with("N+1: with one more VM, without node `n"), "{warning}");
     let verdict = daemons[0].get("/v1/n-plus-one").await.expect(200).json;
     assert_eq!((&verdict["holds"], &verdict["vms"]), (&json!(true), &json!(4)), "{verdict}");
 }

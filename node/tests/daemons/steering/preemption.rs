@@ -31,7 +31,7 @@ async fn evicted_vms_are_named_by_the_dry_run_and_in_the_decision() {
     let victims = foreseen["eviction"]["victims"].as_array().cloned().unwrap_or_default();
     let [Value::String(victim)] = victims.as_slice() else { panic!("one makes room: {foreseen}") };
     let summary = foreseen["summary"].as_str().unwrap_or_default();
-    assert!(summary.contains(&format!("it would evict {victim} from n1")), "{summary}");
+    assert!(summary.contains(&format!("The VM would evict {victim} from n1")), "{summary}");
 
     daemon.post("/v1/vms", high).await.expect(202);
     let placed = daemon.until_status("high", "ACTIVE").await;

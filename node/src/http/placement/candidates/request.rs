@@ -19,8 +19,8 @@ const REQUIRED: &str = "required";
 const MEMBER_OF: &str = "member_of";
 
 /// The query as it was sent.
-pub struct Question {
-    pub of: Of,
+pub struct CandidatesRequest {
+    pub workload: Workload,
     /// Demands of the parameters `required`.
     pub traits: Vec<Demand>,
     member_of: Vec<Membership>,
@@ -29,7 +29,7 @@ pub struct Question {
 }
 
 /// The VM that candidates have to take.
-pub enum Of {
+pub enum Workload {
     /// A VM of this flavor, by name or id.
     Flavor(String),
     /// A VM that asks for these amounts.
@@ -43,7 +43,7 @@ struct Membership {
     names: Vec<String>,
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for Question {
+impl<S: Send + Sync> FromRequestParts<S> for CandidatesRequest {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
@@ -52,18 +52,21 @@ impl<S: Send + Sync> FromRequestParts<S> for Question {
     }
 }
 
-impl Question {
+impl CandidatesRequest {
     fn read(query: CandidatesQuery, given: &[(String, String)]) -> Result<Self> {
-        let of = match (query.flavor, query.resources) {
-            (Some(flavor), None) => Of::Flavor(flavor),
-            (None, Some(resources)) => Of::Resources(amounts(&resources)?),
+        let workload = match (query.flavor, query.resources) {
+            (Some(flavor), None) => Workload::Flavor(flavor),
+            (None, Some(resources)) => Workload::Resources(amounts(&resources)?),
             (None, None) => {
-                return Err(bad("flavor", "name a `flavor`, or `resources` such as VCPU:2,MEMORY_MB:1024"));
+                return Err(Failure::invalid_query(
+                    "flavor",
+                    "is required, unless you specify resources such as VCPU:2,MEMORY_MB:1024",
+                ));
             }
             (Some(_), Some(_)) => {
-                return Err(bad(
+                return Err(Failure::invalid_query(
                     "resources",
-                    "a flavor has its own resources: give `flavor` or `resources`, not both",
+                    "cannot be combined with a flavor, which has its own resources",
                 ));
             }
         };
@@ -78,7 +81,7 @@ impl Question {
         limits::count(MEMBER_OF, member_of.len()).map_err(in_query)?;
         agree(&traits)?;
         let limit = checked_limit(query.limit)?;
-        Ok(Self { of, traits, member_of, limit, consistency: query.consistency })
+        Ok(Self { workload, traits, member_of, limit, consistency: query.consistency })
     }
 
     /// The demands of `member_of`, on the aggregates of `state`.
@@ -113,20 +116,25 @@ fn amounts(text: &str) -> Result<Resources> {
     let mut amounts = Resources::default();
     for item in text.split(',') {
         let Some((class, amount)) = item.split_once(':') else {
-            let message = format!("{item:?} is not CLASS:AMOUNT; write VCPU:2,MEMORY_MB:1024");
-            return Err(bad("resources", message));
+            let message =
+                format!("{item:?} is not in the form CLASS:AMOUNT. Write it as VCPU:2,MEMORY_MB:1024");
+            return Err(Failure::invalid_query("resources", message));
         };
         let class = ResourceClass::from(class.to_owned());
         limits::resource_class("resources", &class).map_err(in_query)?;
         let amount = match quantity::amount(&class.to_string(), amount) {
             Ok(amount @ 1..=AMOUNT_MAX) => amount,
             _ => {
-                let message = format!("{class}:{amount}: must be a whole number from 1 to {AMOUNT_MAX}");
-                return Err(bad("resources", message));
+                let message =
+                    format!("the amount in {class}:{amount} must be a whole number from 1 to {AMOUNT_MAX}");
+                return Err(Failure::invalid_query("resources", message));
             }
         };
         if amounts.0.insert(class.clone(), amount).is_some() {
-            return Err(bad("resources", format!("{class} is named twice; add the amounts up")));
+            return Err(Failure::invalid_query(
+                "resources",
+                format!("lists {class} twice. Specify the sum instead"),
+            ));
         }
     }
     limits::count("resources", amounts.0.len()).map_err(in_query)?;
@@ -140,9 +148,12 @@ fn required(value: &str) -> Result<Vec<Demand>> {
             let plain = !name.contains(['!', ':']);
             match limits::key(REQUIRED, name) {
                 Ok(()) if plain => Ok(name.to_owned()),
-                _ => Err(bad(
+                _ => Err(Failure::invalid_query(
                     REQUIRED,
-                    format!("{name:?} is not a trait; write A,!B for all of these, in:A,B for one of them"),
+                    format!(
+                        "{name:?} is not a trait. Write A,!B to require all conditions, or in:A,B to require \
+                         one of the traits"
+                    ),
                 )),
             }
         };
@@ -167,7 +178,10 @@ fn agree(traits: &[Demand]) -> Result<()> {
     for demand in traits {
         let Demand::AnyTrait(any) = demand else { continue };
         if any.iter().all(|name| forbidden.contains(name)) {
-            return Err(bad(REQUIRED, format!("{} is both required and forbidden", any.join(", "))));
+            return Err(Failure::invalid_query(
+                REQUIRED,
+                format!("{} is both required and forbidden", any.join(", ")),
+            ));
         }
     }
     Ok(())
@@ -181,16 +195,14 @@ fn membership(value: &str) -> Result<Membership> {
         None => vec![rest.to_owned()],
     };
     if names.iter().any(|name| name.is_empty() || name.contains([',', '!'])) {
-        let message =
-            format!("{value:?} names no aggregate; write A, in:A,B for any of these, or either behind a !");
-        return Err(bad(MEMBER_OF, message));
+        let message = format!(
+            "{value:?} names no aggregate. Write A for one aggregate or in:A,B for any of several. Put ! in \
+                 front to exclude them"
+        );
+        return Err(Failure::invalid_query(MEMBER_OF, message));
     }
     limits::count(MEMBER_OF, names.len()).map_err(in_query)?;
     Ok(Membership { none, names })
-}
-
-fn bad(field: &str, message: impl Into<String>) -> Failure {
-    Failure::new(Code::InvalidQuery, message).field(field)
 }
 
 fn in_query(reason: Reason) -> Failure {
@@ -201,19 +213,21 @@ fn in_query(reason: Reason) -> Failure {
 mod tests {
     use super::*;
 
-    fn read(query: &str) -> Result<Question> {
+    fn read(query: &str) -> Result<CandidatesRequest> {
         let uri = format!("/v1/allocation-candidates?{query}").parse().expect("a target");
         let repeated = Repeated::split(&uri, &[REQUIRED, MEMBER_OF])?;
-        Question::read(repeated.others()?, &repeated.given)
+        CandidatesRequest::read(repeated.others()?, &repeated.given)
     }
 
     fn asked(query: &str) -> (Vec<(String, u64)>, Vec<Demand>, Vec<Membership>) {
-        let question = read(query).unwrap_or_else(|failure| panic!("{query}: {}", failure.detail));
-        let amounts = match question.of {
-            Of::Resources(amounts) => amounts.0.iter().map(|(class, n)| (class.to_string(), *n)).collect(),
-            Of::Flavor(_) => Vec::new(),
+        let request = read(query).unwrap_or_else(|failure| panic!("{query}: {}", failure.detail));
+        let amounts = match request.workload {
+            Workload::Resources(amounts) => {
+                amounts.0.iter().map(|(class, n)| (class.to_string(), *n)).collect()
+            }
+            Workload::Flavor(_) => Vec::new(),
         };
-        (amounts, question.traits, question.member_of)
+        (amounts, request.traits, request.member_of)
     }
 
     fn names(names: &[&str]) -> Vec<String> {
