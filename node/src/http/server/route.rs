@@ -43,7 +43,7 @@ macro_rules! route {
         )
     };
 }
-pub(in crate::http) use route;
+pub(crate) use route;
 
 type Handler = fn(Request, Shared) -> BoxFuture<'static, Response>;
 /// The named schemas that operations refer to.
