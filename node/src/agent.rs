@@ -2,7 +2,8 @@
 //! reads the state, never "what just happened", so it recovers from lost messages by itself.
 
 pub mod adopt;
-pub mod execute;
+mod execute;
+pub mod executor;
 pub mod fence;
 pub mod host_facts;
 pub mod host_parts;

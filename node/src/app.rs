@@ -1,6 +1,9 @@
-//! State that the daemon's parts share: the replicated state's handle, the hypervisor, the image store.
+//! State that the parts of the daemon share, such as the Raft handle, the hypervisor and the image store.
 
-use std::error::Error;
+pub mod imports;
+pub mod networks;
+
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,15 +13,14 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::agent::image_deletions::Imports;
-use crate::agent::network::Access;
-use crate::agent::orphans::Orphans;
+use self::imports::Imports;
+use self::networks::HostNetworks;
 use crate::audit::Audit;
-use crate::cells::fetch::Fetches;
-use crate::cells::links::Links;
-use crate::guests;
+pub use crate::error_chain::chain;
+use crate::guest_hold;
 use crate::lease::Current;
-use crate::pace::Pace;
+use crate::peer::links::Links;
+use crate::rate_limit::RateLimiter;
 use crate::web_origin::OwnOrigins;
 
 /// State that the daemon's parts share; made once, by the wiring.
@@ -30,25 +32,24 @@ pub struct App {
     pub started_at: Instant,
     /// The origins whose web pages may send requests.
     pub origins: OwnOrigins,
-    /// This node's lease, which its keeper renews.
-    pub lease: Current,
-    pub orphans: Orphans,
+    /// This node's lease.
+    pub lease: Arc<Current>,
     /// Imports that are storing images here.
     pub imports: Arc<Imports>,
     /// The networks of this host's VMs.
-    pub networks: Access,
+    pub networks: HostNetworks,
     /// Connections that the cells of this cluster have opened to this node.
     pub links: Arc<Links>,
-    /// Images that this node fetches from the top.
-    pub fetches: Arc<Fetches>,
+    /// Images that this node fetches from the top, by digest: the bytes received so far, or an error that was not reported yet.
+    pub fetches: Mutex<BTreeMap<String, Result<u64, String>>>,
     /// How fast each address on the network makes requests.
-    pub requests: Mutex<Pace>,
+    pub requests: Mutex<RateLimiter>,
     /// Cancelled when the daemon stops, which ends endless answers.
     pub stopping: CancellationToken,
-    /// Held by a creation that must be judged for N+1 again, so that such creations of this node take turns.
+    /// Held by a creation that must be checked for N+1 again, so that such creations of this node take turns.
     pub admission: tokio::sync::Mutex<()>,
-    /// Judges N+1, and keeps its counts from one judgement to the next.
-    judge: std::sync::Mutex<holm_sched::NPlusOneChecker>,
+    /// Checks N+1, and keeps its counts between checks.
+    n_plus_one: std::sync::Mutex<holm_sched::NPlusOneChecker>,
     /// Held while a past state is rebuilt: each is as large as the cluster's.
     pub replaying: tokio::sync::Mutex<()>,
     /// The latest checkpoint that a client asked for.
@@ -85,16 +86,15 @@ impl App {
             audit,
             started_at: Instant::now(),
             origins,
-            lease: Current::new(run_dir),
-            orphans: Orphans::default(),
+            lease: Arc::new(Current::new(run_dir)),
             imports: Arc::default(),
-            networks: Access::default(),
+            networks: HostNetworks::default(),
             links: Arc::default(),
-            fetches: Arc::default(),
-            requests: Mutex::new(Pace::new(REQUESTS_AT_ONCE, REQUESTS_A_SECOND)),
+            fetches: Mutex::default(),
+            requests: Mutex::new(RateLimiter::new(REQUESTS_AT_ONCE, REQUESTS_A_SECOND)),
             stopping: CancellationToken::new(),
             admission: tokio::sync::Mutex::new(()),
-            judge: std::sync::Mutex::default(),
+            n_plus_one: std::sync::Mutex::default(),
             replaying: tokio::sync::Mutex::new(()),
             checkpoint: tokio::sync::Mutex::new(None),
             caught_up: watch::Sender::new(false),
@@ -104,13 +104,13 @@ impl App {
         }
     }
 
-    /// Locks the judge of N+1, which the handlers of this node share.
-    pub fn judge(&self) -> std::sync::MutexGuard<'_, holm_sched::NPlusOneChecker> {
-        // A judgement that panicked may have left wrong counts.
-        self.judge.lock().unwrap_or_else(|poisoned| {
-            let mut judge = poisoned.into_inner();
-            *judge = holm_sched::NPlusOneChecker::default();
-            judge
+    /// Locks the N+1 checker, which the operations of this node share.
+    pub fn n_plus_one(&self) -> std::sync::MutexGuard<'_, holm_sched::NPlusOneChecker> {
+        // A check that panicked may have left wrong counts.
+        self.n_plus_one.lock().unwrap_or_else(|poisoned| {
+            let mut n_plus_one = poisoned.into_inner();
+            *n_plus_one = holm_sched::NPlusOneChecker::default();
+            n_plus_one
         })
     }
 
@@ -152,12 +152,12 @@ impl App {
 
     /// Whether the guests of this host are kept off for its shutdown.
     pub fn held(&self) -> bool {
-        guests::hold_file(&self.run_dir).exists()
+        guest_hold::hold_file(&self.run_dir).exists()
     }
 
     /// Whether this run was ended for a shutdown of the host that was then called off.
     pub fn is_allowed_again(&self, vm: VmId, run: u64) -> bool {
-        guests::is_allowed_again(&self.run_dir, vm, run)
+        guest_hold::is_allowed_again(&self.run_dir, vm, run)
     }
 
     /// Whether this node is fenced, as `state` says.
@@ -169,19 +169,4 @@ impl App {
     pub fn removed(&self) -> bool {
         self.raft.status().borrow().removed
     }
-}
-
-/// An error with its causes, in one line, for logs and reasons.
-pub fn chain(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text.push_str(": ");
-            text.push_str(&cause_text);
-        }
-        source = cause.source();
-    }
-    text
 }

@@ -1,8 +1,9 @@
 //! The audit log of this node: two files in the data directory with a line of JSON for each request, `audit.log` for writes and
 //! `refusals.log` for refused requests. A flood of refusals drives out no record of a write, since it has a file of its own, and
-//! is recorded in part only (`crate::pace`). The log never holds a body or a secret. No request waits for it.
+//! is recorded in part only (`crate::rate_limit`). The log never holds a body or a secret. No request waits for it.
 
 mod read;
+mod record;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -10,19 +11,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use holm_model::{Timestamp, limits};
+use holm_model::Timestamp;
 use holm_raft::{AuditedCall, Handle};
 use holm_vmm::bounded_log::BoundedLog;
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use tokio::sync::broadcast::error::RecvError;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 pub use self::read::{Key, Selection};
-use crate::http::timestamp;
-use crate::log::{LAST_WORDS, Log};
-use crate::pace::Pace;
+pub use self::record::Record;
+use self::record::line;
+use crate::clock::timestamp;
+use crate::log::{FLUSH_TIMEOUT, Log};
+use crate::rate_limit::RateLimiter;
 
 /// Number of refusals from one address that are recorded however fast they come, and of further ones each second.
 const BURST: u32 = 100;
@@ -30,78 +32,6 @@ const PER_SECOND: u32 = 1;
 /// The files, with the size in bytes at which each becomes the older half: about 60,000 writes and 15,000 refusals.
 const WRITES: (&str, u64) = ("audit.log", 16 << 20);
 const REFUSALS: (&str, u64) = ("refusals.log", 4 << 20);
-/// Longest recorded path, in bytes. No path of the API is longer.
-const PATH_MAX: usize = 512;
-/// Longest recorded method, in bytes; clients may send any word.
-const METHOD_MAX: usize = 16;
-/// Beginnings of secrets, which people may paste where a name belongs.
-const SECRETS: [&str; 4] = ["holm_", "holm-join-", "holm-cell-", "holm-login-"];
-
-/// The record of one request.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Record {
-    /// Time of the request by the cluster's clock, as RFC 3339. The first field: `read.rs` finds it without reading the rest.
-    pub at: String,
-    /// Name of the caller; none without a valid credential.
-    pub caller: Option<String>,
-    /// Address of the client, or `local` for the Unix socket.
-    pub from: String,
-    /// Empty for what is not an HTTP request.
-    pub method: String,
-    /// Path without the query; for what is not an HTTP request, its description.
-    pub path: String,
-    /// The project that the request names, or the only project of its caller.
-    pub project: Option<String>,
-    /// HTTP status; none if the client disconnected before the answer. A write may then have taken effect.
-    pub status: Option<u16>,
-    /// Id of the request, as in its answer and in the daemon's log.
-    pub request_id: String,
-    /// Why the request was refused.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reason: Option<String>,
-    /// Number of further records that were left out.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub left_out: u64,
-}
-
-fn is_zero(number: &u64) -> bool {
-    *number == 0
-}
-
-impl Record {
-    /// The record of something that is not an HTTP request, such as a connection that never made one.
-    fn of(from: SocketAddr, what: &str) -> Self {
-        Self { from: from.to_string(), path: what.to_owned(), ..Self::default() }
-    }
-
-    /// Whether the request was refused, and so changed nothing.
-    pub fn is_refusal(&self) -> bool {
-        self.status.is_some_and(|status| (400..500).contains(&status))
-    }
-
-    fn bounded(mut self) -> Self {
-        self.method.truncate(self.method.floor_char_boundary(METHOD_MAX));
-        // Clients choose how long a path is, so it is cut before it is searched.
-        self.path.truncate(self.path.floor_char_boundary(PATH_MAX));
-        self.path = without_secrets(&self.path);
-        self.path.truncate(self.path.floor_char_boundary(PATH_MAX));
-        self.reason = self.reason.map(|reason| without_secrets(&limits::clip(&reason)));
-        self
-    }
-}
-
-fn without_secrets(text: &str) -> String {
-    let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
-    while let Some((at, beginning)) =
-        SECRETS.iter().filter_map(|secret| Some((rest.find(secret)?, secret.len()))).min()
-    {
-        let (before, secret) = rest.split_at(at + beginning);
-        clean.push_str(before);
-        clean.push('…');
-        rest = secret.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_.".contains(c));
-    }
-    clean + rest
-}
 
 /// The audit log. Clones share its files.
 #[derive(Clone)]
@@ -112,7 +42,7 @@ struct Parts {
     clock: Clock,
     writes: Log,
     refusals: Log,
-    pace: Mutex<Pace>,
+    limiter: Mutex<RateLimiter>,
     /// Held by the request that reads the files: each read costs time and memory.
     reading: tokio::sync::Mutex<()>,
 }
@@ -128,7 +58,7 @@ impl Audit {
         let audit = Self::unwritten(data_dir, Arc::new(clock));
         for (log, (file, bytes)) in [(&audit.0.writes, WRITES), (&audit.0.refusals, REFUSALS)] {
             let clock = Arc::clone(&audit.0.clock);
-            log.start_saying(BoundedLog::private(data_dir.join(file), bytes), move |lost| {
+            log.start_with_loss_note(BoundedLog::private(data_dir.join(file), bytes), move |lost| {
                 let reason = Some("the disk was full or too slow".to_owned());
                 let record = Record { from: "local".to_owned(), left_out: lost, reason, ..Record::default() };
                 line(&stamped(record, &clock))
@@ -144,7 +74,7 @@ impl Audit {
             clock,
             writes: Log::default(),
             refusals: Log::default(),
-            pace: Mutex::new(Pace::new(BURST, PER_SECOND)),
+            limiter: Mutex::new(RateLimiter::new(BURST, PER_SECOND)),
             reading: tokio::sync::Mutex::default(),
         }))
     }
@@ -153,13 +83,13 @@ impl Audit {
     pub fn write(&self, record: Record) {
         let mut record = stamped(record.bounded(), &self.0.clock);
         if !record.is_refusal() {
-            self.0.writes.say(&line(&record));
+            self.0.writes.write_line(&line(&record));
             return;
         }
         let from = record.from.parse::<SocketAddr>().map_or(Ipv4Addr::LOCALHOST.into(), |from| from.ip());
-        let Some(left_out) = self.0.pace.lock().admit(from, Instant::now()) else { return };
+        let Some(left_out) = self.0.limiter.lock().admit(from, Instant::now()) else { return };
         record.left_out = left_out;
-        self.0.refusals.say(&line(&record));
+        self.0.refusals.write_line(&line(&record));
     }
 
     /// Queues the record of a refused connection: `what` the client did, `status` as HTTP has it, and why.
@@ -170,12 +100,12 @@ impl Audit {
 
     /// Records how many refusals were left out since the last record of each address.
     fn settle(&self) {
-        let left_out = self.0.pace.lock().take_left_out();
+        let left_out = self.0.limiter.lock().take_left_out();
         for (from, left_out) in left_out {
             let from = from.map_or_else(|| "other addresses".to_owned(), |from: IpAddr| from.to_string());
             let reason = Some("more refusals than are recorded from one address".to_owned());
             let record = Record { from, status: Some(429), reason, left_out, ..Record::default() };
-            self.0.refusals.say(&line(&stamped(record, &self.0.clock)));
+            self.0.refusals.write_line(&line(&stamped(record, &self.0.clock)));
         }
     }
 
@@ -191,7 +121,7 @@ impl Audit {
         let _turn = self.0.reading.lock().await;
         let audit = self.clone();
         let read = tokio::task::spawn_blocking(move || {
-            audit.flush(LAST_WORDS);
+            audit.flush(FLUSH_TIMEOUT);
             let files = [WRITES.0, REFUSALS.0].map(|file| audit.0.dir.join(file));
             read::newest(&files, &selection)
         });
@@ -216,7 +146,7 @@ impl Audit {
                     let record = Record { from: "other addresses".to_owned(), reason, ..Record::default() };
                     let record =
                         stamped(Record { status: Some(429), left_out: missed, ..record }, &self.0.clock);
-                    self.0.refusals.say(&line(&record));
+                    self.0.refusals.write_line(&line(&record));
                 }
                 // Raft ends only with the process.
                 Err(RecvError::Closed) => std::future::pending().await,
@@ -235,14 +165,11 @@ fn stamped(mut record: Record, clock: &Clock) -> Record {
     record
 }
 
-fn line(record: &Record) -> String {
-    serde_json::to_string(record).expect("a record is plain data")
-}
-
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
+    use super::record::PATH_MAX;
     use super::*;
 
     fn started(dir: &Path) -> Audit {
@@ -294,22 +221,5 @@ mod tests {
             records.iter().filter(|record| record.is_refusal()).map(|record| record.left_out + 1).sum();
         // The last record only says how many were left out.
         assert_eq!(refused, 100_001);
-    }
-
-    #[test]
-    fn secret_in_a_path_is_not_recorded() {
-        let recorded = |path: &str| record(path, 404).bounded().path;
-        assert_eq!(recorded("/v1/access-tokens/holm_aB-3_x/y"), "/v1/access-tokens/holm_…/y");
-        assert_eq!(recorded("/v1/vms/holm-login-1.eyJ"), "/v1/vms/holm-login-…");
-        assert_eq!(recorded("/v1/vms/web"), "/v1/vms/web");
-    }
-
-    #[test]
-    fn record_of_the_longest_path_is_made_quickly_and_holds_no_secret() {
-        let path = format!("/v1/{}", "holm_Secret/".repeat(5_000));
-        let record = Record { reason: Some(path.clone()), ..record(&path, 404) }.bounded();
-        assert!(record.path.len() <= PATH_MAX && !record.path.contains("Secret"), "{}", record.path);
-        assert!(record.path.starts_with("/v1/holm_…/holm_…/"), "{}", record.path);
-        assert!(!record.reason.is_some_and(|reason| reason.contains("Secret")));
     }
 }

@@ -1,15 +1,18 @@
-//! Cells: this cluster as the top of others, or as a cell of one. A cell opens connections to every node of its top
-//! ([`dial`]); requests of the top go over them to the cell's leader ([`links`]). So a cell needs no address that the top could
-//! reach. Only the top asks: its leader has the cell create, take back and delete VMs, and asks for news ([`conduct`]).
+//! This cluster as the top of other clusters, or as a cell of one.
+//!
+//! A cell opens connections to every node of its top ([`dial`]), and the top sends its requests over them ([`client`]). A cell
+//! therefore needs no address that the top can reach. The leader of the top polls each cell for [`updates`] and runs [`tasks`]
+//! there ([`supervisor`]).
 
-pub mod call;
-pub mod common;
-pub mod conduct;
+pub mod client;
 pub mod dial;
-pub mod errand;
 pub mod exchange;
 pub mod fetch;
-pub mod links;
 pub mod moving;
-pub mod news;
+pub mod outcome;
+pub mod shared_records;
+pub mod supervisor;
 pub mod take_back;
+pub mod tasks;
+pub mod top_client;
+pub mod updates;

@@ -1,9 +1,12 @@
-//! The clocks of the daemon. Pure crates never read a clock; they get times as data.
+//! The wall clock, the time since boot, and the format of times. Pure crates never read a clock. They get times as data.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use holm_model::Timestamp;
 use nix::time::{ClockId, clock_gettime};
+
+/// The end of the year 9999, which is the latest time in RFC 3339.
+const LATEST_MS: u64 = 253_402_300_799_999;
 
 /// Wall clock, for times that people read.
 pub fn now() -> Timestamp {
@@ -17,4 +20,10 @@ pub fn now() -> Timestamp {
 pub fn boot_ns() -> u64 {
     let time = clock_gettime(ClockId::CLOCK_BOOTTIME).expect("Linux has CLOCK_BOOTTIME since 2.6.39");
     u64::try_from(time.tv_sec()).unwrap_or(0) * 1_000_000_000 + u64::try_from(time.tv_nsec()).unwrap_or(0)
+}
+
+/// Formats a time as RFC 3339.
+pub fn timestamp(at: Timestamp) -> holm_api::Timestamp {
+    let at = UNIX_EPOCH + Duration::from_millis(at.0.min(LATEST_MS));
+    holm_api::Timestamp(humantime::format_rfc3339_millis(at).to_string())
 }

@@ -1,17 +1,17 @@
 //! Host health: problems of this host, as conditions of its node. Facts are gathered by a thin shell ([`HostProbe`])
-//! and judged by a pure function ([`judge`]); a condition keeps its start time and ends by itself when its cause does.
+//! and evaluated by a pure function ([`evaluate`]); a condition keeps its start time and ends by itself when its cause does.
 //! Effects of conditions on placement are in `holm_model::condition`.
 
 mod binary;
 mod clock;
 mod disk;
+mod evaluate;
 mod facts;
-mod judge;
 mod links;
 mod memory;
 mod probe;
 
+pub use evaluate::{conditions, evaluate};
 pub use facts::{Facts, Watchdog};
-pub use judge::{conditions, judge};
-pub use links::{Carrier, carriers};
+pub use links::{HostAddress, host_addresses};
 pub use probe::{HostProbe, ProbePaths};

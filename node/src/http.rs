@@ -16,39 +16,15 @@ use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
-use axum::http::{HeaderValue, header};
+use axum::http::header;
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, on};
 use futures::FutureExt;
-use holm_api::Code;
-use uuid::Uuid;
 
-use self::server::problem::render;
 use self::server::route::RightsTable;
 use self::server::{Route, Traffic, edge, gate, openapi, route};
 use crate::app::Shared;
-use crate::ops::Failure;
-
-pub use crate::ops::TOKEN_PREFIX;
-pub use crate::ops::timestamp;
-
-/// The answer to a request in plain text where the cluster is closed.
-pub fn plain_text_refused() -> Response {
-    let failure = Failure::new(
-        Code::UpgradeRequired,
-        "this cluster is closed, and accepts only TLS connections",
-    )
-    .hint(
-        "create a token with `holm access token create NAME --role ROLE`, and paste its output into `holm \
-         login`. Root on a node needs no token",
-    );
-    let mut response = render(failure.into_response(), &Uuid::now_v7().to_string(), "", "");
-    let headers = response.headers_mut();
-    headers.insert(header::UPGRADE, HeaderValue::from_static("TLS/1.3"));
-    headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade, close"));
-    response
-}
 
 /// Every path of the REST API.
 pub fn router(app: Shared) -> Router {

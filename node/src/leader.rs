@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 /// Decisions that depend on time are made at least this often.
 const PERIOD: Duration = Duration::from_millis(500);
 /// A leader that was not scheduled for this long has not heard its nodes: their silence counts from now.
-const THAWED: Duration = Duration::from_secs(2);
+const STALL_THRESHOLD: Duration = Duration::from_secs(2);
 
 /// Runs the controllers whenever this process leads, until cancelled.
 pub async fn run(raft: Handle, stop: CancellationToken) {
@@ -49,7 +49,7 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
         if !leading {
             return;
         }
-        if ticked.elapsed() > THAWED {
+        if ticked.elapsed() > STALL_THRESHOLD {
             began = Instant::now();
         }
         ticked = Instant::now();

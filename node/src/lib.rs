@@ -1,30 +1,30 @@
 //! The Holm daemon: REST, the leader's driver, the agent, and everything wired together.
 
-pub mod addresses;
+pub mod access_token;
 pub mod agent;
 pub mod app;
 pub mod audit;
 pub mod cells;
 pub mod cli;
 pub mod clock;
+pub mod commands;
 pub mod config;
+pub mod error_chain;
 pub mod event_log;
-pub mod guests;
+pub mod guest_hold;
 pub mod health;
 pub mod http;
+pub mod hypervisor;
 pub mod leader;
 pub mod lease;
-pub mod lifecycle;
 pub mod listen;
 pub mod log;
 pub mod ops;
-pub mod pace;
 pub mod peer;
-pub mod program;
+pub mod propose;
 mod raft_thread;
-pub mod recover;
+pub mod rate_limit;
 pub mod reserved_ports;
-pub mod reset;
 pub mod systemd;
 pub mod web_origin;
 pub mod wiring;

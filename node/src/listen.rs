@@ -1,202 +1,39 @@
-//! Serves HTTP on a listener with bounds that keep one client from hurting the rest: limits for time and size of the head of a
-//! request, and a limit on open connections. Ends gracefully: requests under way are answered.
+//! Serves HTTP on a listener. The time and size of a request head and the number of connections are limited, so that one client
+//! cannot harm the others. Requests in progress are completed when the service stops.
 
+mod accept;
+mod bind;
 mod connection;
+mod held_body;
+mod limits;
+mod origin;
+mod plain_text;
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::anyhow;
 use axum::Router;
-use futures::future::{BoxFuture, ready};
-use holm_model::NodeId;
-use holm_model::secret::Digest;
-use holm_trust::{ConnectionSlots, Peer, PeerRelation, Trust};
+use holm_trust::ConnectionSlots;
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioTimer;
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use nix::sys::socket::{setsockopt, sockopt};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use self::accept::{Accept, Remote};
+pub use self::bind::{bind, bind_error};
 use self::connection::Connection;
-pub use self::connection::HeldBody;
+pub use self::held_body::HeldBody;
+use self::limits::HEAD_BYTES;
+pub use self::limits::Limits;
+pub use self::origin::Origin;
 use crate::audit::Audit;
-use crate::health::{Carrier, carriers};
 
-/// Bounds on the clients of one listener.
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    /// Time for the head of a request; a slower client is disconnected, and so is an idle one.
-    pub head: Duration,
-    /// Most open connections. A further one takes the place of an idle one, and waits while all are busy.
-    pub connections: usize,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
-        Self { head: Duration::from_secs(30), connections: 2048 }
-    }
-}
-
-impl Limits {
-    /// The limits where this process may open as many files as the host allows, which it does from now on. The connections of
-    /// both services take half of them at most: the log of the cluster must never lack one.
-    pub fn of_this_host() -> Self {
-        let files = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(_, most)| {
-            setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
-            Ok(most)
-        });
-        let limits = Self::default();
-        let connections = files.map_or(limits.connections, |files| {
-            usize::try_from(files / 4).map_or(limits.connections, |most| most.min(limits.connections))
-        });
-        Self { connections, ..limits }
-    }
-}
-
-/// Largest head of a request, in bytes: its first line and its headers. `hyper` accepts up to twice as much if it arrives at once.
-const HEAD_BYTES: usize = 64 << 10;
-
-/// Most connections that wait to be accepted, if `net.core.somaxconn` allows as many.
-const BACKLOG: u32 = 2048;
 /// Longest wait for requests under way when the service stops.
 const GRACE: Duration = Duration::from_secs(4);
 /// Pause after an accept that failed, mostly for want of file descriptors.
 const PAUSE: Duration = Duration::from_millis(100);
-
-/// The source of a request. Every request has it as an extension.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
-    /// The Unix socket: root.
-    Local,
-    /// The top of this cluster, over a connection that this node opened. It says on whose behalf it asks.
-    Top,
-    /// The network. `node` is the member whose certificate the client showed, `holder` tells the key of any other certificate.
-    Remote { address: SocketAddr, encrypted: bool, node: Option<NodeId>, holder: Option<Digest> },
-}
-
-/// The other end of a connection.
-#[derive(Clone, Debug)]
-pub enum Client {
-    Local,
-    Remote { address: SocketAddr, peer: Peer, trust: Arc<Trust> },
-}
-
-impl Client {
-    /// The origin of the client's next request. None if that is plain text and the cluster is closed.
-    fn origin(&self) -> Option<Origin> {
-        let Self::Remote { address, peer, trust } = self else { return Some(Origin::Local) };
-        let encrypted = *peer != Peer::Plain;
-        let node = match trust.standing(peer) {
-            // Not a node that this one has yet to hear of: REST believes what a node says of its callers.
-            PeerRelation::Member(node) if trust.members().keys.contains_key(&node) => Some(node),
-            PeerRelation::NonMember if !encrypted => return None,
-            _ => None,
-        };
-        let holder = peer.holder().filter(|_| node.is_none());
-        Some(Origin::Remote { address: *address, encrypted, node, holder })
-    }
-}
-
-/// A connection that was accepted, and is not ready for requests before its client has said something.
-type Opening<S> = BoxFuture<'static, io::Result<(S, Client)>>;
-
-type Accepted<S> = (Option<SocketAddr>, Opening<S>);
-
-/// A listener, of TCP or of a Unix socket.
-pub trait Accept: Send + 'static {
-    type Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static;
-
-    /// Waits for the next connection. The Unix socket has no addresses.
-    fn accept(&mut self) -> impl Future<Output = io::Result<Accepted<Self::Stream>>> + Send;
-}
-
-/// Clients over the network, in plain text or by TLS, as the cluster has it.
-pub struct Remote {
-    pub listener: TcpListener,
-    pub trust: Arc<Trust>,
-}
-
-/// Ends a connection whose client has been unreachable for two minutes. Otherwise a node that waits for bytes over a cut link, as a
-/// top does for the disk of a moving VM, would wait forever.
-fn keep_alive(stream: &TcpStream) -> nix::Result<()> {
-    setsockopt(stream, sockopt::KeepAlive, &true)?;
-    setsockopt(stream, sockopt::TcpKeepIdle, &60)?;
-    setsockopt(stream, sockopt::TcpKeepInterval, &10)?;
-    setsockopt(stream, sockopt::TcpKeepCount, &6)
-}
-
-impl Accept for Remote {
-    type Stream = holm_trust::Stream<TcpStream>;
-
-    async fn accept(&mut self) -> io::Result<Accepted<Self::Stream>> {
-        let (stream, address) = self.listener.accept().await?;
-        stream.set_nodelay(true)?;
-        keep_alive(&stream)?;
-        let trust = Arc::clone(&self.trust);
-        let opening = async move {
-            let stream = trust.accept(stream).await?;
-            let peer = stream.peer();
-            Ok((stream, Client::Remote { address, peer, trust }))
-        };
-        Ok((Some(address), Box::pin(opening)))
-    }
-}
-
-impl Accept for UnixListener {
-    type Stream = tokio::net::UnixStream;
-
-    async fn accept(&mut self) -> io::Result<Accepted<Self::Stream>> {
-        let (stream, _) = UnixListener::accept(self).await?;
-        Ok((None, Box::pin(ready(Ok((stream, Client::Local))))))
-    }
-}
-
-/// Listens on `address`. Tokio's own backlog is 128: of more clients that come at once, Linux lets the rest try again after a second.
-pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    socket.set_reuseaddr(true)?;
-    socket.bind(address)?;
-    socket.listen(BACKLOG)
-}
-
-/// The error of a service that cannot listen: names the line of the settings with the address, and the remedy.
-pub fn refusal(service: &str, address: SocketAddr, settings: &Path, error: io::Error) -> anyhow::Error {
-    let here = carriers().unwrap_or_default();
-    refusal_on(&here, service, address, settings, error)
-}
-
-fn refusal_on(
-    here: &[Carrier],
-    service: &str,
-    address: SocketAddr,
-    settings: &Path,
-    error: io::Error,
-) -> anyhow::Error {
-    let line = format!("`{service}.listen` in {}", settings.display());
-    match error.kind() {
-        io::ErrorKind::AddrNotAvailable => {
-            let here: Vec<_> =
-                here.iter().map(|carrier| format!("{} ({})", carrier.address, carrier.interface)).collect();
-            let here = here.join(", ");
-            anyhow!(
-                "{line} is {address}, an address that this host does not have. It has {here}. `holmd set-address \
-                 --{service}-listen IP:PORT` changes it, and the other nodes learn of it; if they moved too, add `--member \
-                 NAME=HOST:PORT` for one of them"
-            )
-        }
-        io::ErrorKind::AddrInUse => {
-            anyhow!("{line} is {address}, where another process listens: end that, or choose another port")
-        }
-        _ => anyhow::Error::from(error).context(format!("cannot listen on {address}, which is {line}")),
-    }
-}
 
 /// Serves `router` until `stop` is cancelled.
 pub async fn serve(
@@ -238,37 +75,19 @@ pub async fn serve(
 
 #[cfg(test)]
 mod tests {
+    use std::net::SocketAddr;
+    use std::path::Path;
+
     use axum::Extension;
     use axum::routing::get;
     use futures::StreamExt;
-    use holm_model::{ClusterId, Timestamp};
-    use holm_trust::{Members, NodeKey, connect_pinned, new_authority};
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use holm_model::{ClusterId, NodeId, Timestamp};
+    use holm_trust::{Members, NodeKey, Trust, connect_pinned, new_authority};
+    use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+    use tokio::net::{TcpListener, TcpStream};
     use tokio::task::JoinHandle;
 
     use super::*;
-
-    #[test]
-    fn missing_listen_address_is_refused_with_its_setting_and_the_addresses_of_the_host() {
-        let carrier = |interface: &str, address: &str| Carrier {
-            interface: interface.to_owned(),
-            address: address.parse().unwrap(),
-            is_up: true,
-            has_carrier: true,
-        };
-        let here = [carrier("lo", "127.0.0.1"), carrier("eth0", "192.0.2.7")];
-        let refusal = |kind: io::ErrorKind| {
-            let (lost, settings) = ("192.0.2.1:7461".parse().unwrap(), Path::new("/var/lib/holm/holmd.toml"));
-            refusal_on(&here, "peer", lost, settings, kind.into()).to_string()
-        };
-        assert_eq!(
-            refusal(io::ErrorKind::AddrNotAvailable),
-            "`peer.listen` in /var/lib/holm/holmd.toml is 192.0.2.1:7461, an address that this host does not have. It has \
-             127.0.0.1 (lo), 192.0.2.7 (eth0). `holmd set-address --peer-listen IP:PORT` changes it, and the other nodes learn \
-             of it; if they moved too, add `--member NAME=HOST:PORT` for one of them"
-        );
-        assert!(refusal(io::ErrorKind::AddrInUse).ends_with("end that, or choose another port"));
-    }
 
     const REQUEST: &[u8] = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n";
 
@@ -371,14 +190,5 @@ mod tests {
         stop.cancel();
         task.await.unwrap();
         assert_eq!(idle.read(&mut [0; 512]).await.unwrap(), 0);
-    }
-
-    #[tokio::test]
-    async fn three_hundred_clients_connect_before_the_first_is_accepted() {
-        let listener = bind(([127, 0, 0, 1], 0).into()).unwrap();
-        let clients = (0..300).map(|_| TcpStream::connect(listener.local_addr().unwrap()));
-        let connected =
-            tokio::time::timeout(Duration::from_secs(30), futures::future::try_join_all(clients)).await;
-        assert_eq!(connected.unwrap().unwrap().len(), 300);
     }
 }

@@ -19,7 +19,7 @@ const LINES: usize = 4096;
 /// Pause after a write. Lines that come meanwhile wake no thread, and share the next write.
 const GATHER: Duration = Duration::from_millis(5);
 /// Longest wait for the last lines of a process that ends.
-pub const LAST_WORDS: Duration = Duration::from_millis(500);
+pub const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 /// Names of the threads that run tasks. A panic ends the task there, which [`holm_raft::essential`] judges; on any other
 /// thread it ends the thread, and with that the process.
 pub const TASKS: &str = "tasks";
@@ -48,7 +48,7 @@ pub fn init(config: &LogConfig) -> io::Result<()> {
         LogFormat::Json => lines.log_internal_errors(false).json().init(),
     }
     // SAFETY: the function takes nothing and never unwinds.
-    unsafe { nix::libc::atexit(write_last_words) };
+    unsafe { nix::libc::atexit(flush_at_exit) };
     std::panic::set_hook(Box::new(|panic| {
         tracing::error!(%panic, "a panic");
         if !matches!(std::thread::current().name(), Some(TASKS | VM_TASKS | RAFT_TASKS)) {
@@ -59,9 +59,9 @@ pub fn init(config: &LogConfig) -> io::Result<()> {
     Ok(())
 }
 
-extern "C" fn write_last_words() {
+extern "C" fn flush_at_exit() {
     if let Some(log) = LOG.get() {
-        log.flush(LAST_WORDS);
+        log.flush(FLUSH_TIMEOUT);
     }
 }
 
@@ -88,14 +88,14 @@ impl Log {
     /// # Errors
     /// When the thread cannot be started.
     pub fn start(&self, out: impl Write + Send + 'static) -> io::Result<()> {
-        self.start_saying(out, |lost| format!("{lost} lines of this log could not be written"))
+        self.start_with_loss_note(out, |lost| format!("{lost} lines of this log could not be written"))
     }
 
     /// Starts the log with a line of the caller's own that reports lost lines.
     ///
     /// # Errors
     /// When there can be no thread.
-    pub fn start_saying(
+    pub fn start_with_loss_note(
         &self,
         out: impl Write + Send + 'static,
         lost: impl Fn(u64) -> String + Send + 'static,
@@ -105,7 +105,7 @@ impl Log {
     }
 
     /// Adds a line.
-    pub fn say(&self, line: &str) {
+    pub fn write_line(&self, line: &str) {
         self.take(format!("{line}\n").into_bytes());
     }
 
@@ -125,7 +125,7 @@ impl Log {
         self.0.changed.notify_all();
     }
 
-    fn run(&self, mut out: impl Write, say_lost: impl Fn(u64) -> String) {
+    fn run(&self, mut out: impl Write, describe_loss: impl Fn(u64) -> String) {
         loop {
             let is_idle = |lines: &mut Lines| lines.waiting.is_empty();
             let mut lines = self.lines();
@@ -134,7 +134,7 @@ impl Log {
             let lost = std::mem::take(&mut lines.lost);
             lines.is_writing = true;
             drop(lines);
-            let unwritten = write(&mut out, lost, &say_lost, &batch);
+            let unwritten = write(&mut out, lost, &describe_loss, &batch);
             let mut lines = self.lines();
             lines.lost += unwritten;
             lines.is_writing = false;
@@ -150,9 +150,9 @@ impl Log {
 }
 
 /// Writes lines, after a note about `lost` ones. Returns how many lines are lost afterwards; all of a write that failed count.
-fn write(out: &mut impl Write, lost: u64, say_lost: impl Fn(u64) -> String, lines: &[Vec<u8>]) -> u64 {
+fn write(out: &mut impl Write, lost: u64, describe_loss: impl Fn(u64) -> String, lines: &[Vec<u8>]) -> u64 {
     let count = lines.len() as u64;
-    if lost > 0 && out.write_all(format!("{}\n", say_lost(lost)).as_bytes()).is_err() {
+    if lost > 0 && out.write_all(format!("{}\n", describe_loss(lost)).as_bytes()).is_err() {
         return lost + count;
     }
     out.write_all(&lines.concat()).map_or(count, |()| 0)
@@ -193,7 +193,7 @@ mod tests {
         let line = "x".repeat(1000);
         // More than the thread has taken and the queue holds.
         for _ in 0..3 * LINES {
-            log.say(&line);
+            log.write_line(&line);
         }
         log.flush(Duration::from_millis(10));
         let mut lines = BufReader::new(reader).lines();
@@ -225,11 +225,11 @@ mod tests {
         let disk = Arc::new(Mutex::new((true, Vec::new())));
         let log = Log::default();
         log.start(Disk(disk.clone())).expect("a thread");
-        log.say("one");
-        log.say("two");
+        log.write_line("one");
+        log.write_line("two");
         log.flush(PATIENCE);
         disk.lock().0 = false;
-        log.say("three");
+        log.write_line("three");
         log.flush(PATIENCE);
         let written = String::from_utf8(disk.lock().1.clone()).expect("text");
         assert_eq!(written, "2 lines of this log could not be written\nthree\n");

@@ -6,5 +6,5 @@ mod allocator;
 static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
 fn main() -> std::process::ExitCode {
-    holm_node::program::main()
+    holm_node::commands::main()
 }

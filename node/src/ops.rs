@@ -30,11 +30,12 @@ pub mod volumes;
 mod write;
 
 pub use self::blocking::{run_blocking, run_detached};
-pub use self::caller::{Caller, TOKEN_PREFIX};
+pub use self::caller::Caller;
 pub use self::failure::{Failure, Result, checked_name};
 pub use self::intent::Intent;
-pub use self::names::{node_name, node_ref, timestamp, vm_name};
+pub use self::names::{node_name, node_ref, vm_name};
 pub use self::project::Project;
 pub use self::read::{READ_TIMEOUT, Snapshot};
 pub use self::stream::{ByteStream, discard};
 pub use self::write::{Accepted, Basis, Build, attempt, perform};
+pub use crate::clock::timestamp;

@@ -1,4 +1,4 @@
-//! A top and its cells, simulated: real state machines, the product's own choice of cells, errands and news, and between them a
+//! A top and its cells, simulated: real state machines, the product's own choice of cells, tasks and news, and between them a
 //! network that loses, delays and repeats every message. Leaders of the top come and go, users create and delete on both sides, and
 //! now and then the top is restored from an old backup.
 //!

@@ -47,11 +47,11 @@ impl From<&Observation> for FirstObservation {
 pub struct Adoption {
     began: Instant,
     /// None once the result was logged.
-    open: Mutex<Option<Open>>,
+    open: Mutex<Option<Pending>>,
 }
 
 #[derive(Debug, Default)]
-struct Open {
+struct Pending {
     found: Option<BTreeSet<VmId>>,
     seen: BTreeMap<VmId, FirstObservation>,
 }
@@ -59,7 +59,7 @@ struct Open {
 impl Adoption {
     /// Begins with the start of the daemon.
     pub fn begin() -> Self {
-        Self { began: Instant::now(), open: Mutex::new(Some(Open::default())) }
+        Self { began: Instant::now(), open: Mutex::new(Some(Pending::default())) }
     }
 
     /// Records the VMs that have a directory here; only the first call counts.
@@ -76,17 +76,17 @@ impl Adoption {
         });
     }
 
-    fn with(&self, note: impl FnOnce(&mut Open)) {
+    fn with(&self, note: impl FnOnce(&mut Pending)) {
         let mut open = self.open.lock();
         let Some(now) = open.as_mut() else { return };
         note(now);
         if now.found.as_ref().is_some_and(|found| found.iter().all(|vm| now.seen.contains_key(vm))) {
-            self.tell(now);
+            self.log(now);
             *open = None;
         }
     }
 
-    fn tell(&self, open: &Open) {
+    fn log(&self, open: &Pending) {
         let found = open.found.iter().flatten();
         let observations: Vec<_> = found.filter_map(|vm| open.seen.get(vm)).collect();
         let count = |wanted| observations.iter().filter(|observation| ***observation == wanted).count();

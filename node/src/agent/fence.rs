@@ -12,8 +12,9 @@ use holm_vmm::hypervisor::Observation;
 use tokio_util::sync::CancellationToken;
 
 use super::plan::{alive, is_foreign};
-use super::report::{PROPOSE_TIMEOUT, propose};
-use crate::app::{Shared, chain};
+use crate::app::Shared;
+use crate::error_chain::chain;
+use crate::propose::{PROPOSE_TIMEOUT, propose};
 
 /// Pause between two checks of the VMs that are still alive.
 const PERIOD: Duration = Duration::from_millis(500);

@@ -17,22 +17,22 @@ use crate::config::PciConfig;
 
 /// CPUs and PCI devices that the configuration sets apart for single VMs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SetApart {
+pub struct DedicatedParts {
     pub cpus: BTreeSet<u32>,
     pub pci: Vec<PciConfig>,
 }
 
 /// The configured parts that the host has, and the ones that it lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Found {
+pub struct DetectedParts {
     pub offer: Offer,
     /// Configured parts that the host lacks, in the words of the configuration.
     pub missing: Vec<String>,
 }
 
-impl SetApart {
+impl DedicatedParts {
     /// Finds the configured parts on a host of this topology, below `sysfs` (`/sys`).
-    pub fn find(&self, topology: &Topology, sysfs: &Path) -> Found {
+    pub fn find(&self, topology: &Topology, sysfs: &Path) -> DetectedParts {
         let mut missing = Vec::new();
         let is_online = |cpu: &&u32| topology.online.as_ref().is_some_and(|online| online.contains(cpu));
         let (online, offline): (Vec<&u32>, Vec<&u32>) = self.cpus.iter().partition(is_online);
@@ -42,7 +42,7 @@ impl SetApart {
         }
         let cpus = online.into_iter().map(|cpu| (*cpu, topology.numa_node(*cpu))).collect();
         let devices = self.devices(sysfs, &mut missing);
-        Found { offer: Offer { cpus, devices }, missing }
+        DetectedParts { offer: Offer { cpus, devices }, missing }
     }
 
     fn devices(&self, sysfs: &Path, missing: &mut Vec<String>) -> BTreeMap<String, PciDevice> {
@@ -120,15 +120,15 @@ mod tests {
             PciConfig { alias: "gpu".into(), vendor: Some("10de".into()), product: None, address: None };
         let nic = PciConfig { alias: "nic".into(), address: Some("0000:02:*".into()), ..gpu.clone() };
         let nic = PciConfig { vendor: None, ..nic };
-        let set_apart = SetApart { cpus: [2, 3, 5, 7].into(), pci: vec![gpu, nic] };
+        let dedicated = DedicatedParts { cpus: [2, 3, 5, 7].into(), pci: vec![gpu, nic] };
         let topology = Topology::of_sysfs(root);
-        let Found { offer, missing } = set_apart.find(&topology, root);
+        let DetectedParts { offer, missing } = dedicated.find(&topology, root);
         assert_eq!(missing, ["CPU 7 of `[cpu] dedicated`"]);
         assert_eq!(offer.cpus, [(2, 0), (3, 0), (5, 1)].into(), "CPU 7 is not online");
         let found: Vec<_> =
             offer.devices.iter().map(|(a, d)| (a.as_str(), d.alias.as_str(), d.numa_node)).collect();
         assert_eq!(found, [("0000:01:00.0", "gpu", Some(1)), ("0000:02:00.0", "nic", None)]);
-        assert_eq!(SetApart::default().find(&topology, root), Found::default());
+        assert_eq!(DedicatedParts::default().find(&topology, root), DetectedParts::default());
     }
 
     #[test]
@@ -147,7 +147,7 @@ mod tests {
             PciConfig { vendor: Some("1af4".into()), product: Some("1041".into()), ..of("net", "0000:0B:*") };
         // The last pattern matches the device that the first one has taken.
         let pci = vec![of("gpu", "0000:0A:00.0"), absent, of("again", "0000:0a:*")];
-        let found = SetApart { cpus: [2, 4, 5].into(), pci }.find(&Topology::of_sysfs(root), root);
+        let found = DedicatedParts { cpus: [2, 4, 5].into(), pci }.find(&Topology::of_sysfs(root), root);
         assert_eq!(
             found.offer.devices.keys().collect::<Vec<_>>(),
             ["0000:0a:00.0"],

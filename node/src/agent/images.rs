@@ -17,9 +17,10 @@ use tokio::sync::Mutex as AsyncMutex;
 use tokio_util::sync::CancellationToken;
 
 use super::image_deletions::{self, is_named};
-use super::report::propose;
 use crate::app::Shared;
-use crate::peer;
+use crate::error_chain::chain;
+use crate::peer::{Peer, open_image};
+use crate::propose::propose;
 
 /// The store is compared with the records at least this often.
 const PERIOD: Duration = Duration::from_secs(30);
@@ -28,7 +29,7 @@ const ORPHAN_AGE: Duration = Duration::from_secs(600);
 /// How long an upload whose connection was lost may be continued.
 const INTERRUPTED_AGE: Duration = Duration::from_secs(3600);
 /// How often a VM that waits for an image reports the progress of the transfer.
-const TELL: Duration = Duration::from_secs(2);
+const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 
 /// Why an image is not here.
 #[derive(Debug, thiserror::Error)]
@@ -54,7 +55,7 @@ pub enum Error {
 
 impl Error {
     /// Whether the error may pass by itself: node and image are fine, but no holder can be reached at present.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         use holm_vmm::image_store::Error as Store;
         matches!(self, Self::NoHolder(_) | Self::Transfer { source: Store::Transfer { .. }, .. })
     }
@@ -77,14 +78,14 @@ impl Images {
     }
 
     /// Returns the file that VMs of `image` boot from. If needed, copies the image's bytes from a holder, verifies them
-    /// and makes the raw disk. `tell` is called now and then with the progress.
+    /// and makes the raw disk. `progress` is called now and then with the progress.
     ///
     /// # Errors
     /// When no holder could send the image, or its disk could not be made.
     pub async fn ensure<F: Future<Output = ()>>(
         &self,
         image: &Image,
-        tell: impl Fn(String) -> F,
+        progress: impl Fn(String) -> F,
     ) -> Result<PathBuf, Error> {
         if let Some(path) = self.app.images.bootable(&image.sha256, disk_digest(image)) {
             return Ok(path);
@@ -94,9 +95,9 @@ impl Images {
             tokio::select! {
                 done = &mut transfer => return done,
                 () = self.deleted(image) => break,
-                () = tokio::time::sleep(TELL) => {
+                () = tokio::time::sleep(PROGRESS_PERIOD) => {
                     let here = self.progress.lock().get(&image.sha256).copied().unwrap_or(0);
-                    tell(match self.app.images.contains(&image.sha256) {
+                    progress(match self.app.images.contains(&image.sha256) {
                         true => format!("making the disk of image {}", image.name),
                         false => format!("fetching image {}: {} %", image.name, here * 100 / image.size_bytes.max(1)),
                     }).await;
@@ -142,7 +143,7 @@ impl Images {
         let made = tokio::task::spawn_blocking(move || store.make_bootable(&sha256, digest.as_deref())).await;
         made.unwrap_or_else(|_| Err(Refusal::Defect.into())).map_err(|source| {
             let error = Error::Disk { name: image.name.clone(), source };
-            tracing::warn!(image = %image.name, error = %crate::app::chain(&error), "cannot convert an image to a disk");
+            tracing::warn!(image = %image.name, error = %chain(&error), "cannot convert an image to a disk");
             error
         })
     }
@@ -156,7 +157,7 @@ impl Images {
                     return Ok(());
                 }
                 Err(error) => {
-                    tracing::warn!(image = %image.name, from = %holder, error = %crate::app::chain(&error), "image not fetched");
+                    tracing::warn!(image = %image.name, from = %holder, error = %chain(&error), "image not fetched");
                     last = error;
                 }
             }
@@ -166,17 +167,14 @@ impl Images {
 
     async fn fetch_from(&self, image: &Image, holder: NodeId, address: &str) -> Result<(), Error> {
         let path = format!("/v1/images/{}/data?consistency=stale", image.id);
+        let peer = Peer::Member { trust: self.app.raft.trust(), node: holder, address };
         let pulled = self
             .app
             .images
             .pull(
                 &image.sha256,
                 image.size_bytes,
-                |offset| {
-                    let (trust, address, path) =
-                        (self.app.raft.trust().clone(), address.to_owned(), path.clone());
-                    async move { peer::get_from(&trust, holder, &address, &path, offset).await }
-                },
+                |offset| open_image(peer, &path, offset),
                 |bytes| {
                     self.progress.lock().insert(image.sha256.clone(), bytes);
                 },
@@ -259,7 +257,7 @@ fn drop_orphans(images: &Images) {
         }
         match images.app.images.remove(&stored.sha256) {
             Ok(()) => tracing::info!(sha256 = stored.sha256, "image bytes that no record names were removed"),
-            Err(error) => tracing::warn!(error = %crate::app::chain(&error), "cannot remove image bytes"),
+            Err(error) => tracing::warn!(error = %chain(&error), "cannot remove image bytes"),
         }
     }
 }

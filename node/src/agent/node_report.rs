@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportNode};
@@ -17,15 +18,16 @@ use holm_vmm::host;
 use tokio_util::sync::CancellationToken;
 
 use super::host_facts::{self, Cpu};
-use super::host_parts::{Found, SetApart};
+use super::host_parts::{DedicatedParts, DetectedParts};
 use super::host_topology::Topology;
 use super::load;
+use super::orphans::Orphans;
 use super::recovery_survey::RecoverySurvey;
-use super::report::propose_after;
 use crate::app::Shared;
 use crate::clock;
 use crate::config::InventoryConfig;
 use crate::health::{self, Facts, HostProbe, ProbePaths};
+use crate::propose::propose_after;
 
 /// How often the host is examined.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -34,7 +36,7 @@ const RETRY: Duration = Duration::from_millis(500);
 /// Longest pause after a report whose list of orphans was provisional.
 const RESURVEY: Duration = Duration::from_secs(2);
 /// Pause before a node without a lease repeats a report that the cluster already has.
-const ANEW: Duration = Duration::from_secs(20);
+const REPEAT_AFTER: Duration = Duration::from_secs(20);
 /// Disk space kept for the log and other files of the daemon.
 const DISK_RESERVE_GIB: u64 = 10;
 const GIB: u64 = 1 << 30;
@@ -43,13 +45,13 @@ const SYSFS: &str = "/sys";
 
 /// Facts about the node that do not change while the daemon runs.
 #[derive(Clone, Debug)]
-pub struct Here {
+pub struct NodeSettings {
     pub boot_id: BootId,
     pub peer_addr: String,
     pub api_addr: String,
     pub ratios: InventoryConfig,
     /// CPUs and PCI devices that single VMs may have for themselves.
-    pub set_apart: SetApart,
+    pub dedicated: DedicatedParts,
     /// Firmware that boots disk images, if it is not in a usual place.
     pub firmware: Option<PathBuf>,
     pub cpu: Cpu,
@@ -58,11 +60,11 @@ pub struct Here {
 }
 
 /// Reports the node whenever it changes, until cancelled.
-pub async fn run(app: Shared, here: Here, stop: CancellationToken) {
+pub async fn run(app: Shared, here: NodeSettings, orphans: Arc<Orphans>, stop: CancellationToken) {
     let mut last: Option<NodeReport> = None;
-    let mut told: Option<Instant> = None;
+    let mut reported_at: Option<Instant> = None;
     let mut probe = HostProbe::new(here.places.clone());
-    let mut survey = RecoverySurvey::new(&app);
+    let mut survey = RecoverySurvey::new(&app, orphans);
     loop {
         let Some(orphans) = survey.orphans(&app).await else {
             tokio::select! {
@@ -73,7 +75,7 @@ pub async fn run(app: Shared, here: Here, stop: CancellationToken) {
         let facts = app.hypervisor.facts().await;
         let report = next_report(&app, &here, &mut probe, facts, orphans, last.as_ref()).await;
         // A node that gets no lease may have missed that another host reports as this node: its own report reveals it.
-        let refused = app.lease.live().is_none() && told.is_none_or(|at| at.elapsed() >= ANEW);
+        let refused = app.lease.live().is_none() && reported_at.is_none_or(|at| at.elapsed() >= REPEAT_AFTER);
         let pause = if known(&app, &here, &report) && !refused {
             app.set_recognised();
             last = Some(report);
@@ -86,7 +88,7 @@ pub async fn run(app: Shared, here: Here, stop: CancellationToken) {
                 api_addr: here.api_addr.clone(),
                 report: report.clone(),
             });
-            told = Some(Instant::now());
+            reported_at = Some(Instant::now());
             match propose_after(&app.raft, command, seen).await {
                 Some(Reply::Done(Done { outcome: Outcome::OtherHost(_), .. })) => {
                     tracing::error!(
@@ -135,7 +137,7 @@ async fn may_report(app: &Shared, boot: BootId) -> Option<Revision> {
 }
 
 /// Whether the applied state already has this report.
-fn known(app: &Shared, here: &Here, report: &NodeReport) -> bool {
+fn known(app: &Shared, here: &NodeSettings, report: &NodeReport) -> bool {
     let published = app.raft.state();
     published.state.nodes.get(&app.raft.node_id()).is_some_and(|node| {
         node.report.as_ref() == Some(report)
@@ -150,7 +152,7 @@ fn known(app: &Shared, here: &Here, report: &NodeReport) -> bool {
 
 async fn next_report(
     app: &Shared,
-    here: &Here,
+    here: &NodeSettings,
     probe: &mut HostProbe,
     facts: HypervisorFacts,
     orphans: BTreeMap<VmId, String>,
@@ -161,7 +163,7 @@ async fn next_report(
     let last = last.or(recorded);
     let status = app.raft.status().borrow().clone();
     let topology = Topology::read(Path::new(SYSFS));
-    let Found { offer, missing } = here.set_apart.find(&topology, Path::new(SYSFS));
+    let DetectedParts { offer, missing } = here.dedicated.find(&topology, Path::new(SYSFS));
     let host = probe.probe(&status, &facts, &known.state, app.raft.node_id()).await;
     let is_witness = known.state.nodes.get(&app.raft.node_id()).is_some_and(|node| node.witness);
     let host = if is_witness {
@@ -171,7 +173,7 @@ async fn next_report(
         Facts { missing_parts: missing, networks: app.networks.problems(), ..host }
     };
     let before = last.map(|report| report.conditions.clone()).unwrap_or_default();
-    let found = health::judge(&host, &before.keys().map(String::as_str).collect());
+    let found = health::evaluate(&host, &before.keys().map(String::as_str).collect());
     let vcpus_max = topology.kvm.map_or(u64::MAX, |kvm| kvm.max_vcpus as u64);
     let mut inventory =
         inventory(here.ratios, amounts(&host, shared_cpus(&topology, &offer)), vcpus_max, last);
@@ -250,11 +252,6 @@ fn inventory(
         Some((class, inventory))
     };
     amounts.into_iter().filter_map(of).collect()
-}
-
-/// The VM directory below a data directory.
-pub fn vm_dir(data_dir: &Path) -> PathBuf {
-    data_dir.join("vms")
 }
 
 #[cfg(test)]

@@ -24,11 +24,11 @@ impl Orphans {
             return false;
         }
         let mut found = self.found();
-        match words(cluster, stray, observed) {
-            Some(words) => {
-                let news = !found.contains_key(&vm);
-                found.insert(vm, words);
-                news
+        match describe(cluster, stray, observed) {
+            Some(description) => {
+                let is_new = !found.contains_key(&vm);
+                found.insert(vm, description);
+                is_new
             }
             None => {
                 found.remove(&vm);
@@ -39,7 +39,7 @@ impl Orphans {
 
     /// The orphans for the node's report, no more than it may hold.
     pub fn to_report(&self) -> BTreeMap<VmId, String> {
-        self.found().iter().take(ORPHANS_MAX).map(|(vm, words)| (*vm, words.clone())).collect()
+        self.found().iter().take(ORPHANS_MAX).map(|(vm, description)| (*vm, description.clone())).collect()
     }
 
     fn found(&self) -> MutexGuard<'_, BTreeMap<VmId, String>> {
@@ -64,7 +64,7 @@ pub fn stray(state: &State, me: NodeId, vm: VmId, observed: &Observation) -> Opt
 }
 
 /// Describes an orphan; none for a VM that this cluster placed.
-fn words(cluster: ClusterId, stray: Option<&str>, observed: &Observation) -> Option<String> {
+fn describe(cluster: ClusterId, stray: Option<&str>, observed: &Observation) -> Option<String> {
     let Observation::Known(instance) = observed else { return None };
     let state = if alive(&instance.state) { ORPHAN_RUNS } else { "it is off" };
     if let Some(why) = stray.filter(|_| !is_foreign(cluster, instance)) {

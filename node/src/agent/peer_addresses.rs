@@ -10,9 +10,9 @@ const REFRESH: Duration = Duration::from_secs(30);
 
 /// Resolves `host:port`, and follows changes in DNS.
 #[derive(Default)]
-pub struct PeerAddresses(BTreeMap<String, Known>);
+pub struct PeerAddresses(BTreeMap<String, Resolved>);
 
-struct Known {
+struct Resolved {
     addresses: Vec<IpAddr>,
     asked_at: Instant,
     /// A lookup runs in the background, so that a slow DNS server does not delay the start of VMs.
@@ -25,7 +25,7 @@ impl PeerAddresses {
         if let Ok(address) = peer.parse::<SocketAddr>() {
             return vec![address.ip()];
         }
-        let first = || Known { addresses: Vec::new(), asked_at: Instant::now(), lookup: None };
+        let first = || Resolved { addresses: Vec::new(), asked_at: Instant::now(), lookup: None };
         let known = self.0.entry(peer.to_owned()).or_insert_with(first);
         if let Some(lookup) = known.lookup.take_if(|lookup| lookup.is_finished()) {
             known.update(lookup.join().unwrap_or_default());
@@ -41,7 +41,7 @@ impl PeerAddresses {
     }
 }
 
-impl Known {
+impl Resolved {
     /// Keeps the preferred address while it is valid, because DNS servers rotate their answers.
     fn update(&mut self, mut found: Vec<IpAddr>) {
         if !found.is_empty() {
@@ -66,7 +66,7 @@ mod tests {
     #[test]
     fn name_follows_dns_but_survives_failed_lookups_and_rotation() {
         let [one, two, three] = [1, 2, 3].map(|n| IpAddr::from([192, 0, 2, n]));
-        let mut known = Known { addresses: vec![one, two], asked_at: Instant::now(), lookup: None };
+        let mut known = Resolved { addresses: vec![one, two], asked_at: Instant::now(), lookup: None };
         for (found, expected) in
             [(vec![], vec![one, two]), (vec![two, one], vec![one, two]), (vec![three], vec![three])]
         {

@@ -7,100 +7,20 @@
 //! the applied end of their epoch's claim (14).
 
 mod binding;
+mod context;
 mod power;
+mod step;
 
-use holm_model::vm::{Availability, ObservedState, StopMode, Vm, VmStatus, WantPower};
-use holm_model::{BootId, ClusterId, Epoch, NodeId, Revision};
+use holm_model::Epoch;
+use holm_model::vm::{ObservedState, StopMode, Vm, VmStatus, WantPower};
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState, Observation};
-use holm_vmm::lease::LeaseId;
 
-use crate::lease;
-
-/// One step for a VM. The worker performs it, observes again and asks for the next.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
-    /// Nothing to do until the record or the host changes.
-    Nothing,
-    /// Nothing may be done yet; ask again later.
-    Wait(&'static str),
-    /// Report the VM to the cluster.
-    Report(Report),
-    /// Begin a run. `confirm`: only after a linearizable read still asks for it.
-    Start { epoch: Epoch, run: u64, confirm: bool },
-    /// End the run.
-    Stop(StopMode),
-    /// Record on disk whether the epoch may run only under a lease.
-    Bind { epoch: Epoch, bound: bool },
-    /// End a run whose lease has ended, since its shim did not.
-    Enforce,
-    /// Bind the run to the lease, so that it ends with it.
-    Arm(LeaseId),
-    /// Release the run from its lease.
-    Disarm,
-    /// Mark the epoch released, durably; the next step depends on the record.
-    Release(Epoch),
-    /// Mark the epoch of a failed build released, only after a linearizable read confirms that it never ran.
-    GiveUp { epoch: Epoch, run: u64, reason: String },
-    /// The epoch is marked: delete its disks and report the claim as deleted.
-    FinishDelete(Epoch),
-    /// The epoch is marked and the VM has left: give the claim back. Its disk is deleted once that is applied.
-    FinishVacate(Epoch),
-    /// The epoch is marked and the VM could not be built here: give the claim back.
-    GiveBack { epoch: Epoch, reason: String },
-    /// Remove the last files of a VM that no longer belongs here.
-    Forget,
-}
-
-/// The report of one VM to the cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Report {
-    pub epoch: Epoch,
-    pub run: u64,
-    pub state: ObservedState,
-    /// Revision of the availability under which all processes of the VM are bound to the node's lease.
-    pub armed_for: Option<Revision>,
-    /// A demand that the running VM does not meet.
-    pub note: Option<String>,
-}
-
-/// Facts that the plan uses besides record and observation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Standing {
-    pub me: NodeId,
-    pub cluster: ClusterId,
-    /// This host's current boot.
-    pub boot: BootId,
-    /// Revision of the replica from which the record was read.
-    pub applied: Revision,
-    /// Whether a linearizable read has succeeded since the cluster recognised this host: the replica has caught up.
-    pub caught_up: bool,
-    /// Whether no quorum has answered for so long that the daemon may start the VMs that it already had.
-    pub waited: bool,
-    /// Whether the cluster said that this node is no longer a member: no VM may start.
-    pub removed: bool,
-    /// Whether the guests of this host were powered off for its shutdown: no VM may start.
-    pub held: bool,
-    /// Whether the run was ended for a shutdown that was then called off.
-    pub allowed_again: bool,
-    /// Whether the record of this node says that it is fenced.
-    pub fenced: bool,
-    /// Permissions under this node's lease, with the replica from which the record was read.
-    pub lease: lease::Standing,
-    /// Whether the VM runs although the lease to which it is bound ended a while ago.
-    pub overdue: bool,
-    /// Whether the cluster cannot tell what became of the placement that is here (see [`super::orphans::stray`]).
-    pub is_stray: bool,
-    /// Whether entries that the cluster has lost may have changed or ended the VM's claim.
-    pub is_uncertain: bool,
-    /// Whether it is this VM's turn among the VMs that start because the host was down.
-    pub turn: bool,
-}
-
-/// Other VMs start first; the worker asks again soon.
-pub const NOT_ITS_TURN: &str = "other VMs of this host start first";
+use self::context::lags;
+pub use self::context::{PlanContext, alive, is_foreign, needs_lease};
+pub use self::step::{NOT_ITS_TURN, Report, Step};
 
 /// Decides the next step for one VM; `vm` is its record, if there is one.
-pub fn plan(on: Standing, vm: Option<&Vm>, observed: &Observation) -> Step {
+pub fn plan(on: PlanContext, vm: Option<&Vm>, observed: &Observation) -> Step {
     let here = match observed {
         Observation::Unknown { .. } => return Step::Wait("the VM's state on this host is unknown"),
         Observation::Absent => None,
@@ -133,11 +53,6 @@ pub fn plan(on: Standing, vm: Option<&Vm>, observed: &Observation) -> Step {
     }
 }
 
-/// Whether another cluster placed this instance, so that this one must leave it alone.
-pub fn is_foreign(cluster: ClusterId, instance: &Instance) -> bool {
-    instance.cluster.is_some_and(|placed_by| placed_by != cluster)
-}
-
 /// Ends a VM whose claim has ended, as the replica has seen.
 fn clean_up(instance: &Instance) -> Step {
     if alive(&instance.state) {
@@ -150,7 +65,7 @@ fn clean_up(instance: &Instance) -> Step {
 }
 
 /// Brings a VM that this node has a claim on to the state that its record asks for.
-fn converge(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
+fn converge(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
     let running = here.is_some_and(|instance| alive(&instance.state));
     let released = here.is_some_and(|instance| instance.released);
     if running && on.overdue {
@@ -202,7 +117,7 @@ fn converge(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Ste
 
 /// The epoch was marked before its proposal was known to be applied: propose it again. A VM that has run since keeps
 /// its disk and is reported as failed, since a released epoch never starts.
-fn given_back(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
+fn given_back(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
     if vm.status == VmStatus::Build {
         let reason = match here.map(|instance| &instance.state) {
             Some(InstanceState::Ended(ExitCause::Failed { reason })) => reason.clone(),
@@ -216,28 +131,6 @@ fn given_back(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> S
     let reason =
         "its host gave this placement back; its disk is still there, but it cannot start again".to_owned();
     power::report(on, vm, epoch, vm.power.run, ObservedState::Failed { reason })
-}
-
-/// Whether the VM may run only under a lease: failover is asked for, or in force.
-pub fn needs_lease(vm: &Vm) -> bool {
-    let in_force = vm.claim.as_ref().map_or(Availability::Pinned, |claim| claim.availability);
-    vm.spec.availability == Availability::Failover || in_force == Availability::Failover
-}
-
-/// Waits if the host has seen a newer record than the replica: nothing follows from an outdated one.
-fn lags(ahead: bool) -> bool {
-    ahead
-}
-
-/// Whether the VM has a VMM process.
-pub fn alive(state: &InstanceState) -> bool {
-    match state {
-        InstanceState::Running
-        | InstanceState::Paused
-        | InstanceState::Frozen { .. }
-        | InstanceState::Unresponsive { .. } => true,
-        InstanceState::Prepared | InstanceState::Ended(_) => false,
-    }
 }
 
 #[cfg(test)]

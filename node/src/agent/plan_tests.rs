@@ -9,7 +9,7 @@ use holm_model::{BootId, ClusterId, Epoch, FlavorId, ImageId, NodeId, Resources,
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState, Observation};
 use uuid::Uuid;
 
-use super::{NOT_ITS_TURN, Report, Standing, Step, plan};
+use super::{NOT_ITS_TURN, PlanContext, Report, Step, plan};
 use crate::lease;
 
 #[path = "plan_tests/failover.rs"]
@@ -23,8 +23,8 @@ fn boot() -> BootId {
     BootId(Uuid::from_u128(1))
 }
 
-fn on() -> Standing {
-    Standing {
+fn on() -> PlanContext {
+    PlanContext {
         me: ME,
         cluster: ClusterId(Uuid::from_u128(50)),
         boot: boot(),
@@ -35,7 +35,7 @@ fn on() -> Standing {
         held: false,
         allowed_again: false,
         fenced: false,
-        lease: lease::Standing::None,
+        lease: lease::Status::None,
         overdue: false,
         is_stray: false,
         is_uncertain: false,
@@ -279,9 +279,9 @@ fn give_back() -> Step {
 #[test]
 fn a_cold_node_starts_what_it_had_only_with_a_quorum_or_after_waiting() {
     let had = here(10, 1, InstanceState::Ended(ExitCause::HostLost));
-    let cold = Standing { caught_up: false, ..on() };
-    let waited = Standing { waited: true, ..cold };
-    let removed = Standing { removed: true, ..waited };
+    let cold = PlanContext { caught_up: false, ..on() };
+    let waited = PlanContext { waited: true, ..cold };
+    let removed = PlanContext { removed: true, ..waited };
     let vm = Some(active());
     assert!(matches!(plan(cold, vm.as_ref(), &had), Step::Wait(_)));
     assert_eq!(plan(waited, vm.as_ref(), &had), start(false));
@@ -292,7 +292,7 @@ fn a_cold_node_starts_what_it_had_only_with_a_quorum_or_after_waiting() {
 
 #[test]
 fn no_vm_starts_or_is_reported_stopped_while_the_host_shuts_down() {
-    let held = Standing { held: true, ..on() };
+    let held = PlanContext { held: true, ..on() };
     let vm = Some(active());
     for state in [ended(ExitCause::Requested), ended(ExitCause::HostLost), InstanceState::Prepared] {
         assert!(matches!(plan(held, vm.as_ref(), &here(10, 1, state.clone())), Step::Wait(_)), "{state:?}");
@@ -302,7 +302,7 @@ fn no_vm_starts_or_is_reported_stopped_while_the_host_shuts_down() {
 
 #[test]
 fn a_host_that_was_down_starts_its_vms_in_turn() {
-    let not_yet = Standing { turn: false, ..on() };
+    let not_yet = PlanContext { turn: false, ..on() };
     let wait = Step::Wait(NOT_ITS_TURN);
     let vm = Some(active());
     for cause in [ExitCause::HostLost, ExitCause::Requested, ExitCause::LeaseEnded] {
@@ -310,12 +310,12 @@ fn a_host_that_was_down_starts_its_vms_in_turn() {
         assert_eq!(plan(on(), vm.as_ref(), &last_boot(cause.clone())), start(false), "{cause:?}");
     }
     // Powered off for a shutdown that was called off.
-    let again = Standing { allowed_again: true, ..on() };
+    let again = PlanContext { allowed_again: true, ..on() };
     let ended_now = here(10, 1, ended(ExitCause::Requested));
     assert_eq!(plan(again, vm.as_ref(), &ended_now), start(false));
-    assert_eq!(plan(Standing { turn: false, ..again }, vm.as_ref(), &ended_now), wait);
+    assert_eq!(plan(PlanContext { turn: false, ..again }, vm.as_ref(), &ended_now), wait);
     assert_eq!(
-        plan(Standing { turn: false, ..on() }, vm.as_ref(), &ended_now),
+        plan(PlanContext { turn: false, ..on() }, vm.as_ref(), &ended_now),
         report(ObservedState::Stopped)
     );
     // A new run that the record asks for, not the one that was lost.
@@ -387,7 +387,7 @@ fn unchanged_vm_state_is_not_reported_again() {
 
 #[test]
 fn placement_that_the_cluster_has_lost_is_left_alone() {
-    let lost = Standing { is_stray: true, ..on() };
+    let lost = PlanContext { is_stray: true, ..on() };
     let running = here(20, 1, InstanceState::Running);
     assert_eq!(plan(lost, None, &running), Step::Nothing);
     for node in [ME, NodeId(2)] {
@@ -398,19 +398,19 @@ fn placement_that_the_cluster_has_lost_is_left_alone() {
 
 #[test]
 fn vm_that_lost_changes_may_have_moved_is_not_built_again() {
-    let uncertain = Standing { is_uncertain: true, ..on() };
+    let uncertain = PlanContext { is_uncertain: true, ..on() };
     let step = plan(uncertain, Some(&record(ME)), &Observation::Absent);
     let Step::Report(Report { state: ObservedState::Failed { reason }, .. }) = step else {
         panic!("{step:?}")
     };
     assert!(reason.contains("holm node orphans"), "{reason}");
-    let behind = Standing { caught_up: false, ..uncertain };
+    let behind = PlanContext { caught_up: false, ..uncertain };
     assert!(matches!(plan(behind, Some(&record(ME)), &Observation::Absent), Step::Wait(_)));
 }
 
 #[test]
 fn run_that_a_lost_change_began_goes_on_and_is_reported() {
-    let uncertain = Standing { is_uncertain: true, ..on() };
+    let uncertain = PlanContext { is_uncertain: true, ..on() };
     let step = plan(uncertain, Some(&record(ME)), &here(10, 3, InstanceState::Running));
     assert!(matches!(step, Step::Report(Report { run: 3, .. })), "{step:?}");
 }

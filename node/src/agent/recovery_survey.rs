@@ -4,15 +4,17 @@
 //! find orphans only some time after the daemon has started, so the first report examines every VM on the host itself.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use holm_model::VmId;
 use holm_model::node::ORPHAN_RUNS;
 use holm_vmm::hypervisor::Observation;
 
-use super::orphans::stray;
+use super::orphans::{Orphans, stray};
 use super::plan::alive;
-use crate::app::{App, chain};
+use crate::app::App;
+use crate::error_chain::chain;
 
 /// Longest wait for the state of the new generation. A node with a new address receives it only after it has reported.
 const STATE_WAIT: Duration = Duration::from_secs(2);
@@ -20,11 +22,12 @@ const STATE_WAIT: Duration = Duration::from_secs(2);
 /// Whether this process has compared all VMs on the host with the recovered state.
 pub struct RecoverySurvey {
     is_complete: bool,
+    orphans: Arc<Orphans>,
 }
 
 impl RecoverySurvey {
-    pub fn new(app: &App) -> Self {
-        Self { is_complete: app.raft.identity().generation().number == 1 }
+    pub fn new(app: &App, orphans: Arc<Orphans>) -> Self {
+        Self { is_complete: app.raft.identity().generation().number == 1, orphans }
     }
 
     pub fn is_complete(&self) -> bool {
@@ -35,7 +38,7 @@ impl RecoverySurvey {
     /// the VMs cannot be listed, in which case the node must not report.
     pub async fn orphans(&mut self, app: &App) -> Option<BTreeMap<VmId, String>> {
         if self.is_complete {
-            return Some(app.orphans.to_report());
+            return Some(self.orphans.to_report());
         }
         let (identity, me) = (app.raft.identity(), app.raft.node_id());
         let mut states = app.raft.watch();
@@ -64,11 +67,11 @@ impl RecoverySurvey {
                     vm,
                     format!("not verified since the recovery, so Holm assumes that {ORPHAN_RUNS}"),
                 );
-            } else if app.orphans.note(identity.cluster, stray(state, me, vm, &observed), vm, &observed) {
+            } else if self.orphans.note(identity.cluster, stray(state, me, vm, &observed), vm, &observed) {
                 tracing::warn!(%vm, "a VM that this cluster does not know is on this host: it is left alone");
             }
         }
         self.is_complete = has_generation(state) && unverified.is_empty();
-        Some(app.orphans.to_report().into_iter().chain(unverified).collect())
+        Some(self.orphans.to_report().into_iter().chain(unverified).collect())
     }
 }

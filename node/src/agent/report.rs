@@ -2,17 +2,15 @@
 //! many busy VMs adds few entries to the log.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use holm_model::command::{Command, ReportVms, VmReport};
-use holm_model::{Actor, BootId, Proposal, Reply, Revision, VmId};
+use holm_model::{BootId, Reply, VmId};
 use holm_raft::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::clock;
+use crate::propose::propose;
 
-/// How long one proposal may take before the workers are told to try again.
-pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Most reports in one proposal.
 const BATCH: usize = 256;
 
@@ -56,35 +54,6 @@ async fn carry(raft: Handle, boot_id: BootId, mut queue: mpsc::Receiver<(VmRepor
         for waiting in waiting {
             // The worker was cancelled and no longer waits.
             let _ = waiting.send(done);
-        }
-    }
-}
-
-/// Proposes a command on behalf of this node. None if the outcome is unknown or the cluster unavailable; the caller
-/// sees the state later and tries again, which every command of a node allows.
-pub async fn propose(raft: &Handle, command: Command) -> Option<Reply> {
-    propose_after(raft, command, raft.state().state.revision).await
-}
-
-/// Proposes a command that was decided from the state at revision `seen`.
-pub async fn propose_after(raft: &Handle, command: Command, seen: Revision) -> Option<Reply> {
-    let name = command.name();
-    let proposal = Proposal {
-        key: None,
-        seen,
-        actor: Actor { name: format!("node/{}", raft.node_id()), project: "default".to_owned() },
-        command,
-    };
-    match raft.propose(proposal, PROPOSE_TIMEOUT).await {
-        Ok(committed) => {
-            if let Reply::Rejected(reason) = &committed.reply {
-                tracing::debug!(command = name, %reason, "refused");
-            }
-            Some(committed.reply)
-        }
-        Err(error) => {
-            tracing::debug!(command = name, %error, "no answer");
-            None
         }
     }
 }

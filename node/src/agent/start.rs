@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::image::{Image, ImageKind};
-use holm_model::vm::{ObservedState, Vm, VmStatus, WantPower};
+use holm_model::vm::{ObservedState, Vm, VmStatus};
 use holm_model::volume::VolumeLock;
 use holm_model::{Epoch, ImageId, State, VmId, VolumeId};
 use holm_raft::Published;
@@ -13,13 +13,13 @@ use holm_vmm::hypervisor::{Boot, DiskFormat, Error, Nic, Seed, SharedVolume, Sta
 use holm_vmm::lease::Lease;
 use holm_vmm::pci::PciAddress;
 
-use super::execute::{Executor, Failure, RetryState};
-use super::network::Interfaces;
+use super::executor::{Executor, Failure, RetryState, wanted};
 use super::plan::{Report, needs_lease};
-use super::report::PROPOSE_TIMEOUT;
 use super::{host_parts, images};
-use crate::app::chain;
-use crate::lease::Standing;
+use crate::app::networks::Interfaces;
+use crate::error_chain::chain;
+use crate::lease::Status;
+use crate::propose::PROPOSE_TIMEOUT;
 
 /// How long a start waits for the replica to apply the entries that a just renewed lease requires.
 const CATCH_UP: Duration = Duration::from_secs(2);
@@ -43,7 +43,7 @@ impl Executor {
             // The VM has nothing here yet: only a current state may begin it (FENCING.md, rule 13).
             let read = self.app.raft.read(PROPOSE_TIMEOUT).await;
             // A host that the cluster may still find to be a copy does not begin it either (rule 24).
-            read.ok().filter(|_| self.app.caught_up()).ok_or(Failure::NotTaken)?
+            read.ok().filter(|_| self.app.caught_up()).ok_or(Failure::NotConfirmed)?
         } else {
             self.app.raft.state()
         };
@@ -51,18 +51,18 @@ impl Executor {
         if record.task_state.is_none() {
             self.report_restart(record, epoch);
         }
-        let is_patient = |vm: &Vm, retry: &mut RetryState| {
-            retry.is_patient(run, vm.status == VmStatus::Build, Instant::now())
+        let may_wait = |vm: &Vm, retry: &mut RetryState| {
+            retry.may_wait(run, vm.status == VmStatus::Build, Instant::now())
         };
         let booted = match self.boot(&published.state, record, epoch).await {
             Ok(boot) => match self.start_with_networks(vm, epoch, run, boot).await {
-                Err(Error::NotYet(why)) if is_patient(record, retry) => {
+                Err(Error::NotYet(why)) if may_wait(record, retry) => {
                     self.report_waiting(vm, epoch, run, retry, &why).await;
                     return Err(Error::NotYet(why).into());
                 }
                 started => started,
             },
-            Err(NoBoot::Image(error)) if error.is_passing() && is_patient(record, retry) => {
+            Err(NoBoot::Image(error)) if error.is_transient() && may_wait(record, retry) => {
                 let why = format!("waiting for its image: {}", chain(&error));
                 self.report_waiting(vm, epoch, run, retry, &why).await;
                 return Err(Failure::Image(error));
@@ -106,8 +106,8 @@ impl Executor {
 
     /// Starts a VM. If this host cannot make its network, it starts without one, and its record says so.
     async fn start_with_networks(&self, vm: VmId, epoch: Epoch, run: u64, boot: Boot) -> Result<(), Error> {
-        let Interfaces { nics, lacks } =
-            self.app.networks.ensure(&self.app, vm).await.map_err(Error::NotYet)?;
+        let ports = self.app.raft.state().state.ports_of(vm).to_vec();
+        let Interfaces { nics, lacks } = self.app.networks.ensure(&ports, vm).await.map_err(Error::NotYet)?;
         self.try_start(vm, epoch, run, boot, nics).await?;
         if let Some(why) = lacks {
             let note = Some(format!("it runs without a network: {why}"));
@@ -172,10 +172,10 @@ impl Executor {
         if self.app.is_fenced(&published.state) {
             return Err(Error::NoLease("this node was fenced".to_owned()));
         }
-        match self.app.lease.standing(published.log_index) {
-            Standing::Ready(id) => Ok(Some(Permission { lease: Some(self.app.lease.of(id)), published })),
-            Standing::Behind(id) => Err(Error::NoLease(format!("the replica lags behind lease {id}"))),
-            Standing::None => Err(Error::NoLease("this node holds none".to_owned())),
+        match self.app.lease.status(published.log_index) {
+            Status::Ready(id) => Ok(Some(Permission { lease: Some(self.app.lease.of(id)), published })),
+            Status::Behind(id) => Err(Error::NoLease(format!("the replica lags behind lease {id}"))),
+            Status::None => Err(Error::NoLease("this node holds none".to_owned())),
         }
     }
 
@@ -196,11 +196,11 @@ impl Executor {
             [Some(image), record.spec.kernel.map(|id| find(state, id)).transpose()?].into_iter().flatten()
         {
             let (vm, run) = (record.id, record.power.run);
-            let tell = move |step: String| async move {
+            let progress = move |step: String| async move {
                 // The report is only for people, as above.
                 let _ = self.report_state(vm, epoch, run, ObservedState::Progress { step }).await;
             };
-            paths.push(self.images.ensure(image, tell).await?);
+            paths.push(self.images.ensure(image, progress).await?);
         }
         let mut paths = paths.into_iter();
         let source = paths.next().expect("a VM has an image");
@@ -225,17 +225,6 @@ enum NoBoot {
 
 fn find(state: &State, id: ImageId) -> Result<&Image, NoBoot> {
     state.images.get(&id).ok_or(NoBoot::Gone(id))
-}
-
-/// The record, if it still asks for exactly this start.
-pub(super) fn wanted(state: &State, vm: VmId, epoch: Epoch, run: u64) -> Option<&Vm> {
-    state.vms.get(&vm).filter(|vm| {
-        vm.claim.as_ref().is_some_and(|claim| claim.epoch == epoch)
-            && vm.power.want == WantPower::On
-            && vm.power.run == run
-            && vm.status != VmStatus::Deleting
-            && vm.recovery.vacate.is_none()
-    })
 }
 
 /// The seed for the guest's cloud-init. A VM from before there were networks and keys gets none: its guest would take

@@ -10,16 +10,16 @@ use holm_model::{NodeId, State, VmId};
 use parking_lot::{Mutex, MutexGuard};
 
 /// How long a VM waits for those of lower order, beyond their own delays.
-const PATIENCE_MS: u64 = 120_000;
+const MAX_WAIT_MS: u64 = 120_000;
 
 /// A VM's place in the order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct Position {
     pub order: i32,
     pub delay_ms: u64,
 }
 
-impl Place {
+impl Position {
     fn of(vm: &Vm) -> Self {
         let policies = vm.spec.policies;
         Self { order: policies.start_order, delay_ms: u64::from(policies.start_delay_s) * 1_000 }
@@ -29,9 +29,9 @@ impl Place {
 /// Whether it is the turn of the VM at `place`, which first asked at `asked_ms`. `others`: the places of the other VMs
 /// of this host, and when each had its turn, if it had.
 pub fn is_turn(
-    place: Place,
+    place: Position,
     asked_ms: u64,
-    others: impl Iterator<Item = (Place, Option<u64>)>,
+    others: impl Iterator<Item = (Position, Option<u64>)>,
     now_ms: u64,
 ) -> bool {
     let mut last_ms = None;
@@ -40,9 +40,9 @@ pub fn is_turn(
         last_ms = last_ms.max(Some(had_turn_ms.unwrap_or(u64::MAX)));
         longest_delay_ms = longest_delay_ms.max(other.delay_ms);
     }
-    let patience_ms = asked_ms.saturating_add(PATIENCE_MS + longest_delay_ms);
+    let deadline_ms = asked_ms.saturating_add(MAX_WAIT_MS + longest_delay_ms);
     // No VM goes before it: its delay counts from when it could have started.
-    let from_ms = last_ms.unwrap_or(asked_ms).min(patience_ms);
+    let from_ms = last_ms.unwrap_or(asked_ms).min(deadline_ms);
     now_ms >= from_ms.saturating_add(place.delay_ms)
 }
 
@@ -70,8 +70,8 @@ impl StartOrder {
         let mut turns = self.turns();
         let asked_ms = *turns.asked_ms.entry(vm.id).or_insert(now_ms);
         let others = state.vms_on(me).filter(|other| other.id != vm.id && comes_back(other));
-        let others = others.map(|other| (Place::of(other), turns.had_ms.get(&other.id).copied()));
-        is_turn(Place::of(vm), asked_ms, others, now_ms)
+        let others = others.map(|other| (Position::of(other), turns.had_ms.get(&other.id).copied()));
+        is_turn(Position::of(vm), asked_ms, others, now_ms)
     }
 
     /// Records that `vm` runs or failed to start, so that later VMs need not wait for it. True if that was not yet
@@ -79,9 +79,9 @@ impl StartOrder {
     pub fn had_turn(&self, vm: VmId) -> bool {
         let now_ms = self.now_ms();
         let mut turns = self.turns();
-        let news = !turns.had_ms.contains_key(&vm);
+        let is_new = !turns.had_ms.contains_key(&vm);
         turns.had_ms.entry(vm).or_insert(now_ms);
-        news
+        is_new
     }
 
     /// Forgets all turns, because the guests of the host are being powered off.
@@ -122,8 +122,8 @@ fn comes_back(vm: &Vm) -> bool {
 mod tests {
     use super::*;
 
-    fn place(order: i32, delay_s: u64) -> Place {
-        Place { order, delay_ms: delay_s * 1_000 }
+    fn place(order: i32, delay_s: u64) -> Position {
+        Position { order, delay_ms: delay_s * 1_000 }
     }
 
     #[test]

@@ -12,11 +12,13 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::execute::Executor;
+use super::executor::Executor;
 use super::images::Images;
+use super::orphans::Orphans;
 use super::report::Reporter;
 use super::worker::{WorkerContext, work};
 use crate::app::Shared;
+use crate::error_chain::chain;
 
 /// Every VM is observed at least this often, even without a change.
 const PERIOD: Duration = Duration::from_secs(5);
@@ -29,11 +31,11 @@ struct Worker {
 }
 
 /// Supervises the workers, until cancelled. Running VMs are left alone when it ends.
-pub async fn run(app: Shared, images: Images, boot: BootId, stop: CancellationToken) {
+pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootId, stop: CancellationToken) {
     let reporter = Reporter::start(app.raft.clone(), boot);
     let starts = Arc::new(Semaphore::new(PARALLEL_STARTS));
     let executor = Executor { app: app.clone(), reporter, images, starts };
-    let context = Arc::new(WorkerContext::new(executor, boot));
+    let context = Arc::new(WorkerContext::new(executor, boot, orphans));
     let mut supervisor = Supervisor {
         context,
         workers: HashMap::new(),
@@ -91,7 +93,7 @@ impl Supervisor {
                 self.wake(vm.id);
             }
         }
-        let lease = self.app().lease.standing(published.log_index);
+        let lease = self.app().lease.status(published.log_index);
         let may_start = lease.is_ready() && !self.app().is_fenced(&published.state);
         if may_start && !self.may_start {
             self.context.ask_again();
@@ -106,7 +108,7 @@ impl Supervisor {
                 found.into_iter().for_each(|vm| self.wake(vm));
             }
             Err(error) => {
-                tracing::error!(error = %crate::app::chain(&error), "cannot list the VMs of this host")
+                tracing::error!(error = %chain(&error), "cannot list the VMs of this host")
             }
         }
         let published = self.app().raft.state();

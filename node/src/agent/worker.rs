@@ -9,10 +9,11 @@ use holm_vmm::hypervisor::{ExitCause, InstanceState, Observation};
 use tokio::sync::{Notify, watch};
 
 use super::adopt::Adoption;
-use super::execute::{Executor, Failure, RetryState};
-use super::orphans::stray;
-use super::plan::{NOT_ITS_TURN, Standing, Step, alive, plan};
+use super::executor::{Executor, Failure, RetryState};
+use super::orphans::{Orphans, stray};
+use super::plan::{NOT_ITS_TURN, PlanContext, Step, alive, plan};
 use super::start_order::StartOrder;
+use crate::error_chain::chain;
 use crate::{clock, lease};
 
 /// Pause after a step that failed or repeats, doubled up to the maximum.
@@ -21,7 +22,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(15);
 /// How often a VM that waits for its turn asks again.
 const TURN: Duration = Duration::from_millis(500);
 /// A VM whose state cannot be observed for longer than this is reported as unknown.
-const UNKNOWN_PATIENCE: Duration = Duration::from_secs(15);
+const UNKNOWN_AFTER: Duration = Duration::from_secs(15);
 
 /// Data that the workers of a host share.
 pub struct WorkerContext {
@@ -29,15 +30,16 @@ pub struct WorkerContext {
     boot: BootId,
     order: StartOrder,
     pub adoption: Adoption,
+    orphans: Arc<Orphans>,
     /// Wakes workers that wait for a lease or a turn.
     again: watch::Sender<()>,
 }
 
 impl WorkerContext {
     /// Makes the context of a host whose current boot is `boot`.
-    pub fn new(executor: Executor, boot: BootId) -> Self {
+    pub fn new(executor: Executor, boot: BootId, orphans: Arc<Orphans>) -> Self {
         let (order, again) = (StartOrder::new(), watch::Sender::new(()));
-        Self { executor, boot, order, adoption: Adoption::begin(), again }
+        Self { executor, boot, order, adoption: Adoption::begin(), orphans, again }
     }
 
     /// Wakes all workers that wait for a lease or a turn.
@@ -48,14 +50,10 @@ impl WorkerContext {
     /// Waits until the replica has the entries that the lease requires, which may be about anything. False if Raft has stopped.
     async fn until_lease_is_ready(&self) -> bool {
         let app = &self.executor.app;
-        app.raft
-            .watch()
-            .wait_for(|published| app.lease.standing(published.log_index).is_ready())
-            .await
-            .is_ok()
+        app.raft.watch().wait_for(|published| app.lease.status(published.log_index).is_ready()).await.is_ok()
     }
 
-    fn standing(&self, published: &Published, vm: VmId, observed: &Observation) -> Standing {
+    fn plan_context(&self, published: &Published, vm: VmId, observed: &Observation) -> PlanContext {
         let app = &self.executor.app;
         let state = &published.state;
         let me = app.raft.node_id();
@@ -65,7 +63,7 @@ impl WorkerContext {
         let claim = record.and_then(|record| record.claim.as_ref());
         let is_uncertain = claim.is_some_and(|claim| state.is_uncertain(claim.epoch));
         let record = record.filter(|_| other_boot || allowed_again);
-        Standing {
+        PlanContext {
             me,
             cluster: app.raft.identity().cluster,
             boot: self.boot,
@@ -78,7 +76,7 @@ impl WorkerContext {
             held: app.held(),
             allowed_again,
             fenced: app.is_fenced(state),
-            lease: app.lease.standing(published.log_index),
+            lease: app.lease.status(published.log_index),
             overdue: self.is_overdue(observed),
             is_stray: stray(state, me, vm, observed).is_some(),
             is_uncertain,
@@ -97,7 +95,7 @@ impl WorkerContext {
         self.adoption.seen(vm, observed);
         let app = &self.executor.app;
         let stray = stray(&app.raft.state().state, app.raft.node_id(), vm, observed);
-        if app.orphans.note(app.raft.identity().cluster, stray, vm, observed) {
+        if self.orphans.note(app.raft.identity().cluster, stray, vm, observed) {
             tracing::warn!(%vm, "a VM that this cluster does not know is on this host: it is left alone");
         }
         if app.held() {
@@ -145,7 +143,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
         }
         again.mark_unchanged();
         let published = app.raft.state();
-        let on = context.standing(&published, vm, &observed);
+        let on = context.plan_context(&published, vm, &observed);
         let step = plan(on, published.state.vms.get(&vm), &observed);
         drop(published);
         context.note_turn(vm, &observed, &step);
@@ -167,7 +165,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
                 tracing::debug!(%vm, why, "waiting");
                 if let Observation::Unknown { reason } = &observed {
                     let since = *unknown_since.get_or_insert_with(Instant::now);
-                    if since.elapsed() >= UNKNOWN_PATIENCE {
+                    if since.elapsed() >= UNKNOWN_AFTER {
                         executor.report_unknown(vm, reason.clone()).await;
                     }
                 }
@@ -175,7 +173,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
                 tokio::select! {
                     () = wake.notified() => {}
                     _ = again.changed() => {}
-                    true = context.until_lease_is_ready(), if matches!(on.lease, lease::Standing::Behind(_)) => {}
+                    true = context.until_lease_is_ready(), if matches!(on.lease, lease::Status::Behind(_)) => {}
                     () = tokio::time::sleep(pause) => {}
                 }
                 continue;
@@ -187,8 +185,11 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
             let published = app.raft.state();
             // Lease and turn stay as they were decided: a start checks its lease itself right before it begins, and the
             // shim does after that.
-            let on =
-                Standing { lease: on.lease, turn: on.turn, ..context.standing(&published, vm, &observed) };
+            let on = PlanContext {
+                lease: on.lease,
+                turn: on.turn,
+                ..context.plan_context(&published, vm, &observed)
+            };
             plan(on, published.state.vms.get(&vm), &observed)
         };
         let performed = tokio::select! {
@@ -202,7 +203,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
             context.had_turn(vm);
         }
         if let Err(error) = &performed {
-            tracing::warn!(%vm, ?step, error = %crate::app::chain(error), "step failed, will be tried again");
+            tracing::warn!(%vm, ?step, error = %chain(error), "step failed, will be tried again");
         }
         if performed.is_err() || repeated {
             let _ = tokio::time::timeout(backoff, wake.notified()).await;
@@ -217,7 +218,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
 /// Whether the VM has had its turn: it was started, or failed to start. A VM that waits for its network, image or
 /// storage has not, and [`StartOrder`] bounds the time for which others wait for it.
 fn was_tried(performed: &Result<(), Failure>, retry: &RetryState) -> bool {
-    retry.waits.is_none() && !matches!(performed, Err(Failure::NotTaken))
+    retry.waits.is_none() && !matches!(performed, Err(Failure::NotConfirmed))
 }
 
 /// Returns when the plan, with the observation from before the step, asks for another step.
@@ -244,7 +245,7 @@ mod tests {
         let waiting = RetryState { waits: Some((1, Instant::now())), ..RetryState::default() };
         assert!(!was_tried(&failed(Error::NotYet("its bridge is being made".to_owned())), &waiting));
         assert!(
-            !was_tried(&Err(Failure::NotTaken), &RetryState::default()),
+            !was_tried(&Err(Failure::NotConfirmed), &RetryState::default()),
             "the cluster did not confirm the start"
         );
         assert!(was_tried(&failed(Error::BuildFailed("no such disk".to_owned())), &RetryState::default()));

@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use holm_vmm::bounded_log::previous;
 
-use super::Record;
+use super::record::Record;
 
 /// Length of a time as the log has it.
 const TIME_BYTES: usize = "2026-12-23T19:00:00.000Z".len();
@@ -138,7 +138,7 @@ mod tests {
             request_id: format!("{second}"),
             ..Record::default()
         };
-        super::super::line(&record) + "\n"
+        super::super::record::line(&record) + "\n"
     }
 
     fn seconds(files: &[PathBuf], selection: &Selection) -> (Vec<String>, bool) {

@@ -19,18 +19,18 @@ use hyper::header::{CONNECTION, UPGRADE};
 use hyper::server::conn::http1 as server;
 use hyper::service::{Service, service_fn};
 use hyper::upgrade::Upgraded;
-use hyper::{Method, Request, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::TokioTimer;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::call::{connect, head};
 use super::exchange::{LINK, PROTOCOL};
 use crate::app::Shared;
 use crate::listen::{HeldBody, Origin};
+use crate::peer::{Peer, Timeouts};
 
 /// Number of idle connections to each node of the top.
 const IDLE: usize = 2;
@@ -47,7 +47,7 @@ const REMOVED_AFTER: Duration = Duration::from_secs(20);
 /// Keeps connections to the top while this process leads a cell, until cancelled.
 pub async fn run(app: Shared, router: Router, stop: CancellationToken) {
     let mut states =
-        app.raft.watch_part(|before, now| way_to(before.top.as_ref()) == way_to(now.top.as_ref()));
+        app.raft.watch_part(|before, now| endpoint_of(before.top.as_ref()) == endpoint_of(now.top.as_ref()));
     let mut status = app.raft.status();
     loop {
         let top = states.borrow_and_update().state.top.clone();
@@ -56,7 +56,7 @@ pub async fn run(app: Shared, router: Router, stop: CancellationToken) {
             loop {
                 tokio::select! {
                     changed = states.changed() => {
-                        if changed.is_err() || way_to(states.borrow().state.top.as_ref()) != way_to(top.as_ref()) {
+                        if changed.is_err() || endpoint_of(states.borrow().state.top.as_ref()) != endpoint_of(top.as_ref()) {
                             return;
                         }
                     }
@@ -79,7 +79,7 @@ pub async fn run(app: Shared, router: Router, stop: CancellationToken) {
 }
 
 /// What connections depend on. The copied records of a top change often.
-fn way_to(top: Option<&Top>) -> Option<(ClusterId, &[String], Option<Digest>, &Secret)> {
+fn endpoint_of(top: Option<&Top>) -> Option<(ClusterId, &[String], Option<Digest>, &Secret)> {
     top.map(|top| (top.id, top.addresses.as_slice(), top.fingerprint, &top.secret))
 }
 
@@ -95,24 +95,24 @@ async fn link_to_all(app: &Shared, top: &Top, router: &Router) {
 
 /// Numbers of connections to one node of the top.
 #[derive(Clone, Copy, Debug, Default)]
-struct Lines {
+struct ConnectionCounts {
     open: usize,
     busy: usize,
 }
 
 /// Counts an open connection, or one that is busy, until it is dropped.
-struct Counted(watch::Sender<Lines>, fn(&mut Lines) -> &mut usize);
+struct CountGuard(watch::Sender<ConnectionCounts>, fn(&mut ConnectionCounts) -> &mut usize);
 
-impl Counted {
-    fn new(lines: &watch::Sender<Lines>, which: fn(&mut Lines) -> &mut usize) -> Self {
-        lines.send_modify(|lines| *which(lines) += 1);
-        Self(lines.clone(), which)
+impl CountGuard {
+    fn new(counts: &watch::Sender<ConnectionCounts>, which: fn(&mut ConnectionCounts) -> &mut usize) -> Self {
+        counts.send_modify(|counts| *which(counts) += 1);
+        Self(counts.clone(), which)
     }
 }
 
-impl Drop for Counted {
+impl Drop for CountGuard {
     fn drop(&mut self) {
-        self.0.send_modify(|lines| *(self.1)(lines) -= 1);
+        self.0.send_modify(|counts| *(self.1)(counts) -= 1);
     }
 }
 
@@ -142,22 +142,22 @@ async fn leave(app: &Shared, top: &Top) {
 }
 
 async fn link_to(app: Shared, address: String, top: Top, router: Router, refusals: Arc<Refusals>) {
-    let lines = watch::Sender::new(Lines::default());
-    let mut wanted = lines.subscribe();
+    let counts = watch::Sender::new(ConnectionCounts::default());
+    let mut wanted = counts.subscribe();
     let mut served = JoinSet::new();
     let mut pause = PAUSE;
     loop {
-        let needs_one = |lines: &Lines| lines.open - lines.busy < IDLE && lines.open < MOST;
+        let needs_one = |counts: &ConnectionCounts| counts.open - counts.busy < IDLE && counts.open < MOST;
         tokio::select! {
             _ = wanted.wait_for(needs_one) => {}
             Some(_) = served.join_next() => continue,
         }
         match dial(&address, &top).await {
-            Ok(line) => {
+            Ok(connection) => {
                 pause = PAUSE;
                 refusals.0.lock().clear();
-                let open = Counted::new(&lines, |lines| &mut lines.open);
-                served.spawn(serve(line, router.clone(), lines.clone(), open));
+                let open = CountGuard::new(&counts, |counts| &mut counts.open);
+                served.spawn(serve(connection, router.clone(), counts.clone(), open));
             }
             Err(error) => {
                 tracing::debug!(top = top.name, address, %error, "cannot reach a node of the top");
@@ -175,37 +175,32 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
 }
 
 async fn dial(address: &str, top: &Top) -> io::Result<Upgraded> {
-    let stream = connect(address, top.fingerprint).await?;
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-    tokio::spawn(connection.with_upgrades());
     let secret = String::from_utf8_lossy(top.secret.reveal());
-    let request = head(&secret, address, Method::GET, LINK)
-        .header(CONNECTION, "upgrade")
-        .header(UPGRADE, PROTOCOL)
-        .body(Body::empty())
-        .map_err(io::Error::other)?;
-    let asked = async {
-        let response = sender.send_request(request).await.map_err(io::Error::other)?;
-        match response.status() {
-            StatusCode::SWITCHING_PROTOCOLS => hyper::upgrade::on(response).await.map_err(io::Error::other),
-            StatusCode::UNAUTHORIZED => {
-                Err(io::Error::new(io::ErrorKind::PermissionDenied, "it does not know this cell"))
-            }
-            status => Err(io::Error::other(format!("it answered {status}"))),
+    let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
+    let request = Request::get(LINK).header(CONNECTION, "upgrade").header(UPGRADE, PROTOCOL);
+    let request = request.body(Body::empty()).map_err(io::Error::other)?;
+    let response = peer.send(request, Timeouts { response: PAUSE_MAX, ..Timeouts::DEFAULT }).await?;
+    match response.status() {
+        StatusCode::SWITCHING_PROTOCOLS => hyper::upgrade::on(response).await.map_err(io::Error::other),
+        StatusCode::UNAUTHORIZED => {
+            Err(io::Error::new(io::ErrorKind::PermissionDenied, "the top has no record of this cell"))
         }
-    };
-    let late = |_| io::Error::new(io::ErrorKind::TimedOut, "it does not answer");
-    tokio::time::timeout(PAUSE_MAX, asked).await.map_err(late)?
+        status => Err(io::Error::other(format!("the top responded with {status}"))),
+    }
 }
 
 /// Serves REST on one connection until the top ends it, or leaves it silent.
-async fn serve(line: Upgraded, router: Router, lines: watch::Sender<Lines>, _open: Counted) {
+async fn serve(
+    connection: Upgraded,
+    router: Router,
+    counts: watch::Sender<ConnectionCounts>,
+    _open: CountGuard,
+) {
     let router = TowerToHyperService::new(router);
-    let lines = Arc::new(lines);
+    let counts = Arc::new(counts);
     let service = service_fn(|mut request: Request<Incoming>| {
         request.extensions_mut().insert(Origin::Top);
-        let held = Counted::new(&lines, |lines| &mut lines.busy);
+        let held = CountGuard::new(&counts, |counts| &mut counts.busy);
         let answer = router.call(request);
         async move {
             let response = answer.await?;
@@ -214,7 +209,7 @@ async fn serve(line: Upgraded, router: Router, lines: watch::Sender<Lines>, _ope
     });
     let mut http = server::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(SILENCE);
-    if let Err(error) = http.serve_connection(line, service).with_upgrades().await {
+    if let Err(error) = http.serve_connection(connection, service).with_upgrades().await {
         tracing::debug!(%error, "a connection to the top ended");
     }
 }

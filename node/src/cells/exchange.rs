@@ -16,7 +16,7 @@ pub const CLASHES: &str = "/v1/from-cells/clashes";
 pub const LINK: &str = "/v1/from-cells/link";
 pub const LEAVE: &str = "/v1/from-cells/leave";
 /// Calls that only a top makes.
-pub const NEWS: &str = "/v1/from-top/news";
+pub const UPDATES: &str = "/v1/from-top/news";
 pub const IMAGE: &str = "/v1/from-top/image";
 pub const COMMON: &str = "/v1/from-top/common";
 pub const VM: &str = "/v1/from-top/vms";
@@ -54,7 +54,7 @@ pub const NAMES_AT_ONCE: usize = 1_000;
 
 /// A question for news.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct NewsQuery {
+pub struct UpdateQuery {
     /// Revision of the cell's state up to which the top knows its VMs.
     pub since: Revision,
     /// How long to wait for news, in milliseconds.
@@ -72,7 +72,7 @@ pub struct NewsQuery {
 
 /// News of a cell.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct News {
+pub struct CellUpdate {
     /// Revision up to which the VMs that have changed are in `vms`.
     pub revision: Revision,
     /// Whether there are further changes.

@@ -1,32 +1,16 @@
 //! Images that a cell fetches from its top, because a VM needs them. An interrupted transfer goes on where it stopped.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use holm_model::cell::Top;
 use holm_model::command::CreateImage;
 use holm_model::{Actor, Command, Proposal, Reply};
-use hyper::header::HeaderValue;
-use parking_lot::Mutex;
 
-use super::call::connect;
 use super::exchange::{ImageState, WantedImage};
-use crate::app::{Shared, chain};
-use crate::http::TOKEN_PREFIX;
-use crate::peer::get_over;
+use crate::app::Shared;
+use crate::error_chain::chain;
+use crate::peer::{Peer, open_image};
 
 /// How long the record of a fetched image may take.
 const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
-
-/// Transfers under way, and failures that nobody has asked for yet, by the digest of the image.
-#[derive(Debug, Default)]
-pub struct Fetches(Mutex<BTreeMap<String, Result<u64, String>>>);
-
-impl Fetches {
-    fn set(&self, sha256: &str, state: Result<u64, String>) {
-        self.0.lock().insert(sha256.to_owned(), state);
-    }
-}
 
 /// Says whether the cluster holds the image, and begins to fetch it if not.
 ///
@@ -42,7 +26,7 @@ pub fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> 
     if let Some(image) = state.images.values().find(is_it) {
         return Ok(ImageState::Held(image.id));
     }
-    let mut fetches = app.fetches.0.lock();
+    let mut fetches = app.fetches.lock();
     match fetches.remove(&wanted.sha256) {
         Some(Ok(bytes)) => {
             fetches.insert(wanted.sha256.clone(), Ok(bytes));
@@ -55,7 +39,7 @@ pub fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> 
             let (app, wanted) = (app.clone(), wanted.clone());
             tokio::spawn(async move {
                 let fetched = fetch(&app, &top, &wanted).await;
-                let mut fetches = app.fetches.0.lock();
+                let mut fetches = app.fetches.lock();
                 fetches.remove(&wanted.sha256);
                 if let Err(why) = fetched {
                     tracing::warn!(image = wanted.name, why, "an image of the top was not fetched");
@@ -82,19 +66,11 @@ async fn fetch(app: &Shared, top: &Top, wanted: &WantedImage) -> Result<(), Stri
 
 async fn fetch_from(app: &Shared, top: &Top, address: &str, wanted: &WantedImage) -> Result<(), String> {
     let path = format!("/v1/images/{}/data?consistency=stale", wanted.id);
-    let secret = String::from_utf8_lossy(top.secret.reveal()).into_owned();
-    let credential = HeaderValue::try_from(format!("Bearer {TOKEN_PREFIX}{secret}"))
-        .map_err(|_| "the secret is damaged".to_owned())?;
-    let (fetches, sha256) = (Arc::clone(&app.fetches), wanted.sha256.clone());
-    let open = |offset| {
-        let (path, credential) = (path.clone(), credential.clone());
-        async move {
-            let stream = connect(address, top.fingerprint).await?;
-            get_over(stream, address, &path, offset, Some(credential)).await
-        }
-    };
-    let pulled =
-        app.images.pull(&wanted.sha256, wanted.size_bytes, open, |bytes| fetches.set(&sha256, Ok(bytes)));
+    let secret = String::from_utf8_lossy(top.secret.reveal());
+    let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
+    let open = |offset| open_image(peer, &path, offset);
+    let progress = |bytes| drop(app.fetches.lock().insert(wanted.sha256.clone(), Ok(bytes)));
+    let pulled = app.images.pull(&wanted.sha256, wanted.size_bytes, open, progress);
     pulled.await.map(drop).map_err(|error| chain(&error))
 }
 

@@ -6,13 +6,13 @@
 //! and the VM continues in its cell.
 
 mod disk;
+mod error;
 mod identity;
 mod images;
 mod prepare;
+mod repeat;
 
-use std::time::Duration;
-
-use holm_api::{Code, Problem, Vm, VmBackup, header as holm};
+use holm_api::{Problem, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellPort, CellVm, MovePhase};
 use holm_model::command::{CellVmReport, MoveStep};
 use holm_model::vm::{VmStatus, WantPower};
@@ -21,70 +21,26 @@ use hyper::Method;
 use hyper::header::IF_MATCH;
 use serde::de::IgnoredAny;
 
-use super::errand::{Ended, Speaker, TIMEOUT, Trouble, is_final, words};
+use self::error::MoveError;
+use self::repeat::{CREATE_TRIES, POLL_INTERVAL, create_key, key};
+use super::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_final};
 use super::exchange::{Release, Released, TakeBack, TakenBack, VM};
+use super::outcome::TaskOutcome;
 
-const LOOK_AGAIN: Duration = Duration::from_millis(300);
-/// Number of idempotency keys under which a move may create its copy: one, and one each after a refused address, MAC and port.
-const CREATE_TRIES: usize = 4;
 const DELETED: &str = "it was deleted in its cell";
-
-/// Why the copy of a VM was not completed.
-enum Halt {
-    /// The VM stays in its cell, for this reason.
-    Abandon(String),
-    /// The step is repeated.
-    Retry(Trouble),
-}
-
-impl Halt {
-    fn abandon(why: impl Into<String>) -> Self {
-        Self::Abandon(why.into())
-    }
-
-    fn retry(why: impl Into<String>) -> Self {
-        Self::Retry(Trouble::Away(why.into()))
-    }
-
-    /// Begins the reason for abandoning with the step that failed.
-    fn about(self, what: &str) -> Self {
-        match self {
-            Self::Abandon(why) => Self::Abandon(format!("{what}: {why}")),
-            retry => retry,
-        }
-    }
-}
-
-impl From<Trouble> for Halt {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            // A full or failing disk does not recover while the stopped VM waits.
-            Trouble::Refused(problem)
-                if is_final(&problem) || matches!(problem.code, Code::StorageFull | Code::Internal) =>
-            {
-                Self::Abandon(words(&problem))
-            }
-            trouble => Self::Retry(trouble),
-        }
-    }
-}
-
-fn key(what: &str, vm: &CellVm, moving: &CellMove) -> String {
-    format!("cell-{what}-{}-{}", vm.id, moving.began)
-}
-
-fn create_key(vm: &CellVm, moving: &CellMove, attempt: usize) -> String {
-    format!("{}-{attempt}", key("move", vm, moving))
-}
 
 fn abandoning(message: impl Into<String>) -> MoveStep {
     MoveStep::Phase(MovePhase::Abandoning { message: message.into() })
 }
 
-impl Speaker {
+impl CellClient {
     /// Takes the next step of the VM's move.
-    pub(super) async fn go_on_moving(&self, state: &State, vm: &CellVm) -> Result<Ended, Trouble> {
-        let Some(moving) = vm.move_under_way() else { return Ok(Ended::Done) };
+    pub(super) async fn continue_move(
+        &self,
+        state: &State,
+        vm: &CellVm,
+    ) -> Result<TaskOutcome, RequestError> {
+        let Some(moving) = vm.move_under_way() else { return Ok(TaskOutcome::Done) };
         let there = self.to(moving.to);
         let step = match &moving.phase {
             MovePhase::Copying { .. } if vm.delete_asked => abandoning("it is being deleted"),
@@ -93,30 +49,30 @@ impl Speaker {
             }
             MovePhase::Copying { .. } => match self.copy(&there, state, vm, moving).await {
                 Ok(step) => step,
-                Err(Halt::Abandon(why)) => abandoning(why),
-                Err(Halt::Retry(trouble)) => return Err(trouble),
+                Err(MoveError::Abandon(why)) => abandoning(why),
+                Err(MoveError::Retry(error)) => return Err(error),
             },
             MovePhase::Switching { copied } => self.switch(&there, state, vm, moving, *copied).await?,
             MovePhase::Abandoning { .. } => {
                 let is_there = state.cells.cells.contains_key(&moving.to);
                 self.abandon(is_there.then_some(&there), vm, moving).await?
             }
-            MovePhase::Ended => return Ok(Ended::Done),
+            MovePhase::Ended => return Ok(TaskOutcome::Done),
         };
-        Ok(Ended::Moved(moving.began, Box::new(step)))
+        Ok(TaskOutcome::Moved(moving.began, Box::new(step)))
     }
 
     async fn copy(
         &self,
-        there: &Speaker,
+        there: &CellClient,
         state: &State,
         vm: &CellVm,
         moving: &CellMove,
-    ) -> Result<MoveStep, Halt> {
+    ) -> Result<MoveStep, MoveError> {
         let path = format!("/v1/vms/{}", vm.id);
         let record = self.movable_vm(&path).await?;
         let recipe = self.find::<VmBackup>(&format!("{VM}/{}", vm.id)).await?;
-        let recipe = recipe.ok_or_else(|| Halt::abandon(DELETED))?;
+        let recipe = recipe.ok_or_else(|| MoveError::abandon(DELETED))?;
         let (changes, restore) = self.prepare(there, state, vm, moving, &record, &recipe).await?;
         if moving.is_preparing {
             // The top's own list may be behind the cell, so only the cell knows whether the VM is on.
@@ -130,54 +86,54 @@ impl Speaker {
         let record = self.shut_down(&path, moving).await?;
         self.copy_disk(there, &path, restore)
             .await
-            .map_err(|halt| halt.about("its disk cannot be copied"))?;
+            .map_err(|error| error.about("its disk cannot be copied"))?;
         Ok(MoveStep::Phase(MovePhase::Switching { copied: Revision(record.revision) }))
     }
 
     /// The VM's record in its cell, if a node there can stop it and send its disk.
-    async fn movable_vm(&self, path: &str) -> Result<Vm, Halt> {
+    async fn movable_vm(&self, path: &str) -> Result<Vm, MoveError> {
         let record = self.find::<Vm>(path).await?.filter(|record| record.status != VmStatus::Deleting);
-        let record = record.ok_or_else(|| Halt::abandon(DELETED))?;
+        let record = record.ok_or_else(|| MoveError::abandon(DELETED))?;
         if !record.volumes.is_empty() {
             let names = record.volumes.join(", ");
-            return Err(Halt::abandon(format!("its shared volumes stay in their cell: {names}")));
+            return Err(MoveError::abandon(format!("its shared volumes stay in their cell: {names}")));
         }
         match &record.node {
-            None => Err(Halt::abandon(format!("it is {} and has no node", record.status))),
-            Some(node) if record.node_up == Some(false) => {
-                Err(Halt::abandon(format!("its node {node} is down. Repeat the move when the node is back")))
-            }
+            None => Err(MoveError::abandon(format!("it is {} and has no node", record.status))),
+            Some(node) if record.node_up == Some(false) => Err(MoveError::abandon(format!(
+                "its node {node} is down. Repeat the move when the node is back"
+            ))),
             Some(_) => Ok(record),
         }
     }
 
     /// Stops the VM, and returns its record once it is off.
-    async fn shut_down(&self, path: &str, moving: &CellMove) -> Result<Vm, Halt> {
+    async fn shut_down(&self, path: &str, moving: &CellMove) -> Result<Vm, MoveError> {
         loop {
             let record = self.movable_vm(path).await?;
             match (record.power, record.task_state) {
                 // The move would stop it and never start it again.
                 (WantPower::On, _) if !moving.was_on => {
-                    return Err(Halt::abandon("it was started while the move began. Repeat the move"));
+                    return Err(MoveError::abandon("it was started while the move began. Repeat the move"));
                 }
                 (WantPower::On, None) => drop(self.set_power(&format!("{path}/stop"), None).await?),
                 (WantPower::Off, None) if record.status == VmStatus::Shutoff => return Ok(record),
-                (WantPower::Off, None) => return Err(Halt::abandon(format!("it is {}", record.status))),
+                (WantPower::Off, None) => return Err(MoveError::abandon(format!("it is {}", record.status))),
                 (_, Some(_)) => {}
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Deletes the VM in its cell if it is as it was copied. From then on the copy is the VM.
     async fn switch(
         &self,
-        there: &Speaker,
+        there: &CellClient,
         state: &State,
         vm: &CellVm,
         moving: &CellMove,
         copied: Revision,
-    ) -> Result<MoveStep, Trouble> {
+    ) -> Result<MoveStep, RequestError> {
         let path = format!("/v1/vms/{}", vm.id);
         // Hours may have passed since the copy was made, and the original must not be deleted without it.
         if there.find::<Vm>(&path).await?.is_none_or(|copy| copy.status == VmStatus::Deleting) {
@@ -186,7 +142,7 @@ impl Speaker {
         let headers = [(holm::PROJECT, vm.project().to_owned()), (holm::CALLER, self.caller())];
         let release = Release { key: key("switch", vm, moving), seen: moving.seen_here, copied };
         let target = format!("{VM}/{}/release", vm.id);
-        match self.ask(Method::POST, &target, &headers, Some(&release), TIMEOUT).await? {
+        match self.request(Method::POST, &target, &headers, Some(&release), TIMEOUT).await? {
             Released::Released => {}
             Released::Changed => return Ok(abandoning("it was changed in its cell meanwhile")),
             Released::Deleted => return Ok(abandoning(DELETED)),
@@ -196,10 +152,11 @@ impl Speaker {
             false => None,
         };
         let record = there.find::<Vm>(&path).await?;
-        let record = record.ok_or_else(|| Trouble::Away("cannot find the moved VM".to_owned()))?;
+        let record =
+            record.ok_or_else(|| RequestError::Unreachable("cannot find the moved VM".to_owned()))?;
         let fault = refusal
             .filter(|_| record.power == WantPower::Off)
-            .map(|problem| format!("the VM was not started again: {}", words(&problem)));
+            .map(|problem| format!("the VM was not started again: {}", describe_refusal(&problem)));
         let report = CellVmReport { fault, ..report(vm, &record) };
         Ok(MoveStep::Moved(Box::new(report.for_version(state.version()))))
     }
@@ -207,10 +164,10 @@ impl Speaker {
     /// Removes the copy, or what there is of it, unless the other cell was removed. The VM goes on in its cell at once.
     async fn abandon(
         &self,
-        there: Option<&Speaker>,
+        there: Option<&CellClient>,
         vm: &CellVm,
         moving: &CellMove,
-    ) -> Result<MoveStep, Trouble> {
+    ) -> Result<MoveStep, RequestError> {
         let path = format!("/v1/vms/{}", vm.id);
         if moving.was_on && !vm.delete_asked {
             self.set_power(&format!("{path}/start"), Some(key("restart", vm, moving))).await?;
@@ -222,7 +179,7 @@ impl Speaker {
         for n in 0..CREATE_TRIES {
             let asked =
                 TakeBack { key: create_key(vm, moving, n), seen: moving.seen_there, even_if_built: false };
-            taken = there.ask(Method::POST, &take_back, &headers, Some(&asked), TIMEOUT).await?;
+            taken = there.request(Method::POST, &take_back, &headers, Some(&asked), TIMEOUT).await?;
         }
         if taken == TakenBack::Gone {
             return Ok(MoveStep::Phase(MovePhase::Ended));
@@ -231,19 +188,19 @@ impl Speaker {
             // Only this very copy: a later move may have brought another one when this arrives.
             let expected = (IF_MATCH.as_str(), format!("\"{}\"", copy.revision));
             let headers = [(holm::CALLER, there.caller()), expected];
-            there.ask::<IgnoredAny>(Method::DELETE, &path, &headers, None::<&()>, TIMEOUT).await?;
+            there.request::<IgnoredAny>(Method::DELETE, &path, &headers, None::<&()>, TIMEOUT).await?;
         }
-        Err(Trouble::Away("the copy is being deleted".to_owned()))
+        Err(RequestError::Unreachable("the copy is being deleted".to_owned()))
     }
 
     /// Starts or stops the VM. Returns the cell's refusal, which usually means that the VM is gone or has that state already.
-    async fn set_power(&self, path: &str, key: Option<String>) -> Result<Option<Box<Problem>>, Trouble> {
+    async fn set_power(&self, path: &str, key: Option<String>) -> Result<Option<Box<Problem>>, RequestError> {
         let key = key.map(|key| (holm::IDEMPOTENCY_KEY, key));
         let headers: Vec<_> = [(holm::CALLER, self.caller())].into_iter().chain(key).collect();
-        match self.ask::<IgnoredAny>(Method::POST, path, &headers, None::<&()>, TIMEOUT).await {
+        match self.request::<IgnoredAny>(Method::POST, path, &headers, None::<&()>, TIMEOUT).await {
             Ok(_) => Ok(None),
-            Err(Trouble::Refused(problem)) if is_final(&problem) => Ok(Some(problem)),
-            Err(trouble) => Err(trouble),
+            Err(RequestError::Refused(problem)) if is_final(&problem) => Ok(Some(problem)),
+            Err(error) => Err(error),
         }
     }
 }

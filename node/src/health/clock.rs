@@ -8,7 +8,7 @@ use super::facts::Clock;
 /// Greatest change of the wall clock between two checks that is no jump: slewing and leap seconds change it by less.
 const JUMP_MS: i64 = 5_000;
 /// How long a jump is reported.
-const NEWS_NS: u64 = 600_000_000_000;
+const REPORTED_FOR_NS: u64 = 600_000_000_000;
 
 /// Remembers the difference of the two clocks.
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ impl ClockWatch {
             self.jump = Some(Jump { by_ms, at_ns: boot_ns });
         }
         self.offset_ms = Some(offset_ms);
-        self.jump = self.jump.filter(|jump| boot_ns.saturating_sub(jump.at_ns) < NEWS_NS);
+        self.jump = self.jump.filter(|jump| boot_ns.saturating_sub(jump.at_ns) < REPORTED_FOR_NS);
         Clock { jump_ms: self.jump.map(|jump| jump.by_ms), is_before_build: wall_ms < Timestamp::WRITTEN.0 }
     }
 }

@@ -1,4 +1,4 @@
-//! Facts about the host as plain data: all that judging needs, and no more.
+//! Facts about the host as plain data: all that the evaluation needs, and no more.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

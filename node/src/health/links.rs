@@ -11,7 +11,7 @@ use super::facts::{Link, LinkState};
 
 /// An address with its interface.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Carrier {
+pub struct HostAddress {
     pub interface: String,
     pub address: IpAddr,
     pub is_up: bool,
@@ -22,12 +22,12 @@ pub struct Carrier {
 ///
 /// # Errors
 /// When the kernel does not report them.
-pub fn carriers() -> io::Result<Vec<Carrier>> {
+pub fn host_addresses() -> io::Result<Vec<HostAddress>> {
     let found = getifaddrs()?.filter_map(|entry| {
         let address = entry.address?;
         let v4 = address.as_sockaddr_in().map(|v4| IpAddr::from(v4.ip()));
         let v6 = address.as_sockaddr_in6().map(|v6| IpAddr::from(v6.ip()));
-        Some(Carrier {
+        Some(HostAddress {
             interface: entry.interface_name,
             address: v4.or(v6)?,
             is_up: entry.flags.contains(InterfaceFlags::IFF_UP),
@@ -46,14 +46,14 @@ pub struct LinkWatch {
 
 impl LinkWatch {
     /// State of the interfaces of `addresses`.
-    pub fn probe(&mut self, addresses: &BTreeSet<IpAddr>, carriers: &[Carrier]) -> Vec<Link> {
+    pub fn probe(&mut self, addresses: &BTreeSet<IpAddr>, carriers: &[HostAddress]) -> Vec<Link> {
         let mut links = Vec::new();
         for address in addresses.iter().copied().filter(is_of_a_network) {
             let state = match carriers.iter().find(|carrier| carrier.address == address) {
-                Some(Carrier { interface, is_up: false, .. }) => {
+                Some(HostAddress { interface, is_up: false, .. }) => {
                     LinkState::Down { interface: interface.clone() }
                 }
-                Some(Carrier { interface, has_carrier: false, .. }) => {
+                Some(HostAddress { interface, has_carrier: false, .. }) => {
                     LinkState::NoCarrier { interface: interface.clone() }
                 }
                 Some(_) => LinkState::Running,
@@ -80,14 +80,14 @@ mod tests {
         text.parse().unwrap()
     }
 
-    fn eth0(is_up: bool, has_carrier: bool) -> Vec<Carrier> {
-        vec![Carrier { interface: "eth0".into(), address: ip("10.0.0.1"), is_up, has_carrier }]
+    fn eth0(is_up: bool, has_carrier: bool) -> Vec<HostAddress> {
+        vec![HostAddress { interface: "eth0".into(), address: ip("10.0.0.1"), is_up, has_carrier }]
     }
 
     #[test]
     fn an_address_follows_its_interface() {
         let mut watch = LinkWatch::default();
-        let mut look = |carriers: &[Carrier]| {
+        let mut look = |carriers: &[HostAddress]| {
             let addresses = ["10.0.0.1", "127.0.0.1", "0.0.0.0", "203.0.113.9"].map(ip);
             let links = watch.probe(&addresses.into(), carriers);
             links.into_iter().map(|link| link.state).collect::<Vec<_>>()
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn this_host_has_a_loopback() {
-        assert!(carriers().unwrap().iter().any(|carrier| carrier.address == ip("127.0.0.1")));
+        assert!(host_addresses().unwrap().iter().any(|carrier| carrier.address == ip("127.0.0.1")));
     }
 
     /// Runs `ip` with these words, in the network namespace of this thread.
@@ -137,7 +137,7 @@ mod tests {
                 // The kernel reports changes of the carrier a moment later.
                 let begun = std::time::Instant::now();
                 loop {
-                    let links = watch.probe(&[ip("10.9.9.1")].into(), &carriers().unwrap());
+                    let links = watch.probe(&[ip("10.9.9.1")].into(), &host_addresses().unwrap());
                     let states: Vec<_> = links.into_iter().map(|link| link.state).collect();
                     if states == expected {
                         return;

@@ -19,12 +19,12 @@ use super::binary;
 use super::clock::ClockWatch;
 use super::disk::{self, Prober};
 use super::facts::{Binaries, Disk, DiskAmount, Facts, Vmms, Watchdog};
-use super::links::{self, Carrier, LinkWatch};
+use super::links::{self, HostAddress, LinkWatch};
 use super::memory::MemoryWatch;
 use crate::clock;
 
 /// A check of disks and processes that takes longer than this hangs on a disk.
-const PATIENCE: Duration = Duration::from_secs(3);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Paths, addresses and names that the checks examine.
 #[derive(Clone, Debug)]
@@ -94,9 +94,9 @@ impl HostProbe {
             disk.is_hung |= of_log && raft.disk_stalled_ms > 0;
             disk.is_hung |= !of_log && self.prober.as_ref().is_some_and(Prober::is_hung);
         }
-        let carriers = links::carriers().unwrap_or_else(|error| {
+        let carriers = links::host_addresses().unwrap_or_else(|error| {
             tracing::debug!(%error, "the interfaces cannot be listed");
-            Vec::<Carrier>::new()
+            Vec::<HostAddress>::new()
         });
         Facts {
             disks,
@@ -124,7 +124,7 @@ impl HostProbe {
             tokio::task::spawn_blocking(move || read(&places, dirs))
         };
         let mut look = self.looking.take().unwrap_or_else(begin);
-        match tokio::time::timeout(PATIENCE, &mut look).await {
+        match tokio::time::timeout(PROBE_TIMEOUT, &mut look).await {
             Ok(Ok(found)) => return found,
             Ok(Err(error)) => tracing::error!(%error, "the probe of this host's disks failed"),
             Err(_) => {

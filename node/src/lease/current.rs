@@ -11,7 +11,7 @@ use crate::clock;
 /// How long a shim may take to notice the end of a lease, even on a busy host.
 const OVERDUE_NS: u64 = 3_000_000_000;
 
-/// The present lease; written by the keeper, read by all other parts.
+/// The present lease; written by the renewal task, read by all other parts.
 #[derive(Debug)]
 pub struct Current {
     file: PathBuf,
@@ -20,7 +20,7 @@ pub struct Current {
 
 /// Permissions under the lease, with a replica that has applied a certain log index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum Status {
     /// The node has no live lease.
     None,
     /// The lease is live, but the replica has not yet applied the entries that it requires: running VMs may be bound to
@@ -30,7 +30,7 @@ pub enum Standing {
     Ready(LeaseId),
 }
 
-impl Standing {
+impl Status {
     /// The id of the live lease, if there is one.
     pub fn id(self) -> Option<LeaseId> {
         match self {
@@ -62,11 +62,11 @@ impl Current {
 
     /// Permissions with a replica that has applied log index `applied`. The index must be read *before* this is called:
     /// it only rises, and so does the index that a lease requires.
-    pub fn standing(&self, applied: u64) -> Standing {
+    pub fn status(&self, applied: u64) -> Status {
         match self.live() {
-            None => Standing::None,
-            Some(lease) if lease.read_index.is_some_and(|seen| seen <= applied) => Standing::Ready(lease.id),
-            Some(lease) => Standing::Behind(lease.id),
+            None => Status::None,
+            Some(lease) if lease.read_index.is_some_and(|seen| seen <= applied) => Status::Ready(lease.id),
+            Some(lease) => Status::Behind(lease.id),
         }
     }
 
@@ -95,9 +95,9 @@ impl Current {
     pub(super) fn put(&self, lease: InForce) {
         self.in_force.send_if_modified(|current| {
             let usable = |lease: &InForce| (lease.id, lease.read_index.is_some());
-            let news = current.as_ref().map(usable) != Some(usable(&lease));
+            let is_new = current.as_ref().map(usable) != Some(usable(&lease));
             *current = Some(lease);
-            news
+            is_new
         });
     }
 }
@@ -110,15 +110,15 @@ mod tests {
     fn vm_starts_only_under_a_live_lease_and_a_replica_that_caught_up_with_it() {
         let current = Current::new(Path::new("/run/holm"));
         let (id, far) = (LeaseId(7), u64::MAX);
-        assert_eq!(current.standing(100), Standing::None);
+        assert_eq!(current.status(100), Status::None);
         for (read_index, deadline_ns, applied, expected) in [
-            (Some(40), far, 40, Standing::Ready(id)),
-            (Some(40), far, 39, Standing::Behind(id)),
-            (None, far, 99, Standing::Behind(id)),
-            (Some(40), 1, 99, Standing::None),
+            (Some(40), far, 40, Status::Ready(id)),
+            (Some(40), far, 39, Status::Behind(id)),
+            (None, far, 99, Status::Behind(id)),
+            (Some(40), 1, 99, Status::None),
         ] {
             current.put(InForce { id, deadline_ns, read_index });
-            assert_eq!(current.standing(applied), expected, "{read_index:?} {deadline_ns} {applied}");
+            assert_eq!(current.status(applied), expected, "{read_index:?} {deadline_ns} {applied}");
         }
     }
 

@@ -4,18 +4,16 @@
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::{Body, Bytes};
+use axum::body::Body;
 use axum::http::Response;
 use holm_trust::ConnectionSlot;
 use hyper::Request;
-use hyper::body::{Frame, Incoming, SizeHint};
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::TokioIo;
@@ -23,12 +21,15 @@ use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
-use super::{Client, HEAD_BYTES, Opening};
+use super::accept::Opening;
+use super::held_body::HeldBody;
+use super::limits::HEAD_BYTES;
+use super::origin::Client;
+use super::plain_text;
 use crate::audit::{Audit, Record};
-use crate::http::plain_text_refused;
 
 /// Longest wait for the end of an answer whose connection has lost its place.
-const FAREWELL: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Audit records of clients that never made a request.
 const CONNECT: &str = "connect";
 const LOST: &str = "it made no request, and another connection needed its place";
@@ -55,7 +56,7 @@ impl Connection {
             opened = tokio::time::timeout(silence, opening) => opened,
         };
         match opened {
-            Ok(Ok((stream, client))) => self.converse(stream, client, silence, &stop).await,
+            Ok(Ok((stream, client))) => self.serve_requests(stream, client, silence, &stop).await,
             Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
                 self.refuse(400, &format!("no TLS handshake: {error}"));
             }
@@ -66,7 +67,7 @@ impl Connection {
     }
 
     /// Answers the requests of the client.
-    async fn converse<S>(&self, stream: S, client: Client, silence: Duration, stop: &CancellationToken)
+    async fn serve_requests<S>(&self, stream: S, client: Client, silence: Duration, stop: &CancellationToken)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -103,7 +104,7 @@ impl Connection {
                     return self.refuse(408, LOST);
                 }
                 connection.as_mut().graceful_shutdown();
-                tokio::time::timeout(FAREWELL, connection).await.unwrap_or(Ok(()))
+                tokio::time::timeout(CLOSE_TIMEOUT, connection).await.unwrap_or(Ok(()))
             }
         };
         let Err(error) = ended else { return };
@@ -125,7 +126,7 @@ impl Connection {
     }
 
     fn refuse_plain_text(&self, request: &Request<Incoming>) -> Response<Body> {
-        let refusal = plain_text_refused();
+        let refusal = plain_text::refusal();
         self.audit.write(Record {
             from: self.from.map(|from| from.to_string()).unwrap_or_default(),
             method: request.method().to_string(),
@@ -140,30 +141,4 @@ impl Connection {
 
 fn silent(silence: Duration) -> String {
     format!("it made no request within {} s", silence.as_secs())
-}
-
-/// The body of an answer, and what is held until it is sent, such as the place of its connection.
-pub struct HeldBody<T> {
-    pub body: Body,
-    pub held: T,
-}
-
-impl<T: Unpin> hyper::body::Body for HeldBody<T> {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(cx)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
 }

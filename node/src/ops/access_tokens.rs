@@ -8,7 +8,8 @@ use holm_model::{Command, State as Model, command};
 use holm_trust::holder_of;
 use holm_trust::token::new_secret;
 
-use super::{Accepted, Basis, Failure, Intent, Result, TOKEN_PREFIX, checked_name, perform};
+use super::{Accepted, Basis, Failure, Intent, Result, checked_name, perform};
+use crate::access_token::TOKEN_PREFIX;
 use crate::app::App;
 
 /// Creates a token. Also returns its secret, unless the request is a repetition or the token is for a certificate.

@@ -107,7 +107,8 @@ async fn assess(app: &Shared, intent: &Intent, build: &Build<'_>, again: bool) -
     let command = admitted_at(command, state.revision);
     let (app, published, actor) = (Arc::clone(app), snapshot.published(), intent.actor());
     let project = intent.project.clone();
-    run_blocking(move || apply_policy(&mut app.judge(), &published.state, &actor, &project, command)).await?
+    run_blocking(move || apply_policy(&mut app.n_plus_one(), &published.state, &actor, &project, command))
+        .await?
 }
 
 /// Applies the policy to a command from [`admitted_at`]. Of a batch that is not atomic, only a part may be

@@ -119,6 +119,3 @@ impl Caller {
         ))
     }
 }
-
-/// Beginning of every access token, by which leaked tokens can be searched for.
-pub const TOKEN_PREFIX: &str = "holm_";

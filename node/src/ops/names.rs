@@ -1,17 +1,7 @@
-//! Times, nodes and VMs in the form that users see.
-
-use std::time::{Duration, UNIX_EPOCH};
+//! Nodes and VMs in the form that users see.
 
 use holm_api as api;
 use holm_model::{self as model, NodeId, State, VmId};
-
-/// The end of the year 9999: RFC 3339 has no later time.
-const LATEST_MS: u64 = 253_402_300_799_999;
-
-pub fn timestamp(at: model::Timestamp) -> api::Timestamp {
-    let at = UNIX_EPOCH + Duration::from_millis(at.0.min(LATEST_MS));
-    api::Timestamp(humantime::format_rfc3339_millis(at).to_string())
-}
 
 /// A node's name, or `removed-node-ID` after it was removed.
 pub fn node_name(state: &State, id: NodeId) -> String {

@@ -12,9 +12,9 @@ use holm_model::{
     Actor, ClusterId, Command, Entry, Incarnation, NodeId, Proposal, Reply, Revision, State, Timestamp, VmId,
     apply,
 };
-use holm_node::cells::errand::words;
-use holm_node::cells::exchange::News;
-use holm_node::cells::news::Listener;
+use holm_node::cells::client::describe_refusal;
+use holm_node::cells::exchange::CellUpdate;
+use holm_node::cells::updates::UpdateTracker;
 use uuid::Uuid;
 
 const BERLIN: ClusterId = ClusterId(Uuid::from_u128(1));
@@ -48,17 +48,17 @@ fn web(status: VmStatus, revision: u64) -> CellVmReport {
     }
 }
 
-fn hear(state: &mut State, listener: &mut Listener, news: &News) {
+fn hear(state: &mut State, listener: &mut UpdateTracker, news: &CellUpdate) {
     if let Some(report) = listener.report(state, news) {
         record(state, Command::ReportCell(report));
     }
-    listener.heard(state, news, Timestamp(1));
+    listener.advance(state, news, Timestamp(1));
 }
 
 /// Asks a cell whose latest change is that of `vm`.
-fn ask(state: &mut State, listener: &mut Listener, vm: &CellVmReport) {
-    let vms = Some(vm.clone()).filter(|vm| vm.revision > listener.question().since).into_iter().collect();
-    hear(state, listener, &News { revision: vm.revision, vms, ..News::default() });
+fn ask(state: &mut State, listener: &mut UpdateTracker, vm: &CellVmReport) {
+    let vms = Some(vm.clone()).filter(|vm| vm.revision > listener.query().since).into_iter().collect();
+    hear(state, listener, &CellUpdate { revision: vm.revision, vms, ..CellUpdate::default() });
 }
 
 fn step(state: &mut State, step: MoveStep) {
@@ -68,7 +68,7 @@ fn step(state: &mut State, step: MoveStep) {
 }
 
 /// A top whose VM is in the last step of a move to hamburg, and its listener for that cell.
-fn switching() -> (State, Listener) {
+fn switching() -> (State, UpdateTracker) {
     let mut state = State::default();
     let first_node = AddNode { name: "n1".into(), peer_addr: "n1:7461".into(), api_addr: "n1:7460".into() };
     let cluster = ClusterId(Uuid::from_u128(9));
@@ -92,7 +92,7 @@ fn switching() -> (State, Listener) {
         };
         state.cells.cells.insert(id, cell);
     }
-    let (mut berlin, hamburg) = (Listener::new(&state, BERLIN), Listener::new(&state, HAMBURG));
+    let (mut berlin, hamburg) = (UpdateTracker::new(&state, BERLIN), UpdateTracker::new(&state, HAMBURG));
     ask(&mut state, &mut berlin, &web(VmStatus::Active, 5));
     record(&mut state, Command::MoveCellVm(MoveCellVm { vm: VM, to: HAMBURG, expected: None }));
     step(&mut state, MoveStep::Phase(MovePhase::Switching { copied: Revision(7) }));
@@ -107,7 +107,7 @@ fn top_learns_of_a_start_that_was_reported_before_the_move_ended() {
         ask(&mut state, &mut listener, &running);
         step(&mut state, MoveStep::Moved(Box::new(web(VmStatus::Shutoff, 20))));
         if is_top_killed {
-            listener = Listener::new(&state, HAMBURG);
+            listener = UpdateTracker::new(&state, HAMBURG);
         }
         ask(&mut state, &mut listener, &running);
         ask(&mut state, &mut listener, &running);
@@ -119,7 +119,12 @@ fn top_learns_of_a_start_that_was_reported_before_the_move_ended() {
 fn news_from_before_a_move_do_not_remove_the_moved_vm() {
     let (mut state, mut listener) = switching();
     step(&mut state, MoveStep::Moved(Box::new(web(VmStatus::Shutoff, 20))));
-    let slow = News { revision: Revision(10), deleted: vec![VM], ids: Some(Vec::new()), ..News::default() };
+    let slow = CellUpdate {
+        revision: Revision(10),
+        deleted: vec![VM],
+        ids: Some(Vec::new()),
+        ..CellUpdate::default()
+    };
     hear(&mut state, &mut listener, &slow);
     assert_eq!(state.cells.vms().get(&VM).map(|vm| vm.cell), Some(Some(HAMBURG)));
 }
@@ -135,6 +140,6 @@ fn json_in_the_refusal_of_an_older_cell_becomes_a_sentence() {
     ] {
         let problem = serde_json::json!({"type": "", "title": "", "status": 409, "code": "wrong_state",
             "request_id": "", "detail": format!("404: {quoted}")});
-        assert_eq!(words(&serde_json::from_value(problem).expect("a problem")), expected);
+        assert_eq!(describe_refusal(&serde_json::from_value(problem).expect("a problem")), expected);
     }
 }

@@ -339,7 +339,7 @@ impl CellTask {
 }
 
 /// What the top has to do in `cell` now. Each may be done again, by this leader or the next.
-pub fn errands(state: &State, cell: ClusterId) -> impl Iterator<Item = CellTask> {
+pub fn pending_tasks(state: &State, cell: ClusterId) -> impl Iterator<Item = CellTask> {
     let common = state.cells.cells.get(&cell).map(|cell| cell.common).unwrap_or_default();
     let is_current = common >= state.common_as_of();
     let of_vms = state.cells.pending_in(Some(cell)).filter_map(move |vm| {

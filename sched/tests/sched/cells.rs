@@ -9,7 +9,7 @@ use holm_model::flavor::Size;
 use holm_model::secret::Digest;
 use holm_model::vm::VmStatus;
 use holm_model::*;
-use holm_sched::cells::{ASK_AGAIN_MS, CellTask, drain_waits_for, errands, judge};
+use holm_sched::cells::{ASK_AGAIN_MS, CellTask, drain_waits_for, judge, pending_tasks};
 use holm_sched::controllers::Cells;
 use holm_sched::{Controller, Facts, cell_summary};
 use uuid::Uuid;
@@ -63,7 +63,7 @@ fn top() -> Cluster {
         cluster.done(Command::ReportCell(report));
     }
     for (cell, free, largest) in [(BERLIN, 1_000, 600), (HAMBURG, 800, 800)] {
-        assert_eq!(errands(&cluster.state, cell).collect::<Vec<_>>(), [CellTask::Share]);
+        assert_eq!(pending_tasks(&cluster.state, cell).collect::<Vec<_>>(), [CellTask::Share]);
         let common = Some(cluster.state.common_as_of());
         let report = ReportCell { common, ..report(&cluster, cell, free, largest) };
         cluster.done(Command::ReportCell(report));
@@ -158,7 +158,7 @@ fn cell_that_refused_is_asked_again_after_the_others_and_a_pause() {
     let mut cluster = top();
     request(&mut cluster, VM, 100, Demands::default());
     decide(&mut cluster);
-    assert_eq!(errands(&cluster.state, BERLIN).collect::<Vec<_>>(), [CellTask::HandOver(VM)]);
+    assert_eq!(pending_tasks(&cluster.state, BERLIN).collect::<Vec<_>>(), [CellTask::HandOver(VM)]);
     for (refuses, then) in [(BERLIN, Some(HAMBURG)), (HAMBURG, None)] {
         let (leadership, message) = (cluster.leadership(), "no host".to_owned());
         cluster.done(Command::RefuseCellVm(RefuseCellVm { leadership, vm: VM, cell: refuses, message }));
@@ -247,7 +247,7 @@ fn draining_cell_moves_two_vms_at_a_time_to_cells_with_room() {
     };
     assert_eq!(moving(&cluster), [(vms[0], HAMBURG), (vms[1], HAMBURG)]);
     assert_eq!(
-        errands(&cluster.state, BERLIN).collect::<Vec<_>>(),
+        pending_tasks(&cluster.state, BERLIN).collect::<Vec<_>>(),
         [CellTask::Move(vms[0]), CellTask::Move(vms[1])]
     );
 

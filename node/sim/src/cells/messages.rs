@@ -1,13 +1,14 @@
-//! Messages between a top and a cell, and how a cell performs them. The mapping of refusals follows `node/src/cells/errand.rs` and
+//! Messages between a top and a cell, and how a cell performs them. The mapping of refusals follows `node/src/cells/tasks.rs` and
 //! `node/src/ops/cells/from_top.rs`, which speak HTTP: whoever changes one of those follows here.
 
 use holm_model::command::{CopyCommon, CreateVm, DeleteVm};
 use holm_model::flavor::Size;
 use holm_model::vm::OnNoHost;
 use holm_model::*;
-use holm_node::cells::errand::{Ended, key};
-use holm_node::cells::exchange::{News, NewsQuery, TakeBack, TakenBack};
-use holm_node::cells::{common, news, take_back};
+use holm_node::cells::exchange::{CellUpdate, TakeBack, TakenBack, UpdateQuery};
+use holm_node::cells::outcome::TaskOutcome;
+use holm_node::cells::tasks::key;
+use holm_node::cells::{shared_records, take_back, updates};
 use holm_sched::cells::CellTask;
 
 use super::Bug;
@@ -16,7 +17,7 @@ use super::cell::{IMAGE, SimCluster};
 /// A request to a cell.
 #[derive(Clone, Debug)]
 pub enum Call {
-    News(NewsQuery),
+    CellUpdate(UpdateQuery),
     Common(Box<CopyCommon>),
     HandOver { vm: VmId, generation: u32, key: String, seen: Revision, name: String, size: Size },
     TakeBack { vm: VmId, asked: TakeBack, why: String },
@@ -26,16 +27,18 @@ pub enum Call {
 /// A cell's answer.
 #[derive(Clone, Debug)]
 pub enum CellReply {
-    News(Box<News>),
-    Ended(Ended),
+    CellUpdate(Box<CellUpdate>),
+    Ended(TaskOutcome),
 }
 
-/// The request that performs an errand.
-pub fn call(state: &State, cell: ClusterId, errand: CellTask) -> Option<Call> {
-    let Some(id) = errand.vm() else { return Some(Call::Common(Box::new(common::of(state, cell)))) };
+/// The request that performs a task.
+pub fn call(state: &State, cell: ClusterId, task: CellTask) -> Option<Call> {
+    let Some(id) = task.vm() else {
+        return Some(Call::Common(Box::new(shared_records::for_cell(state, cell))));
+    };
     let vm = state.cells.vms().get(&id)?;
     let request = vm.request.as_deref();
-    Some(match errand {
+    Some(match task {
         // The simulation moves no VM to another cell.
         CellTask::Share | CellTask::Move(_) => return None,
         CellTask::Delete(_) => Call::Delete(id),
@@ -68,15 +71,15 @@ fn top() -> Actor {
 /// The cell performs a request that has arrived.
 pub fn perform(site: &mut SimCluster, now: u64, call: &Call, bug: Option<Bug>) -> CellReply {
     CellReply::Ended(match call {
-        Call::News(query) => return CellReply::News(Box::new(news::make(&site.state, query))),
+        Call::CellUpdate(query) => return CellReply::CellUpdate(Box::new(updates::make(&site.state, query))),
         Call::Common(common) => {
             site.ask(now, Command::CopyCommon((**common).clone()));
-            Ended::Done
+            TaskOutcome::Done
         }
         Call::HandOver { vm, generation, .. } if is_outdated(&site.state, *generation) => {
             match site.state.vms.contains_key(vm) {
-                true => Ended::Done,
-                false => Ended::Refused("the request came too late".to_owned()),
+                true => TaskOutcome::Done,
+                false => TaskOutcome::Refused("the request came too late".to_owned()),
             }
         }
         Call::HandOver { vm, key, seen, name, size, .. } => {
@@ -86,15 +89,17 @@ pub fn perform(site: &mut SimCluster, now: u64, call: &Call, bug: Option<Bug>) -
             let is_there = site.state.vms.contains_key(vm);
             match reply {
                 Reply::Rejected(Reason::Expired { .. }) if !is_there => {
-                    Ended::Refused("the request came too late".to_owned())
+                    TaskOutcome::Refused("the request came too late".to_owned())
                 }
-                Reply::Duplicate(before) if matches!(*before, Reply::Done(_)) && !is_there => Ended::Deleted,
+                Reply::Duplicate(before) if matches!(*before, Reply::Done(_)) && !is_there => {
+                    TaskOutcome::Deleted
+                }
                 Reply::Duplicate(before) => match *before {
-                    Reply::Rejected(reason) => Ended::Refused(reason.to_string()),
-                    _ => Ended::Done,
+                    Reply::Rejected(reason) => TaskOutcome::Refused(reason.to_string()),
+                    _ => TaskOutcome::Done,
                 },
-                Reply::Rejected(reason) if !is_there => Ended::Refused(reason.to_string()),
-                _ => Ended::Done,
+                Reply::Rejected(reason) if !is_there => TaskOutcome::Refused(reason.to_string()),
+                _ => TaskOutcome::Done,
             }
         }
         Call::TakeBack { vm, asked, why } => {
@@ -112,14 +117,14 @@ pub fn perform(site: &mut SimCluster, now: u64, call: &Call, bug: Option<Bug>) -
                 }
             };
             match taken {
-                TakenBack::Gone => Ended::Refused(why.clone()),
-                TakenBack::Going => Ended::Again("it is being deleted".to_owned()),
-                TakenBack::Built => Ended::Done,
+                TakenBack::Gone => TaskOutcome::Refused(why.clone()),
+                TakenBack::Going => TaskOutcome::Again("it is being deleted".to_owned()),
+                TakenBack::Built => TaskOutcome::Done,
             }
         }
         Call::Delete(vm) => match site.ask(now, Command::DeleteVm(DeleteVm { vm: *vm, expected: None })) {
-            Reply::Rejected(Reason::NotFound { .. }) => Ended::Deleted,
-            _ => Ended::Again("it is being deleted".to_owned()),
+            Reply::Rejected(Reason::NotFound { .. }) => TaskOutcome::Deleted,
+            _ => TaskOutcome::Again("it is being deleted".to_owned()),
         },
     })
 }

@@ -14,7 +14,7 @@ use holm_model::image::ImageKind;
 use holm_model::secret::Digest;
 use holm_model::vm::ObservedState;
 use holm_model::*;
-use holm_node::cells::news::{self, Listener};
+use holm_node::cells::updates::{self, UpdateTracker};
 use holm_sched::{Controller, Facts, controllers};
 use uuid::Uuid;
 
@@ -194,13 +194,13 @@ pub fn run(scale: &Scale) -> anyhow::Result<()> {
         let add = AddCell { token: TOKEN, cell, name: format!("cell{number}"), secret: digest(number) };
         done(&mut top, Command::AddCell(add));
         let start = Instant::now();
-        let mut listener = Listener::new(&top, cell);
+        let mut listener = UpdateTracker::new(&top, cell);
         loop {
-            let news = news::make(&state, &listener.question());
+            let news = updates::make(&state, &listener.query());
             if let Some(report) = listener.report(&top, &news) {
                 done(&mut top, Command::ReportCell(report));
             }
-            listener.heard(&top, &news, NOW);
+            listener.advance(&top, &news, NOW);
             if !news.has_more {
                 break;
             }

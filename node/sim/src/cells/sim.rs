@@ -12,11 +12,11 @@ use holm_model::flavor::Size;
 use holm_model::secret::Digest;
 use holm_model::vm::VmStatus;
 use holm_model::*;
-use holm_node::cells::common;
-use holm_node::cells::errand::Ended;
-use holm_node::cells::news::{Listener, silence};
+use holm_node::cells::outcome::TaskOutcome;
+use holm_node::cells::shared_records;
+use holm_node::cells::updates::{UpdateTracker, empty_report};
 use holm_sched::Facts;
-use holm_sched::cells::{CellTask, errands};
+use holm_sched::cells::{CellTask, pending_tasks};
 use uuid::Uuid;
 
 use super::cell::SimCluster;
@@ -53,7 +53,7 @@ enum Event {
 struct PendingCall {
     cell: usize,
     /// None for a question for news.
-    errand: Option<CellTask>,
+    task: Option<CellTask>,
     leadership: Revision,
     at: u64,
 }
@@ -71,7 +71,7 @@ struct World {
     bodies: BTreeMap<u64, Event>,
     numbers: u64,
     leader: u64,
-    listeners: Vec<Listener>,
+    listeners: Vec<UpdateTracker>,
     asked: BTreeMap<u64, PendingCall>,
     /// Requests that the top acknowledged, and VMs whose deletion it acknowledged, or a cell.
     requested: BTreeSet<VmId>,
@@ -122,9 +122,9 @@ impl World {
             site.join(BEGIN, ClusterId(Uuid::from_u128(1)));
         }
         for (cell, site) in cells.iter_mut().enumerate() {
-            site.done(BEGIN, Command::CopyCommon(common::of(&top.state, cluster(cell))));
+            site.done(BEGIN, Command::CopyCommon(shared_records::for_cell(&top.state, cluster(cell))));
         }
-        let listeners = (0..CELLS).map(|cell| Listener::new(&top.state, cluster(cell))).collect();
+        let listeners = (0..CELLS).map(|cell| UpdateTracker::new(&top.state, cluster(cell))).collect();
         Self {
             rng: Rng::new(options.seed),
             options,
@@ -236,7 +236,7 @@ impl World {
         self.top.lead(self.now, self.leader);
         // The calls of the former leader are still on their way to the cells; nobody waits for their answers.
         self.asked.clear();
-        self.listeners = (0..CELLS).map(|cell| Listener::new(&self.top.state, cluster(cell))).collect();
+        self.listeners = (0..CELLS).map(|cell| UpdateTracker::new(&self.top.state, cluster(cell))).collect();
         self.say(|| "another node leads the top".to_owned());
     }
 
@@ -330,7 +330,7 @@ impl World {
         self.say(|| format!("cell{cell} is lent {vms} VMs: {reply:?}"));
         if self.options.bug == Some(Bug::LoanEndsAtOnce) {
             let common = Some(self.top.state.common_as_of());
-            let report = ReportCell { common, ..silence(&self.top.state, cluster(cell)) };
+            let report = ReportCell { common, ..empty_report(&self.top.state, cluster(cell)) };
             self.top.ask(self.now, Command::ReportCell(report));
         }
     }
@@ -354,43 +354,46 @@ impl World {
         for number in silent {
             let Some(asked) = self.asked.remove(&number) else { continue };
             let is_up = self.top.state.cells.cells.get(&cluster(asked.cell)).is_some_and(|cell| cell.up);
-            if asked.errand.is_none() && is_up {
-                let report = ReportCell { up: false, ..silence(&self.top.state, cluster(asked.cell)) };
+            if asked.task.is_none() && is_up {
+                let report = ReportCell { up: false, ..empty_report(&self.top.state, cluster(asked.cell)) };
                 self.top.ask(now, Command::ReportCell(report));
             }
-            if let Some(errand @ CellTask::HandOver(_)) =
-                asked.errand.filter(|_| self.options.bug == Some(Bug::SilenceIsRefusal))
+            if let Some(task @ CellTask::HandOver(_)) =
+                asked.task.filter(|_| self.options.bug == Some(Bug::SilenceIsRefusal))
             {
-                self.record(asked.cell, asked.leadership, errand, &Ended::Refused("no answer".to_owned()));
+                self.record(
+                    asked.cell,
+                    asked.leadership,
+                    task,
+                    &TaskOutcome::Refused("no answer".to_owned()),
+                );
             }
         }
         for cell in 0..CELLS {
-            let is_asked = |errand: Option<Option<VmId>>| {
-                self.asked
-                    .values()
-                    .any(|asked| asked.cell == cell && asked.errand.map(CellTask::vm) == errand)
+            let is_asked = |task: Option<Option<VmId>>| {
+                self.asked.values().any(|asked| asked.cell == cell && asked.task.map(CellTask::vm) == task)
             };
-            let due: Vec<CellTask> = errands(&self.top.state, cluster(cell))
-                .filter(|errand| !is_asked(Some(errand.vm())))
+            let due: Vec<CellTask> = pending_tasks(&self.top.state, cluster(cell))
+                .filter(|task| !is_asked(Some(task.vm())))
                 .collect();
             let asks_news = !is_asked(None) && self.rng.percent(50);
-            for errand in due.into_iter().filter(|_| self.rng.percent(60)).collect::<Vec<_>>() {
-                if let Some(call) = call(&self.top.state, cluster(cell), errand) {
-                    self.send(cell, Some(errand), call);
+            for task in due.into_iter().filter(|_| self.rng.percent(60)).collect::<Vec<_>>() {
+                if let Some(call) = call(&self.top.state, cluster(cell), task) {
+                    self.send(cell, Some(task), call);
                 }
             }
             if asks_news {
-                self.send(cell, None, Call::News(self.listeners[cell].question()));
+                self.send(cell, None, Call::CellUpdate(self.listeners[cell].query()));
             }
         }
     }
 
-    fn send(&mut self, cell: usize, errand: Option<CellTask>, call: Call) {
+    fn send(&mut self, cell: usize, task: Option<CellTask>, call: Call) {
         self.numbers += 1;
         let (number, leader) = (self.numbers, self.leader);
         self.asked
-            .insert(number, PendingCall { cell, errand, leadership: self.top.leadership(), at: self.now });
-        if errand.is_some() {
+            .insert(number, PendingCall { cell, task, leadership: self.top.leadership(), at: self.now });
+        if task.is_some() {
             self.say(|| format!("to cell{cell}: {call:?}"));
         }
         self.post(cell, Event::Arrives { cell, leader, number, call });
@@ -422,18 +425,18 @@ impl World {
             Event::Returns { leader, .. } if leader != self.leader => {}
             Event::Returns { cell, number, answer, .. } => {
                 let Some(asked) = self.asked.remove(&number) else { return };
-                match (answer, asked.errand) {
-                    (CellReply::News(news), _) => {
+                match (answer, asked.task) {
+                    (CellReply::CellUpdate(news), _) => {
                         let state = &self.top.state;
                         let reply = self.listeners[cell].report(state, &news).map(Command::ReportCell);
                         let is_recorded = reply
                             .is_none_or(|report| matches!(self.top.ask(self.now, report), Reply::Done(_)));
                         if is_recorded {
-                            self.listeners[cell].heard(&self.top.state, &news, Timestamp(self.now));
+                            self.listeners[cell].advance(&self.top.state, &news, Timestamp(self.now));
                         }
                     }
-                    (CellReply::Ended(ended), Some(errand)) => {
-                        self.record(cell, asked.leadership, errand, &ended)
+                    (CellReply::Ended(ended), Some(task)) => {
+                        self.record(cell, asked.leadership, task, &ended)
                     }
                     (CellReply::Ended(_), None) => {}
                 }
@@ -441,12 +444,12 @@ impl World {
         }
     }
 
-    fn record(&mut self, cell: usize, leadership: Revision, errand: CellTask, ended: &Ended) {
-        self.say(|| format!("cell{cell} on {errand:?}: {ended:?}"));
-        if matches!(ended, Ended::Refused(_)) {
+    fn record(&mut self, cell: usize, leadership: Revision, task: CellTask, ended: &TaskOutcome) {
+        self.say(|| format!("cell{cell} on {task:?}: {ended:?}"));
+        if matches!(ended, TaskOutcome::Refused(_)) {
             self.figures.refused_by_cells += 1;
         }
-        if let Some(command) = ended.to_command(&self.top.state, leadership, cluster(cell), errand) {
+        if let Some(command) = ended.to_command(&self.top.state, leadership, cluster(cell), task) {
             self.top.ask(self.now, command);
         }
     }

@@ -4,7 +4,7 @@
 use holm_model::command::{Command, ReleaseCause, Released, ReportVms, UnfenceNode, VmReport};
 use holm_model::vm::{ObservedState, Vm, VmStatus, WantPower};
 use holm_model::{Epoch, VmId};
-use holm_node::agent::plan::{NOT_ITS_TURN, Report, Standing, Step, needs_lease, plan};
+use holm_node::agent::plan::{NOT_ITS_TURN, PlanContext, Report, Step, needs_lease, plan};
 use holm_node::lease;
 use holm_vmm::hypervisor::{ExitCause, Observation};
 
@@ -93,17 +93,17 @@ impl Sim {
         }
     }
 
-    fn standing(&self, node: NodeIndex) -> Standing {
+    fn plan_context(&self, node: NodeIndex) -> PlanContext {
         let daemon = &self.daemons[node];
         let licensed = !self.has(Bug::StartWithoutLicence);
-        let lease = match self.standing_of_lease(node) {
-            lease::Standing::Behind(id) if !licensed => lease::Standing::Ready(id),
-            standing => standing,
+        let lease = match self.lease_status(node) {
+            lease::Status::Behind(id) if !licensed => lease::Status::Ready(id),
+            status => status,
         };
         let me = daemon.id();
         let boot = self.hosts[node].boot;
         let record = daemon.state.nodes.get(&me);
-        Standing {
+        PlanContext {
             me,
             cluster: self.cluster(),
             boot,
@@ -132,7 +132,7 @@ impl Sim {
         }
         let observed = self.hosts[node].observe(vm, self.cluster());
         let daemon = &self.daemons[node];
-        let step = plan(self.standing(node), daemon.state.vms.get(&vm), &observed);
+        let step = plan(self.plan_context(node), daemon.state.vms.get(&vm), &observed);
         match step {
             Step::Nothing => {
                 let claim = daemon.state.vms.get(&vm).and_then(|vm| vm.claim.as_ref());
@@ -261,7 +261,7 @@ impl Sim {
         vm: VmId,
         epoch: Epoch,
         run: u64,
-    ) -> Option<(Vm, Option<lease::Standing>)> {
+    ) -> Option<(Vm, Option<lease::Status>)> {
         let daemon = &self.daemons[node];
         let record = daemon.state.vms.get(&vm).filter(|vm| {
             vm.claim.as_ref().is_some_and(|claim| claim.epoch == epoch)
@@ -273,13 +273,13 @@ impl Sim {
         if !needs_lease(record) {
             return Some((record.clone(), None));
         }
-        let standing = self.standing_of_lease(node);
-        let licensed = standing.is_ready() && !daemon.fenced() || self.has(Bug::StartWithoutLicence);
-        licensed.then(|| (record.clone(), Some(standing)))
+        let status = self.lease_status(node);
+        let licensed = status.is_ready() && !daemon.fenced() || self.has(Bug::StartWithoutLicence);
+        licensed.then(|| (record.clone(), Some(status)))
     }
 
     fn exec(&mut self, node: NodeIndex, vm: VmId, epoch: Epoch, run: u64) {
-        let Some((_, standing)) = self.licence(node, vm, epoch, run) else {
+        let Some((_, status)) = self.licence(node, vm, epoch, run) else {
             return self.done(node, vm, false);
         };
         if !self.hosts[node].may_begin(vm, epoch, run) {
@@ -287,7 +287,7 @@ impl Sim {
         }
         self.starts += 1;
         let start = self.starts;
-        let lease = standing.and_then(lease::Standing::id);
+        let lease = status.and_then(lease::Status::id);
         let dir = self.hosts[node].dirs.entry(vm).or_insert_with(|| empty(epoch));
         if dir.epoch != epoch {
             *dir = empty(epoch);

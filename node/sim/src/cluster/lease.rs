@@ -170,15 +170,15 @@ impl Sim {
     }
 
     /// Permissions under the lease, with the present replica.
-    pub fn standing_of_lease(&self, node: NodeIndex) -> lease::Standing {
+    pub fn lease_status(&self, node: NodeIndex) -> lease::Status {
         let daemon = &self.daemons[node];
         let now_ns = self.hosts[node].boot_ns(self.now);
         match daemon.holder.lease().filter(|lease| lease.lives(now_ns)) {
-            None => lease::Standing::None,
+            None => lease::Status::None,
             Some(lease) if lease.read_index.is_some_and(|seen| seen <= daemon.applied) => {
-                lease::Standing::Ready(lease.id)
+                lease::Status::Ready(lease.id)
             }
-            Some(lease) => lease::Standing::Behind(lease.id),
+            Some(lease) => lease::Status::Behind(lease.id),
         }
     }
 }

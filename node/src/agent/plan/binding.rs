@@ -9,7 +9,8 @@ use holm_model::vm::{Availability, ObservedState, StopMode, Vm, WantPower};
 use holm_model::{Epoch, Revision};
 use holm_vmm::hypervisor::{Instance, InstanceState};
 
-use super::{Report, Standing, Step, alive};
+use super::context::{PlanContext, alive};
+use super::step::{Report, Step};
 
 /// Note for a run that began before Holm had leases.
 const TOO_OLD: &str = "it was started by an earlier version of Holm, which knows no leases: it stays pinned \
@@ -17,7 +18,7 @@ const TOO_OLD: &str = "it was started by an earlier version of Holm, which knows
 
 /// The step that binds or releases the run. If none is needed, `next`, with a note for its report.
 pub fn bound(
-    on: Standing,
+    on: PlanContext,
     vm: &Vm,
     epoch: Epoch,
     here: Option<&Instance>,
@@ -36,7 +37,7 @@ pub fn bound(
 
 /// Releases a pinned VM. Pinned holds from its log entry on; only a replica that has caught up knows that it is the
 /// latest.
-fn pinned(on: Standing, epoch: Epoch, instance: &Instance) -> Option<Step> {
+fn pinned(on: PlanContext, epoch: Epoch, instance: &Instance) -> Option<Step> {
     if !on.caught_up {
         return None;
     }
@@ -48,7 +49,7 @@ fn pinned(on: Standing, epoch: Epoch, instance: &Instance) -> Option<Step> {
 
 /// Binds a VM for which failover is in force: none of its processes may run unbound. A run that is bound to another
 /// lease than the present one is left to its shim, which ends it.
-fn failover(on: Standing, instance: &Instance) -> Option<Step> {
+fn failover(on: PlanContext, instance: &Instance) -> Option<Step> {
     if !alive(&instance.state) || instance.armed.is_some() {
         return None;
     }
@@ -62,22 +63,24 @@ fn failover(on: Standing, instance: &Instance) -> Option<Step> {
 /// Binds a VM that is to become failover. Pinned stays in force until this node reports that all its processes are
 /// bound.
 fn becoming(
-    on: Standing,
+    on: PlanContext,
     vm: &Vm,
     epoch: Epoch,
     here: Option<&Instance>,
     next: impl FnOnce() -> Step,
 ) -> Step {
     let asked = vm.recovery.availability_revision;
-    let Some(instance) = here else { return told(vm, epoch, asked, None, next()) };
+    let Some(instance) = here else { return report_bound(vm, epoch, asked, None, next()) };
     if !instance.bound {
         return Step::Bind { epoch, bound: true };
     }
     if !alive(&instance.state) {
-        return told(vm, epoch, asked, Some(instance), next());
+        return report_bound(vm, epoch, asked, Some(instance), next());
     }
     match (instance.armed, on.lease.id()) {
-        (Some(armed), Some(lease)) if armed == lease => told(vm, epoch, asked, Some(instance), next()),
+        (Some(armed), Some(lease)) if armed == lease => {
+            report_bound(vm, epoch, asked, Some(instance), next())
+        }
         (None, Some(lease)) if instance.can_arm => Step::Arm(lease),
         (None, _) if !instance.can_arm => noted(vm, epoch, instance, next()),
         // Wait for a lease; or the shim ends the run with its lease, which has ended.
@@ -86,11 +89,11 @@ fn becoming(
 }
 
 /// Reports that the run is bound, in the report of the next step or in one of its own.
-fn told(vm: &Vm, epoch: Epoch, asked: Revision, here: Option<&Instance>, next: Step) -> Step {
+fn report_bound(vm: &Vm, epoch: Epoch, asked: Revision, here: Option<&Instance>, next: Step) -> Step {
     let armed_for = Some(asked);
     match next {
         Step::Report(report) => Step::Report(Report { armed_for, ..report }),
-        Step::Nothing => match state_to_tell(vm, here) {
+        Step::Nothing => match repeatable_state(vm, here) {
             Some((run, state)) => Step::Report(Report { epoch, run, state, armed_for, note: None }),
             None => Step::Nothing,
         },
@@ -104,7 +107,7 @@ fn noted(vm: &Vm, epoch: Epoch, instance: &Instance, next: Step) -> Step {
     let known = vm.fault.as_ref().is_some_and(|fault| fault.message == TOO_OLD);
     match next {
         Step::Report(report) => Step::Report(Report { note, ..report }),
-        Step::Nothing if !known => match state_to_tell(vm, Some(instance)) {
+        Step::Nothing if !known => match repeatable_state(vm, Some(instance)) {
             Some((run, state)) => Step::Report(Report { epoch, run, state, armed_for: None, note }),
             None => Step::Nothing,
         },
@@ -114,7 +117,7 @@ fn noted(vm: &Vm, epoch: Epoch, instance: &Instance, next: Step) -> Step {
 
 /// The last state, if repeating it does not change the record. The end of a run cannot be repeated: it would count
 /// twice.
-fn state_to_tell(vm: &Vm, here: Option<&Instance>) -> Option<(u64, ObservedState)> {
+fn repeatable_state(vm: &Vm, here: Option<&Instance>) -> Option<(u64, ObservedState)> {
     match here.map(|instance| (instance.run, &instance.state)) {
         Some((run, InstanceState::Running)) => Some((run, ObservedState::Running)),
         Some((run, InstanceState::Paused | InstanceState::Frozen { .. })) => {

@@ -6,10 +6,11 @@ use holm_model::limits;
 use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus};
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState};
 
-use super::{NOT_ITS_TURN, Report, Standing, Step, alive, lags, needs_lease};
+use super::context::{PlanContext, alive, lags, needs_lease};
+use super::step::{NOT_ITS_TURN, Report, Step};
 
 /// The next step for a VM that the record wants on.
-pub fn on(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
+pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
     let run = vm.power.run;
     let Some(instance) = here else { return start(on, vm, epoch, None) };
     if lags(instance.run > run) {
@@ -53,7 +54,7 @@ pub fn on(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step 
 }
 
 /// Begins the record's run, if everything allows it; `here` is the instance of an earlier run.
-fn start(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
+fn start(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
     let run = vm.power.run;
     if on.removed {
         return Step::Wait("this node was removed from the cluster");
@@ -89,7 +90,7 @@ fn start(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
 }
 
 /// The next step for a VM that the record wants off.
-pub fn off(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
+pub fn off(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
     match here.map(|instance| &instance.state) {
         // The instance has a later run than the record: an entry that this replica has not seen started it.
         _ if lags(here.is_some_and(|instance| instance.run > vm.power.run)) => Step::Wait("the replica lags"),
@@ -110,7 +111,7 @@ pub fn off(on: Standing, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step
 }
 
 /// Reports the VM as paused, with the reason as its fault, unless the record already has both.
-fn report_frozen(on: Standing, vm: &Vm, epoch: Epoch, run: u64, reason: &str) -> Step {
+fn report_frozen(on: PlanContext, vm: &Vm, epoch: Epoch, run: u64, reason: &str) -> Step {
     let (state, note) = (ObservedState::Paused, limits::clip(reason));
     let has_reason = vm.fault.as_ref().is_some_and(|fault| fault.message == note);
     match report(on, vm, epoch, run, state.clone()) {
@@ -124,7 +125,7 @@ fn is_over(told: &ObservedState) -> bool {
 }
 
 /// Reports the state, unless the record already has it.
-pub fn report(on: Standing, vm: &Vm, epoch: Epoch, run: u64, state: ObservedState) -> Step {
+pub fn report(on: PlanContext, vm: &Vm, epoch: Epoch, run: u64, state: ObservedState) -> Step {
     let known = vm.observed.as_ref().is_some_and(|observed| {
         observed.boot_id == on.boot && observed.run == run && observed.state == state
     });

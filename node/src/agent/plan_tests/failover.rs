@@ -13,8 +13,8 @@ const ENDED: LeaseId = LeaseId(6);
 /// Revision at which failover was asked for.
 const ASKED: Revision = Revision(30);
 
-fn leased() -> Standing {
-    Standing { lease: lease::Standing::Ready(LEASE), ..on() }
+fn leased() -> PlanContext {
+    PlanContext { lease: lease::Status::Ready(LEASE), ..on() }
 }
 
 fn available(asked: Availability, in_force: Availability, mut vm: Vm) -> Vm {
@@ -62,8 +62,8 @@ const NO_LEASE: Step =
 #[test]
 fn failover_vm_starts_only_when_the_replica_caught_up_with_its_lease() {
     let ended_with_it = || here(10, 1, ended(ExitCause::LeaseEnded));
-    let behind = Standing { lease: lease::Standing::Behind(LEASE), ..on() };
-    let fenced = Standing { fenced: true, ..leased() };
+    let behind = PlanContext { lease: lease::Status::Behind(LEASE), ..on() };
+    let fenced = PlanContext { fenced: true, ..leased() };
     let wait_fenced = Step::Wait("this node is fenced and starts no failover VM");
     let table = [
         ("no lease", on(), failover(record(ME)), Observation::Absent, NO_LEASE),
@@ -77,7 +77,7 @@ fn failover_vm_starts_only_when_the_replica_caught_up_with_its_lease() {
         ("runs under the lease", leased(), failover(active()), armed(LEASE), Step::Nothing),
         (
             "its shim does not end it",
-            Standing { overdue: true, ..leased() },
+            PlanContext { overdue: true, ..leased() },
             failover(active()),
             armed(ENDED),
             Step::Enforce,
@@ -176,7 +176,7 @@ fn failed_and_told() -> Vm {
 
 #[test]
 fn a_vm_is_freed_only_by_a_replica_that_has_caught_up() {
-    let cold = Standing { caught_up: false, waited: true, ..leased() };
+    let cold = PlanContext { caught_up: false, waited: true, ..leased() };
     let ended_here = || bound(here(10, 1, ended(ExitCause::HostLost)));
     let unsure = Step::Wait("waiting for a quorum: the VM may have been failed over");
     let table = [

@@ -74,14 +74,14 @@ fn observations() -> Vec<Observation> {
     found
 }
 
-fn standings() -> Vec<Standing> {
+fn standings() -> Vec<PlanContext> {
     let mut standings = Vec::new();
-    for lease in [lease::Standing::None, lease::Standing::Behind(LEASE), lease::Standing::Ready(LEASE)] {
+    for lease in [lease::Status::None, lease::Status::Behind(LEASE), lease::Status::Ready(LEASE)] {
         for (caught_up, waited) in [(false, false), (false, true), (true, false)] {
             for (fenced, held, removed) in
                 [(false, false, false), (true, false, false), (false, true, false), (false, false, true)]
             {
-                standings.push(Standing { lease, caught_up, waited, fenced, held, removed, ..on() });
+                standings.push(PlanContext { lease, caught_up, waited, fenced, held, removed, ..on() });
             }
         }
     }
@@ -107,7 +107,7 @@ fn no_combination_breaks_a_rule() {
 }
 
 /// The rule that `step` breaks.
-fn broken(on: Standing, vm: Option<&Vm>, observed: &Observation, step: &Step) -> Option<&'static str> {
+fn broken(on: PlanContext, vm: Option<&Vm>, observed: &Observation, step: &Step) -> Option<&'static str> {
     if matches!(step, Step::Nothing | Step::Wait(_)) {
         return None;
     }

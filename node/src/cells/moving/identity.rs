@@ -5,10 +5,10 @@ use holm_api::restore::{CLUSTER_VERSION, UNKNOWN_DIGEST};
 use holm_api::{BeginRestore, Cluster, CreateVm, Origin, Vm, VmBackup};
 use uuid::Uuid;
 
-use crate::cells::errand::{Speaker, Trouble};
+use crate::cells::client::{CellClient, RequestError};
 
-impl Speaker {
-    pub(super) async fn tracks_restores(&self) -> Result<bool, Trouble> {
+impl CellClient {
+    pub(super) async fn tracks_restores(&self) -> Result<bool, RequestError> {
         Ok(self
             .find::<Cluster>("/v1/cluster")
             .await?

@@ -12,24 +12,24 @@ use hyper::header::RANGE;
 use hyper::{Method, StatusCode};
 use uuid::Uuid;
 
-use super::disk::COPYING;
-use super::{Halt, LOOK_AGAIN};
-use crate::cells::errand::{Speaker, TIMEOUT, Trouble, is_final, words};
+use super::error::MoveError;
+use super::repeat::POLL_INTERVAL;
+use crate::cells::client::{COPY_TIMEOUT, CellClient, RequestError, TIMEOUT, describe_refusal, is_final};
 use crate::cells::exchange::{ImageState, WantedImage};
 
 /// Hex digits of the digest in the name of an image whose own name is taken.
 const SUFFIX_DIGITS: usize = 8;
 
-impl Speaker {
+impl CellClient {
     /// Returns the id that `image` has in the cell `there`, after copying it if needed. `id` is its id in this cell.
     pub(super) async fn bring_image(
         &self,
-        there: &Speaker,
+        there: &CellClient,
         state: &State,
         project: &str,
         image: &BackupImage,
         id: Uuid,
-    ) -> Result<Uuid, Halt> {
+    ) -> Result<Uuid, MoveError> {
         if let Some(held) = find_same(&there.images(project).await?, image) {
             return Ok(held);
         }
@@ -41,7 +41,7 @@ impl Speaker {
         }
         let is_free = |name: &String| present.iter().all(|other| other.name != *name);
         let name = [image.name.clone(), second_name(image)].into_iter().find(is_free);
-        let name = name.ok_or_else(|| Halt::abandon("that cell has a different image of this name"))?;
+        let name = name.ok_or_else(|| MoveError::abandon("that cell has a different image of this name"))?;
         self.copied.total.store(image.size_bytes, Ordering::Relaxed);
         let image = BackupImage { name, ..image.clone() };
         match self.fetch_from_top(there, state, project, &image).await? {
@@ -51,12 +51,12 @@ impl Speaker {
     }
 
     /// The images that `project` may use in this cell.
-    async fn images(&self, project: &str) -> Result<Vec<Image>, Trouble> {
+    async fn images(&self, project: &str) -> Result<Vec<Image>, RequestError> {
         let headers = [(holm::PROJECT, project.to_owned()), (holm::CALLER, self.caller())];
         let (mut images, mut marker) = (Vec::new(), String::new());
         loop {
             let path = format!("/v1/images?limit={}{marker}", list::MAX_LIMIT);
-            let page: List<Image> = self.ask(Method::GET, &path, &headers, None::<&()>, TIMEOUT).await?;
+            let page: List<Image> = self.request(Method::GET, &path, &headers, None::<&()>, TIMEOUT).await?;
             images.extend(page.items);
             match page.next {
                 Some(next) => marker = format!("&{}", query([("marker", next)])),
@@ -68,11 +68,11 @@ impl Speaker {
     /// Has `there` fetch the image from the top. None if the top cannot provide it.
     async fn fetch_from_top(
         &self,
-        there: &Speaker,
+        there: &CellClient,
         state: &State,
         project: &str,
         image: &BackupImage,
-    ) -> Result<Option<Uuid>, Trouble> {
+    ) -> Result<Option<Uuid>, RequestError> {
         let mut usable = state.images.values().filter(|known| known.is_usable_by(project));
         let Some(known) = usable.find(|known| known.sha256 == image.sha256) else { return Ok(None) };
         let wanted = WantedImage {
@@ -89,21 +89,21 @@ impl Speaker {
             match there.fetch_image(&wanted).await {
                 Ok(ImageState::Held(id)) => return Ok(Some(id.0)),
                 Ok(ImageState::Fetching(bytes)) => self.copied.done.store(bytes, Ordering::Relaxed),
-                Err(Trouble::Refused(problem)) if is_final(&problem) => return Ok(None),
-                Err(trouble) => return Err(trouble),
+                Err(RequestError::Refused(problem)) if is_final(&problem) => return Ok(None),
+                Err(error) => return Err(error),
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Uploads this cell's image `id` to `there`, which verifies its digest and imports it into the VM's project.
     async fn relay_image(
         &self,
-        there: &Speaker,
+        there: &CellClient,
         project: &str,
         image: &BackupImage,
         id: Uuid,
-    ) -> Result<Uuid, Halt> {
+    ) -> Result<Uuid, MoveError> {
         // The same id for every attempt, so that any leader resumes the upload.
         let digest = Digest::of(format!("{} {}", self.cell, image.sha256).as_bytes());
         let upload = Uuid::from_bytes(std::array::from_fn(|at| digest.0[at]));
@@ -113,12 +113,12 @@ impl Speaker {
             let bytes = self.image_bytes(id, offset).await?;
             match there.open(Method::PUT, &format!("{path}?offset={offset}"), &[], bytes).await {
                 Ok(_) => {}
-                Err(Trouble::Refused(problem))
+                Err(RequestError::Refused(problem))
                     if matches!(problem.code, Code::TruncatedUpload | Code::RangeNotSatisfiable) =>
                 {
-                    return Err(Halt::retry(words(&problem)));
+                    return Err(MoveError::retry(describe_refusal(&problem)));
                 }
-                Err(trouble) => return Err(trouble.into()),
+                Err(error) => return Err(error.into()),
             }
         }
         let import = CreateImageQuery {
@@ -139,37 +139,41 @@ impl Speaker {
         ];
         // The former cell has accepted the image, perhaps with this override. Earlier releases refuse the parameter and do not need it.
         let overriding = format!("{path}&allow_damaged=true");
-        let imported =
-            match there.ask::<Image>(Method::POST, &overriding, &headers, None::<&()>, COPYING).await {
-                Err(Trouble::Refused(problem)) if problem.code == Code::InvalidQuery => {
-                    there.ask(Method::POST, &path, &headers, None::<&()>, COPYING).await
-                }
-                imported => imported,
-            };
+        let imported = match there
+            .request::<Image>(Method::POST, &overriding, &headers, None::<&()>, COPY_TIMEOUT)
+            .await
+        {
+            Err(RequestError::Refused(problem)) if problem.code == Code::InvalidQuery => {
+                there.request(Method::POST, &path, &headers, None::<&()>, COPY_TIMEOUT).await
+            }
+            imported => imported,
+        };
         match imported {
             Ok(imported) => Ok(imported.id),
             // An earlier attempt has imported it, or another node leads the cell now and lacks the upload.
-            Err(Trouble::Refused(problem))
+            Err(RequestError::Refused(problem))
                 if problem.code == Code::NameTaken || problem.field.as_deref() == Some("upload") =>
             {
-                Err(Halt::retry(words(&problem)))
+                Err(MoveError::retry(describe_refusal(&problem)))
             }
-            Err(trouble) => Err(trouble.into()),
+            Err(error) => Err(error.into()),
         }
     }
 
     /// The bytes of this cell's image `id` from `offset` on, counted as progress.
-    async fn image_bytes(&self, id: Uuid, offset: u64) -> Result<Body, Halt> {
+    async fn image_bytes(&self, id: Uuid, offset: u64) -> Result<Body, MoveError> {
         let range = [(RANGE.as_str(), format!("bytes={offset}-"))];
         let response =
             match self.open(Method::GET, &format!("/v1/images/{id}/data"), &range, Body::empty()).await {
                 Ok(response) if response.status() == StatusCode::PARTIAL_CONTENT => response,
                 Ok(response) => {
-                    return Err(Halt::abandon(format!("its cell responded with {}", response.status())));
+                    return Err(MoveError::abandon(format!("its cell responded with {}", response.status())));
                 }
                 // This includes an image whose bytes no node of the cell has any more.
-                Err(Trouble::Refused(problem)) => return Err(Halt::abandon(words(&problem))),
-                Err(trouble) => return Err(trouble.into()),
+                Err(RequestError::Refused(problem)) => {
+                    return Err(MoveError::abandon(describe_refusal(&problem)));
+                }
+                Err(error) => return Err(error.into()),
             };
         let copied = self.copied.clone();
         copied.done.store(offset, Ordering::Relaxed);

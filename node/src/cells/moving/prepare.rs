@@ -15,14 +15,15 @@ use holm_model::vm::VmStatus;
 use hyper::Method;
 use serde::de::IgnoredAny;
 
+use super::error::MoveError;
 use super::identity::Arrival;
-use super::{CREATE_TRIES, Halt, LOOK_AGAIN, create_key};
-use crate::cells::errand::{Speaker, TIMEOUT, Trouble, is_final, words};
+use super::repeat::{CREATE_TRIES, POLL_INTERVAL, create_key};
+use crate::cells::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_final};
 use crate::cells::exchange::VM;
 use crate::reserved_ports::is_reserved_everywhere;
 
 /// Longest wait until the new cell has given the copy a host.
-const PLACING: Duration = Duration::from_secs(60);
+const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A network setting that another VM may have in the new cell. The number is the index of the interface.
 enum Setting {
@@ -105,24 +106,24 @@ fn other_changes(record: &Vm, copy: &Vm) -> Vec<String> {
     changes
 }
 
-impl Speaker {
+impl CellClient {
     /// Makes sure that `there` has a copy of the VM on a host. Returns the settings that the copy lacks, one sentence each, and
     /// the restore that gives it its disk, if that cell tracks restores.
     pub(super) async fn prepare(
         &self,
-        there: &Speaker,
+        there: &CellClient,
         state: &State,
         vm: &CellVm,
         moving: &CellMove,
         record: &Vm,
         recipe: &VmBackup,
-    ) -> Result<(Vec<String>, Option<BeginRestore>), Halt> {
+    ) -> Result<(Vec<String>, Option<BeginRestore>), MoveError> {
         let path = format!("/v1/vms/{}", vm.id);
         let arrival = Arrival { record, recipe, is_tracked: there.tracks_restores().await? };
         match there.find::<Vm>(&path).await? {
             // The VM has left that cell a moment ago.
             Some(former) if former.status == VmStatus::Deleting && former.node_up != Some(false) => {
-                return Err(Halt::retry("the other cell is still deleting an earlier copy"));
+                return Err(MoveError::retry("the other cell is still deleting an earlier copy"));
             }
             Some(_) => {}
             None => {
@@ -133,7 +134,8 @@ impl Speaker {
         let copy = there.until_placed(&path).await?;
         let mut changes = there.add_network_settings(&path, &record.ports, copy.ports.clone()).await?;
         changes.extend(other_changes(record, &copy));
-        let copy = there.find::<Vm>(&path).await?.ok_or_else(|| Halt::abandon("the copy was deleted"))?;
+        let copy =
+            there.find::<Vm>(&path).await?.ok_or_else(|| MoveError::abandon("the copy was deleted"))?;
         changes.extend(arrival.change(&copy));
         Ok((changes, arrival.restore(&copy)))
     }
@@ -141,16 +143,16 @@ impl Speaker {
     /// Brings the VM's images to `there`, and returns the request that creates the copy from them.
     async fn request_for_copy(
         &self,
-        there: &Speaker,
+        there: &CellClient,
         state: &State,
         record: &Vm,
         recipe: &VmBackup,
-    ) -> Result<CreateVm, Halt> {
+    ) -> Result<CreateVm, MoveError> {
         let mut images = Vec::new();
         for (image, here) in recipe.images.iter().zip([&record.image].into_iter().chain(&record.kernel)) {
             let brought = self.bring_image(there, state, &record.project, image, here.id).await;
             let what = format!("image `{}` cannot be copied", image.name);
-            images.push(brought.map_err(|halt| halt.about(&what))?.to_string());
+            images.push(brought.map_err(|error| error.about(&what))?.to_string());
         }
         let mut images = images.into_iter();
         // A flavor of its former cell alone is not known there; the sizes are in the request.
@@ -167,7 +169,12 @@ impl Speaker {
     }
 
     /// Has this cell create the VM under the id that it has, without the kinds of settings that the cell refuses.
-    async fn create_copy(&self, vm: &CellVm, moving: &CellMove, mut request: CreateVm) -> Result<(), Halt> {
+    async fn create_copy(
+        &self,
+        vm: &CellVm,
+        moving: &CellMove,
+        mut request: CreateVm,
+    ) -> Result<(), MoveError> {
         let mut attempt = 0;
         loop {
             let headers = [
@@ -177,12 +184,14 @@ impl Speaker {
                 (holm::CALLER, self.caller()),
             ];
             let path = format!("{VM}/{}", vm.id);
-            let problem =
-                match self.ask::<IgnoredAny>(Method::POST, &path, &headers, Some(&request), TIMEOUT).await {
-                    Ok(_) => return Ok(()),
-                    Err(Trouble::Refused(problem)) if is_final(&problem) => problem,
-                    Err(trouble) => return Err(trouble.into()),
-                };
+            let problem = match self
+                .request::<IgnoredAny>(Method::POST, &path, &headers, Some(&request), TIMEOUT)
+                .await
+            {
+                Ok(_) => return Ok(()),
+                Err(RequestError::Refused(problem)) if is_final(&problem) => problem,
+                Err(error) => return Err(error.into()),
+            };
             // A request of an earlier leader may have created it meanwhile.
             if self.find::<IgnoredAny>(&format!("/v1/vms/{}", vm.id)).await?.is_some() {
                 return Ok(());
@@ -197,29 +206,30 @@ impl Speaker {
                 Some("mac") => request.networks.iter_mut().flatten().for_each(|port| port.mac = None),
                 Some("publish") => request.publish.clear(),
                 _ if problem.code == Code::KeyReused => {}
-                _ => return Err(Halt::abandon(words(&problem))),
+                _ => return Err(MoveError::abandon(describe_refusal(&problem))),
             }
             attempt += 1;
             if attempt == CREATE_TRIES {
-                return Err(Halt::abandon(words(&problem)));
+                return Err(MoveError::abandon(describe_refusal(&problem)));
             }
         }
     }
 
     /// Waits until the copy has a host, and returns its record.
-    async fn until_placed(&self, path: &str) -> Result<Vm, Halt> {
+    async fn until_placed(&self, path: &str) -> Result<Vm, MoveError> {
         let begin = Instant::now();
         loop {
-            let copy = self.find::<Vm>(path).await?.ok_or_else(|| Halt::abandon("the copy was deleted"))?;
+            let copy =
+                self.find::<Vm>(path).await?.ok_or_else(|| MoveError::abandon("the copy was deleted"))?;
             match copy.status {
                 VmStatus::Shutoff if copy.task_state.is_none() => return Ok(copy),
-                VmStatus::Build | VmStatus::Shutoff if begin.elapsed() < PLACING => {
-                    tokio::time::sleep(LOOK_AGAIN).await;
+                VmStatus::Build | VmStatus::Shutoff if begin.elapsed() < PLACEMENT_TIMEOUT => {
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
                 status => {
                     let why =
                         copy.fault.map_or_else(|| format!("the copy is {status}"), |fault| fault.message);
-                    return Err(Halt::Abandon(why));
+                    return Err(MoveError::Abandon(why));
                 }
             }
         }
@@ -231,9 +241,9 @@ impl Speaker {
         path: &str,
         wanted: &[Port],
         mut present: Vec<Port>,
-    ) -> Result<Vec<String>, Halt> {
+    ) -> Result<Vec<String>, MoveError> {
         if !wanted.iter().map(|port| &port.network).eq(present.iter().map(|port| &port.network)) {
-            return Err(Halt::abandon("its networks were changed during the move. Repeat the move"));
+            return Err(MoveError::abandon("its networks were changed during the move. Repeat the move"));
         }
         let (path, headers) = (format!("{path}/networks"), [(holm::CALLER, self.caller())]);
         let mut losses = Vec::new();
@@ -242,19 +252,19 @@ impl Speaker {
             // The VM was already allowed to publish such a port. Earlier releases refuse the field and do not need it.
             request.allow_reserved_ports =
                 matches!(&setting, Setting::Publish(port) if is_reserved_everywhere(port));
-            let mut added = self.ask::<Vm>(Method::PUT, &path, &headers, Some(&request), TIMEOUT).await;
-            if matches!(&added, Err(Trouble::Refused(problem)) if problem.code == Code::UnknownField) {
+            let mut added = self.request::<Vm>(Method::PUT, &path, &headers, Some(&request), TIMEOUT).await;
+            if matches!(&added, Err(RequestError::Refused(problem)) if problem.code == Code::UnknownField) {
                 request.allow_reserved_ports = false;
-                added = self.ask(Method::PUT, &path, &headers, Some(&request), TIMEOUT).await;
+                added = self.request(Method::PUT, &path, &headers, Some(&request), TIMEOUT).await;
             }
             match added {
                 Ok(copy) => present = copy.ports,
-                Err(Trouble::Refused(problem)) if is_final(&problem) => {
+                Err(RequestError::Refused(problem)) if is_final(&problem) => {
                     let field = problem.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
                     let why = problem.detail.strip_prefix(&field).unwrap_or(&problem.detail);
                     losses.push(format!("{} ({why})", setting.describe_loss(&present)));
                 }
-                Err(trouble) => return Err(trouble.into()),
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(losses)

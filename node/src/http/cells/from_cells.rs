@@ -5,7 +5,6 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use hyper::client::conn::http1;
 
 use crate::app::Shared;
 use crate::cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, LINK, Names, PROTOCOL};
@@ -43,15 +42,8 @@ async fn link(State(app): State<Shared>, caller: Caller, mut request: Request) -
     let links = app.links.clone();
     tokio::spawn(async move {
         let Ok(upgraded) = upgrading.await else { return };
-        let Ok((mut line, connection)) = http1::handshake(upgraded).await else { return };
-        // `Links` discards a connection that is not ready, which this one is only after it has been polled.
-        let add = async {
-            if line.ready().await.is_ok() {
-                links.add(cell, line);
-            }
-        };
-        // It ends with the cell's membership too.
-        tokio::join!(Session::during(session, connection.with_upgrades()), add);
+        // The connection also ends when the cell is removed.
+        Session::during(session, links.serve(cell, upgraded)).await;
     });
     let headers = [
         (header::CONNECTION, HeaderValue::from_static("upgrade")),

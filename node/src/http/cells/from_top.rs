@@ -11,8 +11,8 @@ use holm_model::command::CopyCommon;
 
 use crate::app::Shared;
 use crate::cells::exchange::{
-    COMMON, GENERATION, IMAGE, ImageState, NEWS, News, NewsQuery, Release, Released, TakeBack, TakenBack, VM,
-    WantedImage,
+    COMMON, CellUpdate, GENERATION, IMAGE, ImageState, Release, Released, TakeBack, TakenBack, UPDATES,
+    UpdateQuery, VM, WantedImage,
 };
 use crate::cells::fetch;
 use crate::http::server::{Change, NoBody, Route, route};
@@ -27,7 +27,7 @@ const COMMON_MAX: usize = 32 << 20;
 /// They are not in the API's document: only another cluster calls them.
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(POST, NEWS, report_changes, Administrator, Cluster),
+        route!(POST, UPDATES, report_changes, Administrator, Cluster),
         route!(POST, IMAGE, image, Administrator, Cluster),
         route!(POST, COMMON, copy_common, Administrator, Cluster),
         route!(GET, &format!("{VM}/{{vm}}"), describe, Operator, Project),
@@ -50,8 +50,8 @@ fn check(origin: Origin) -> Result<()> {
 async fn report_changes(
     State(app): State<Shared>,
     Extension(origin): Extension<Origin>,
-    change: Change<NewsQuery>,
-) -> Result<Json<News>> {
+    change: Change<UpdateQuery>,
+) -> Result<Json<CellUpdate>> {
     check(origin)?;
     from_top::report_changes(&app, change.body).await.map(Json)
 }

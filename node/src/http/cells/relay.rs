@@ -14,12 +14,12 @@ use holm_model::{Revision, State as Model};
 use http_body_util::{BodyExt, Limited};
 
 use crate::app::Shared;
-use crate::cells::links;
 use crate::http::server::proxy::{readdressed, relay};
 use crate::http::server::session::Session;
 use crate::http::vms::convert;
 use crate::ops::placement::explain_cells::steps;
 use crate::ops::{Failure, Result, timestamp};
+use crate::peer::links;
 
 /// Time in which a reachable cell responds to a short request. `holm` gives a node 5 s, and must get the reason before that.
 const RESPONSE_TIME: Duration = Duration::from_secs(3);

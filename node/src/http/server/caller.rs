@@ -9,8 +9,9 @@ use holm_model::access::{Access, AccessMode, AccessRole};
 use holm_model::secret::Digest;
 use holm_model::{NodeId, Timestamp, limits};
 
+use crate::access_token::TOKEN_PREFIX;
 use crate::listen::Origin;
-use crate::ops::{Caller, Failure, Result, TOKEN_PREFIX};
+use crate::ops::{Caller, Failure, Result};
 
 /// The proof of identity that came with a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 use axum::http::{HeaderMap, HeaderValue, header};
 use holm_api::Code;
 
-use crate::health::carriers;
+use crate::health::host_addresses;
 use crate::listen::Origin;
 use crate::ops::{Failure, Result};
 use crate::web_origin::OwnOrigins;
@@ -18,7 +18,8 @@ const QUOTED_MAX: usize = 100;
 /// `forbidden`.
 pub fn check(own: &OwnOrigins, connection: &Origin, headers: &HeaderMap, is_write: bool) -> Result<()> {
     let is_https = matches!(connection, Origin::Remote { encrypted: true, .. });
-    let is_local = |address| carriers().is_ok_and(|all| all.iter().any(|carrier| carrier.address == address));
+    let is_local =
+        |address| host_addresses().is_ok_and(|all| all.iter().any(|carrier| carrier.address == address));
     let is_own = |value: &HeaderValue| {
         let origin = value.to_str().ok().and_then(|text| text.parse().ok());
         origin.is_some_and(|origin| own.contain(&origin, is_https, is_local))

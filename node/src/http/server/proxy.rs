@@ -12,14 +12,13 @@ use futures::StreamExt;
 use holm_api::{Code, header as holm};
 use holm_model::node::Node;
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
 use super::session::Session;
 use crate::app::App;
 use crate::ops::{Caller, Failure, Result};
-use crate::peer::connect;
+use crate::peer::{Peer, Timeouts};
 
 /// Time limit for connecting to the other node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -55,7 +54,7 @@ pub async fn forward_upload(app: &App, node: &Node, request: Request) -> Result<
     pass_on(app, node, request, UPLOAD_TIMEOUT).await
 }
 
-async fn pass_on(app: &App, node: &Node, mut request: Request, patience: Duration) -> Result<Response> {
+async fn pass_on(app: &App, node: &Node, mut request: Request, timeout: Duration) -> Result<Response> {
     let unreachable = |why: String| {
         let failure =
             Failure::new(Code::NodeUnreachable, format!("node `{}` does not answer: {why}", node.name));
@@ -68,22 +67,9 @@ async fn pass_on(app: &App, node: &Node, mut request: Request, patience: Duratio
     let ours = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
     let request = rewritten(app, node, request)?;
-    let answer = async {
-        let stream =
-            tokio::time::timeout(CONNECT_TIMEOUT, connect(app.raft.trust(), node.id, &node.api_addr))
-                .await
-                .map_err(|_| "the connection timed out".to_owned())?
-                .map_err(|error| error.to_string())?;
-        let (mut sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
-        // The task ends with the bodies that the connection carries, or when the client disconnects and drops them.
-        tokio::spawn(connection.with_upgrades());
-        tokio::time::timeout(patience, sender.send_request(request))
-            .await
-            .map_err(|_| "no answer in time".to_owned())?
-            .map_err(|error| error.to_string())
-    };
-    Ok(relay(app, ours, session, answer.await.map_err(unreachable)?))
+    let peer = Peer::Member { trust: app.raft.trust(), node: node.id, address: &node.api_addr };
+    let response = peer.send(request, Timeouts { connect: CONNECT_TIMEOUT, response: timeout }).await;
+    Ok(relay(app, ours, session, response.map_err(|error| unreachable(error.to_string()))?))
 }
 
 /// The answer of another daemon as this one's; joins an upgraded connection to the client's, `ours`.

@@ -11,8 +11,8 @@ use holm_model::vm::VmStatus;
 use holm_model::{Actor, Command, IdempotencyKey, Proposal, Reason, Reply, State as Model, VmId};
 
 use crate::app::{App, Shared};
-use crate::cells::exchange::{News, NewsQuery, Release, Released, TakeBack, TakenBack};
-use crate::cells::{news, take_back};
+use crate::cells::exchange::{CellUpdate, Release, Released, TakeBack, TakenBack, UpdateQuery};
+use crate::cells::{take_back, updates};
 use crate::ops::vms::create::{Created, create_for_top};
 use crate::ops::vms::recipe::recipe;
 use crate::ops::vms::restore::check_is_finished;
@@ -23,7 +23,7 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Reports the VMs that have changed. If there are none, waits for a change first.
-pub async fn report_changes(app: &Shared, query: NewsQuery) -> Result<News> {
+pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpdate> {
     follow_top(app, &query);
     let mut states = app.raft.watch();
     let before = states.borrow_and_update().state.clone();
@@ -40,12 +40,12 @@ pub async fn report_changes(app: &Shared, query: NewsQuery) -> Result<News> {
         let _ = tokio::time::timeout(wait, changed).await;
     }
     let published = app.raft.state();
-    let news = run_blocking(move || news::make(&published.state, &query)).await?;
+    let news = run_blocking(move || updates::make(&published.state, &query)).await?;
     Ok(news)
 }
 
 /// Records the top's current addresses and certificate authority.
-fn follow_top(app: &Shared, query: &NewsQuery) {
+fn follow_top(app: &Shared, query: &UpdateQuery) {
     let state = &app.raft.state().state;
     let Some(top) = state.top.clone().filter(|_| !query.addresses.is_empty()) else { return };
     let now = Top { addresses: query.addresses.clone(), fingerprint: query.fingerprint, ..top.clone() };

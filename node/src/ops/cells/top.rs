@@ -8,8 +8,8 @@ use holm_model::{Command, State as Model, cell, limits};
 use holm_trust::token::{CellInvitation, new_secret};
 
 use crate::app::App;
-use crate::cells::call::{self, Way, post};
 use crate::cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, NAMES_AT_ONCE, Names};
+use crate::cells::top_client::{self, TopEndpoint, post};
 use crate::ops::{Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, perform};
 
 /// Most equal names in a message.
@@ -41,14 +41,14 @@ pub async fn join(app: &App, intent: &Intent, body: &JoinTop) -> Result<Accepted
     }
     let name = body.name.clone().unwrap_or_else(|| cluster.name.clone());
     limits::name("name", &name)?;
-    let way = Way { addresses: &invitation.addresses, fingerprint, secret: &invitation.secret };
+    let endpoint = TopEndpoint { addresses: &invitation.addresses, fingerprint, secret: &invitation.secret };
     if !body.accept_equal_names {
-        refuse_clashes(state, way).await?;
+        refuse_clashes(state, endpoint).await?;
     }
     let secret = new_secret();
     let join = Join { cell: cluster.id, name: name.clone(), secret: Digest::of(secret.as_bytes()) };
     // If the answer is lost, or this node ends before the next step, the same command makes it good: the top then replaces the secret.
-    let joined: Joined = post(way, JOIN, &join).await.map_err(refused)?;
+    let joined: Joined = post(endpoint, JOIN, &join).await.map_err(refused)?;
     let top = cell::Top {
         id: joined.id,
         name: joined.name,
@@ -68,11 +68,11 @@ pub async fn leave(app: &App, intent: &Intent, without_top: bool) -> Result<(Acc
     let published = app.raft.read(READ_TIMEOUT).await?;
     let top = published.state.top.clone().ok_or_else(no_cell)?;
     let secret = String::from_utf8_lossy(top.secret.reveal());
-    let way = Way { addresses: &top.addresses, fingerprint: top.fingerprint, secret: &secret };
-    match post::<serde_json::Value>(way, LEAVE, &serde_json::json!({})).await {
+    let endpoint = TopEndpoint { addresses: &top.addresses, fingerprint: top.fingerprint, secret: &secret };
+    match post::<serde_json::Value>(endpoint, LEAVE, &serde_json::json!({})).await {
         // The top has removed this cell already.
-        Err(call::Error::Refused(problem)) if problem.code == Code::Unauthenticated => {}
-        Err(call::Error::Unreachable(_)) if without_top => {}
+        Err(top_client::Error::Refused(problem)) if problem.code == Code::Unauthenticated => {}
+        Err(top_client::Error::Unreachable(_)) if without_top => {}
         left => drop(left.map_err(|error| match refused(error) {
             failure if failure.code == Code::TopUnreachable => failure.hint(
                 "to leave anyway, run `holm cell leave --without-top`. Later, run `holm cell remove` at the top \
@@ -92,11 +92,12 @@ pub fn no_cell() -> Failure {
 }
 
 /// Refuses to join while VMs have the names of VMs of the top.
-async fn refuse_clashes(state: &Model, way: Way<'_>) -> Result<()> {
+async fn refuse_clashes(state: &Model, endpoint: TopEndpoint<'_>) -> Result<()> {
     let names: Vec<_> = state.vms.values().map(|vm| (vm.project.clone(), vm.name.clone())).collect();
     let mut equal = Vec::new();
     for names in names.chunks(NAMES_AT_ONCE) {
-        let found: Names = post(way, CLASHES, &Names { names: names.to_vec() }).await.map_err(refused)?;
+        let found: Names =
+            post(endpoint, CLASHES, &Names { names: names.to_vec() }).await.map_err(refused)?;
         equal.extend(found.names.into_iter().map(|(project, name)| format!("{project}/{name}")));
     }
     if equal.is_empty() {
@@ -111,14 +112,14 @@ async fn refuse_clashes(state: &Model, way: Way<'_>) -> Result<()> {
     ))
 }
 
-fn refused(error: call::Error) -> Failure {
+fn refused(error: top_client::Error) -> Failure {
     match error {
-        call::Error::Refused(problem) => Failure {
+        top_client::Error::Refused(problem) => Failure {
             field: problem.field.clone(),
             hint: problem.hint.clone(),
             ..Failure::new(problem.code, format!("the top refused the request: {}", problem.detail))
         },
-        call::Error::Unreachable(why) => Failure::new(
+        top_client::Error::Unreachable(why) => Failure::new(
             Code::TopUnreachable,
             format!("no node of the top can be reached: {why}"),
         )

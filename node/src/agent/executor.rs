@@ -1,0 +1,175 @@
+//! The context in which steps run, and the actions that several steps share: reporting a VM and releasing its claim.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use holm_model::command::{Command, ReleaseCause, Released, VmReport};
+use holm_model::vm::{ObservedState, Vm, VmStatus, WantPower};
+use holm_model::{Epoch, Reply, State, VmId};
+use holm_vmm::hypervisor::Error;
+use tokio::sync::Semaphore;
+
+use super::images::{self, Images};
+use super::plan::Report;
+use super::report::Reporter;
+use crate::app::Shared;
+use crate::propose::{PROPOSE_TIMEOUT, propose};
+
+/// Access to everything that steps need.
+#[derive(Clone)]
+pub struct Executor {
+    pub app: Shared,
+    pub reporter: Reporter,
+    pub images: Images,
+    /// Bounds how many VMs start at the same time.
+    pub starts: Arc<Semaphore>,
+}
+
+/// Why a step must be tried again later.
+#[derive(Debug, thiserror::Error)]
+pub enum Failure {
+    #[error("the cluster did not confirm this step; the agent retries")]
+    NotConfirmed,
+    #[error("its image is not available at present")]
+    Image(#[source] images::Error),
+    #[error(transparent)]
+    Hypervisor(#[from] Error),
+}
+
+/// How long a VM waits here for an image whose holders cannot be reached, or for its storage. A holder that reboots, or
+/// a short network failure, does not make the VM impossible; after longer, another host may do better.
+const MAX_WAIT: Duration = Duration::from_secs(120);
+/// How often a worker reports that its VM still waits.
+const REPORT_PERIOD: Duration = Duration::from_secs(20);
+
+/// A worker's memory of its earlier tries. It shapes reports and pauses; the marks on disk decide.
+#[derive(Default)]
+pub struct RetryState {
+    /// Why the VM could not be built here.
+    pub build_failure: Option<String>,
+    /// The run that waits for an image that no node could give, or for its storage, and since when.
+    pub waits: Option<(u64, Instant)>,
+    /// Time of the last report that the VM waits.
+    pub reported_at: Option<Instant>,
+}
+
+impl Executor {
+    pub(super) async fn report(&self, vm: VmId, report: Report) -> Result<(), Failure> {
+        let Report { epoch, run, state, armed_for, note } = report;
+        let report = VmReport { vm, epoch, run, state, armed_for, note };
+        if self.reporter.report(report).await { Ok(()) } else { Err(Failure::NotConfirmed) }
+    }
+
+    /// Reports a state without a note and without a bound lease.
+    pub(super) async fn report_state(
+        &self,
+        vm: VmId,
+        epoch: Epoch,
+        run: u64,
+        state: ObservedState,
+    ) -> Result<(), Failure> {
+        self.report(vm, Report { epoch, run, state, armed_for: None, note: None }).await
+    }
+
+    pub(super) async fn mark_released(&self, vm: VmId, epoch: Epoch) -> Result<(), Failure> {
+        Ok(self.app.hypervisor.release(vm, epoch).await?)
+    }
+
+    pub(super) async fn released(&self, vm: VmId, epoch: Epoch, cause: ReleaseCause) -> Result<(), Failure> {
+        let node = self.app.raft.node_id();
+        let command = Command::Released(Released { node, vm, epoch, cause });
+        match propose(&self.app.raft, command).await {
+            Some(Reply::Done(_)) => Ok(()),
+            _ => Err(Failure::NotConfirmed),
+        }
+    }
+
+    /// Gives back a VM that could not be built, because another host may do better. A replica that lags may not know
+    /// that the VM has run, and then its disk would be lost: so only a current state decides. The mark comes first
+    /// (FENCING.md, rule 2).
+    pub(super) async fn give_up(
+        &self,
+        vm: VmId,
+        epoch: Epoch,
+        run: u64,
+        reason: &str,
+        retry: &mut RetryState,
+    ) -> Result<(), Failure> {
+        let read = self.app.raft.read(PROPOSE_TIMEOUT).await;
+        let published = read.map_err(|_| Failure::NotConfirmed)?;
+        let Some(record) = wanted(&published.state, vm, epoch, run) else { return Ok(()) };
+        if record.status != VmStatus::Build {
+            let state = ObservedState::Failed { reason: reason.to_owned() };
+            return self.report_state(vm, epoch, run, state).await;
+        }
+        retry.build_failure = Some(reason.to_owned());
+        let cause = ReleaseCause::BuildFailed { reason: reason.to_owned() };
+        self.mark_released(vm, epoch).await?;
+        self.released(vm, epoch, cause).await
+    }
+
+    /// Reports that the VM's state here cannot be observed for a while: the cluster should know, even while the plan
+    /// waits.
+    pub async fn report_unknown(&self, vm: VmId, reason: String) {
+        let published = self.app.raft.state();
+        let Some(record) = published.state.vms.get(&vm) else { return };
+        let Some(claim) = record.claim.as_ref().filter(|claim| claim.node == self.app.raft.node_id()) else {
+            return;
+        };
+        let state = ObservedState::Unknown { reason };
+        let told = record.observed.as_ref().is_some_and(|observed| observed.state == state);
+        if !told {
+            // A report that is not accepted is repeated after the next observation.
+            let _ = self.report_state(vm, claim.epoch, record.power.run, state).await;
+        }
+    }
+}
+
+/// The record, if it still asks for exactly this start.
+pub(super) fn wanted(state: &State, vm: VmId, epoch: Epoch, run: u64) -> Option<&Vm> {
+    state.vms.get(&vm).filter(|vm| {
+        vm.claim.as_ref().is_some_and(|claim| claim.epoch == epoch)
+            && vm.power.want == WantPower::On
+            && vm.power.run == run
+            && vm.status != VmStatus::Deleting
+            && vm.recovery.vacate.is_none()
+    })
+}
+
+impl RetryState {
+    pub(super) fn is_report_due(&mut self) -> bool {
+        let is_due = self.reported_at.is_none_or(|at| at.elapsed() >= REPORT_PERIOD);
+        if is_due {
+            self.reported_at = Some(Instant::now());
+        }
+        is_due
+    }
+
+    /// Whether this run may still wait for its image or storage; the time begins with the first question. A VM that was
+    /// built before waits without end: no other host has its disk, and after a power cut its storage comes back last,
+    /// when nobody is there to start the VM.
+    pub(super) fn may_wait(&mut self, run: u64, is_built_now: bool, now: Instant) -> bool {
+        let (of, mut since) = self.waits.unwrap_or((run, now));
+        if of != run {
+            since = now;
+        }
+        self.waits = Some((run, since));
+        !is_built_now || now.duration_since(since) < MAX_WAIT
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_vm_waits_two_minutes_for_its_image_and_a_vm_that_ran_before_waits_without_limit() {
+        let (mut retry, begin) = (RetryState::default(), Instant::now());
+        let after = |seconds| begin + Duration::from_secs(seconds);
+        assert!(retry.may_wait(1, true, begin));
+        assert!(retry.may_wait(1, true, after(119)));
+        assert!(!retry.may_wait(1, true, after(121)));
+        assert!(retry.may_wait(2, true, after(121)), "another run waits anew");
+        assert!(retry.may_wait(2, false, after(9_000)));
+    }
+}

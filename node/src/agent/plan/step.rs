@@ -1,0 +1,55 @@
+//! The steps that the plan can choose.
+
+use holm_model::vm::{ObservedState, StopMode};
+use holm_model::{Epoch, Revision};
+use holm_vmm::lease::LeaseId;
+
+/// Other VMs start first; the worker asks again soon.
+pub const NOT_ITS_TURN: &str = "other VMs of this host start first";
+
+/// One step for a VM. The worker performs it, observes again and asks for the next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Nothing to do until the record or the host changes.
+    Nothing,
+    /// Nothing may be done yet; ask again later.
+    Wait(&'static str),
+    /// Report the VM to the cluster.
+    Report(Report),
+    /// Begin a run. `confirm`: only after a linearizable read still asks for it.
+    Start { epoch: Epoch, run: u64, confirm: bool },
+    /// End the run.
+    Stop(StopMode),
+    /// Record on disk whether the epoch may run only under a lease.
+    Bind { epoch: Epoch, bound: bool },
+    /// End a run whose lease has ended, since its shim did not.
+    Enforce,
+    /// Bind the run to the lease, so that it ends with it.
+    Arm(LeaseId),
+    /// Release the run from its lease.
+    Disarm,
+    /// Mark the epoch released, durably; the next step depends on the record.
+    Release(Epoch),
+    /// Mark the epoch of a failed build released, only after a linearizable read confirms that it never ran.
+    GiveUp { epoch: Epoch, run: u64, reason: String },
+    /// The epoch is marked: delete its disks and report the claim as deleted.
+    FinishDelete(Epoch),
+    /// The epoch is marked and the VM has left: give the claim back. Its disk is deleted once that is applied.
+    FinishVacate(Epoch),
+    /// The epoch is marked and the VM could not be built here: give the claim back.
+    GiveBack { epoch: Epoch, reason: String },
+    /// Remove the last files of a VM that no longer belongs here.
+    Forget,
+}
+
+/// The report of one VM to the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    pub epoch: Epoch,
+    pub run: u64,
+    pub state: ObservedState,
+    /// Revision of the availability under which all processes of the VM are bound to the node's lease.
+    pub armed_for: Option<Revision>,
+    /// A demand that the running VM does not meet.
+    pub note: Option<String>,
+}

@@ -1,0 +1,136 @@
+//! The state of this host's guest networks. The agent's network task publishes it, and VM starts and tunnels read it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use holm_model::VmId;
+use holm_model::port::Port;
+use holm_net::{Outcome, Problem, Scope, tap_name};
+use holm_vmm::hypervisor::Nic;
+use tokio::sync::{Notify, watch};
+
+/// How long a start waits for its VM's networks.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The networks of this host, for all parts of the daemon.
+#[derive(Debug, Default)]
+pub struct HostNetworks {
+    /// Number of checks that were requested.
+    requests: AtomicU64,
+    wake: Notify,
+    checked: watch::Sender<Arc<CheckResult>>,
+}
+
+/// Result of the latest check.
+#[derive(Debug)]
+pub struct CheckResult {
+    /// Number of requests that had been made when the check began.
+    pub served_requests: u64,
+    /// Names the network devices. An error if this host makes none, with a reason if its guests miss them.
+    pub scope: Result<Scope, Option<String>>,
+    pub outcome: Outcome,
+}
+
+impl Default for CheckResult {
+    fn default() -> Self {
+        Self { served_requests: 0, scope: Err(None), outcome: Outcome::default() }
+    }
+}
+
+/// The network interfaces with which a VM starts.
+#[derive(Debug, Default)]
+pub struct Interfaces {
+    pub nics: Vec<Nic>,
+    /// Why the VM lacks interfaces, if it does.
+    pub lacks: Option<String>,
+}
+
+impl HostNetworks {
+    /// Returns the interfaces of a VM, ready to be opened, without the ones that this host cannot make.
+    ///
+    /// # Errors
+    /// When the interfaces are not ready yet, but may be soon.
+    pub async fn ensure(&self, ports: &[Port], vm: VmId) -> Result<Interfaces, String> {
+        if ports.is_empty() {
+            return Ok(Interfaces::default());
+        }
+        let checked = self.check().await?;
+        let scope = match &checked.scope {
+            Ok(scope) => *scope,
+            Err(lacks) => return Ok(Interfaces { nics: Vec::new(), lacks: lacks.clone() }),
+        };
+        let mut nics = Vec::new();
+        for (index, port) in (0..).zip(ports) {
+            let tap = tap_name(scope, vm, index);
+            if let Some(mtu) = checked.outcome.taps.get(&tap) {
+                nics.push(Nic { tap, mac: port.mac.to_string(), mtu: *mtu, address: None });
+            }
+        }
+        if nics.len() == ports.len() {
+            return Ok(Interfaces { nics, lacks: None });
+        }
+        let describe = |is_lasting: bool| {
+            let problems =
+                checked.outcome.problems.iter().filter(|problem| problem.is_lasting() == is_lasting);
+            problems.map(ToString::to_string).collect::<Vec<_>>().join("; ")
+        };
+        let lasting = describe(true);
+        if lasting.is_empty() {
+            return Err(format!("its network is not ready: {}", describe(false)));
+        }
+        Ok(Interfaces { nics, lacks: Some(lasting) })
+    }
+
+    /// The bridge of `nat` network `number`, by which this host reaches its guests there; none if it makes no networks.
+    pub fn bridge(&self, number: u16) -> Option<String> {
+        self.checked.borrow().scope.as_ref().ok().map(|scope| scope.bridge(number))
+    }
+
+    /// Requests a check, and waits for the result of one that began after the request.
+    async fn check(&self) -> Result<Arc<CheckResult>, String> {
+        let requests = self.requests.fetch_add(1, Ordering::Relaxed) + 1;
+        self.wake.notify_one();
+        let mut checked = self.checked.subscribe();
+        let answered = tokio::time::timeout(
+            START_TIMEOUT,
+            checked.wait_for(|checked| checked.served_requests >= requests),
+        )
+        .await;
+        match answered {
+            Ok(Ok(checked)) => Ok(Arc::clone(&checked)),
+            _ => Err("the networks of this host are not ready".to_owned()),
+        }
+    }
+
+    /// The number of checks that were requested so far.
+    pub fn requests(&self) -> u64 {
+        self.requests.load(Ordering::Relaxed)
+    }
+
+    /// Waits for the next request for a check.
+    pub async fn requested(&self) {
+        self.wake.notified().await;
+    }
+
+    /// Publishes the result of a check.
+    pub fn publish(&self, result: Arc<CheckResult>) {
+        self.checked.send_replace(result);
+    }
+
+    /// Problems that keep guests of this host from their networks.
+    pub fn problems(&self) -> BTreeSet<Problem> {
+        self.checked.borrow().outcome.problems.clone()
+    }
+
+    /// Records that this host makes no networks: no start waits for any, and VMs with real guests report the lack.
+    pub fn switch_off(&self, is_real: bool) {
+        let lacks = is_real.then(|| "networks are switched off on this node (`networks.enabled`)".to_owned());
+        self.checked.send_replace(Arc::new(CheckResult {
+            served_requests: u64::MAX,
+            scope: Err(lacks),
+            ..CheckResult::default()
+        }));
+    }
+}

@@ -1,0 +1,109 @@
+//! One record of the audit log. Its size is bounded, and it contains no secret.
+
+use std::net::SocketAddr;
+
+use holm_model::limits;
+use serde::{Deserialize, Serialize};
+
+/// Longest recorded path, in bytes. No path of the API is longer.
+pub(super) const PATH_MAX: usize = 512;
+/// Longest recorded method, in bytes; clients may send any word.
+const METHOD_MAX: usize = 16;
+/// Beginnings of secrets, which people may paste where a name belongs.
+const SECRETS: [&str; 4] = ["holm_", "holm-join-", "holm-cell-", "holm-login-"];
+
+/// The record of one request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    /// Time of the request by the cluster's clock, as RFC 3339. The first field: `read.rs` finds it without reading the rest.
+    pub at: String,
+    /// Name of the caller; none without a valid credential.
+    pub caller: Option<String>,
+    /// Address of the client, or `local` for the Unix socket.
+    pub from: String,
+    /// Empty for what is not an HTTP request.
+    pub method: String,
+    /// Path without the query; for what is not an HTTP request, its description.
+    pub path: String,
+    /// The project that the request names, or the only project of its caller.
+    pub project: Option<String>,
+    /// HTTP status; none if the client disconnected before the answer. A write may then have taken effect.
+    pub status: Option<u16>,
+    /// Id of the request, as in its answer and in the daemon's log.
+    pub request_id: String,
+    /// Why the request was refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// Number of further records that were left out.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub left_out: u64,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
+}
+
+impl Record {
+    /// The record of something that is not an HTTP request, such as a connection that never made one.
+    pub(super) fn of(from: SocketAddr, what: &str) -> Self {
+        Self { from: from.to_string(), path: what.to_owned(), ..Self::default() }
+    }
+
+    /// Whether the request was refused, and so changed nothing.
+    pub fn is_refusal(&self) -> bool {
+        self.status.is_some_and(|status| (400..500).contains(&status))
+    }
+
+    pub(super) fn bounded(mut self) -> Self {
+        self.method.truncate(self.method.floor_char_boundary(METHOD_MAX));
+        // Clients choose how long a path is, so it is cut before it is searched.
+        self.path.truncate(self.path.floor_char_boundary(PATH_MAX));
+        self.path = without_secrets(&self.path);
+        self.path.truncate(self.path.floor_char_boundary(PATH_MAX));
+        self.reason = self.reason.map(|reason| without_secrets(&limits::clip(&reason)));
+        self
+    }
+}
+
+fn without_secrets(text: &str) -> String {
+    let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some((at, beginning)) =
+        SECRETS.iter().filter_map(|secret| Some((rest.find(secret)?, secret.len()))).min()
+    {
+        let (before, secret) = rest.split_at(at + beginning);
+        clean.push_str(before);
+        clean.push('…');
+        rest = secret.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    }
+    clean + rest
+}
+
+pub(super) fn line(record: &Record) -> String {
+    serde_json::to_string(record).expect("a record is plain data")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(path: &str, status: u16) -> Record {
+        Record { path: path.to_owned(), status: Some(status), ..Record::default() }
+    }
+
+    #[test]
+    fn secret_in_a_path_is_not_recorded() {
+        let recorded = |path: &str| record(path, 404).bounded().path;
+        assert_eq!(recorded("/v1/access-tokens/holm_aB-3_x/y"), "/v1/access-tokens/holm_…/y");
+        assert_eq!(recorded("/v1/vms/holm-login-1.eyJ"), "/v1/vms/holm-login-…");
+        assert_eq!(recorded("/v1/vms/web"), "/v1/vms/web");
+    }
+
+    #[test]
+    fn record_of_the_longest_path_is_made_quickly_and_holds_no_secret() {
+        let path = format!("/v1/{}", "holm_Secret/".repeat(5_000));
+        let record = Record { reason: Some(path.clone()), ..record(&path, 404) }.bounded();
+        assert!(record.path.len() <= PATH_MAX && !record.path.contains("Secret"), "{}", record.path);
+        assert!(record.path.starts_with("/v1/holm_…/holm_…/"), "{}", record.path);
+        assert!(!record.reason.is_some_and(|reason| reason.contains("Secret")));
+    }
+}

@@ -1,0 +1,31 @@
+//! The records that a top shares with all its cells: projects, flavors, key pairs, access tokens and quota shares.
+
+use std::collections::BTreeMap;
+
+use holm_model::command::CopyCommon;
+use holm_model::{ClusterId, ResourceClass, Resources, State};
+
+/// The records in `state`, the top's, for `cell`.
+pub fn for_cell(state: &State, cell: ClusterId) -> CopyCommon {
+    CopyCommon {
+        top: state.cluster.as_ref().map(|top| top.id).unwrap_or_default(),
+        as_of: state.common_as_of(),
+        projects: state.projects.values().cloned().collect(),
+        flavors: state.flavors.values().cloned().collect(),
+        keypairs: state.keypairs.values().cloned().collect(),
+        access_tokens: state.access.access_tokens.values().cloned().collect(),
+        lent: state
+            .quotas
+            .iter()
+            .map(|(project, limits)| (project.clone(), lent(state, cell, project, limits)))
+            .collect(),
+    }
+}
+
+/// The cell's share of each limit; 0 where nothing was lent.
+fn lent(state: &State, cell: ClusterId, project: &str, limits: &Resources) -> Resources {
+    let loan = state.cells.loans.get(&(project.to_owned(), cell));
+    let share = |class: &ResourceClass| loan.map_or(0, |loan| loan.amount.get(class));
+    let shares: BTreeMap<_, _> = limits.0.keys().map(|class| (class.clone(), share(class))).collect();
+    Resources(shares)
+}

@@ -1,0 +1,261 @@
+//! The top's side, while this process leads it: one task a cell asks for update and runs the tasks there. What it learns becomes
+//! entries of the log, so a new leader goes on where this one stopped.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use holm_model::cell_vm::MovePhase;
+use holm_model::command::{MoveStep, ReportCell, ReportCellMove};
+use holm_model::{ClusterId, Command, Revision, State, VmId};
+use holm_sched::cells::{CellTask, pending_tasks};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::client::CellClient;
+use super::exchange::{CellUpdate, UPDATES, UpdateQuery};
+use super::outcome::TaskOutcome;
+use super::updates::{UpdateTracker, empty_report};
+use crate::app::{App, Shared};
+
+/// The actor of what the top does about its cells.
+const ACTOR: &str = "controller/cells";
+/// How long a cell waits with an answer until it has update.
+const WAIT: Duration = Duration::from_secs(5);
+/// Time for that answer to arrive.
+const GRACE: Duration = Duration::from_secs(5);
+/// A cell that has not answered for so long is down.
+const DOWN_AFTER: Duration = Duration::from_secs(10);
+/// Pause after a question without an answer, and before a task is tried again.
+const PAUSE: Duration = Duration::from_secs(1);
+/// Time between two reports of progress: each is an entry of the log.
+const PROGRESS: Duration = Duration::from_secs(2);
+const PROGRESS_CHECK: Duration = Duration::from_secs(5);
+/// Most tasks at the same time in one cell.
+const TASKS_AT_ONCE: usize = 16;
+/// Most VMs that leave one cell at the same time.
+const MOVES_AT_ONCE: usize = 2;
+
+/// Attends to the cells while this process leads their top, until cancelled.
+pub async fn run(app: Shared, stop: CancellationToken) {
+    let mut states = app.raft.watch_part(|before, now| before.cells.cells.ptr_eq(&now.cells.cells));
+    let mut status = app.raft.status();
+    let mut tasks: BTreeMap<ClusterId, tokio::task::JoinHandle<()>> = BTreeMap::new();
+    loop {
+        let cells: BTreeSet<ClusterId> = match status.borrow_and_update().leading {
+            true => states.borrow_and_update().state.cells.cells.keys().copied().collect(),
+            false => BTreeSet::new(),
+        };
+        tasks.retain(|cell, task| {
+            let stays = cells.contains(cell) && !task.is_finished();
+            if !stays {
+                task.abort();
+            }
+            stays
+        });
+        for cell in cells {
+            tasks.entry(cell).or_insert_with(|| tokio::spawn(supervise(app.clone(), cell)));
+        }
+        tokio::select! {
+            () = stop.cancelled() => break,
+            changed = states.changed() => if changed.is_err() { break },
+            changed = status.changed() => if changed.is_err() { break },
+        }
+    }
+    tasks.values().for_each(|task| task.abort());
+}
+
+/// Attends to one cell for as long as this process leads.
+async fn supervise(app: Shared, cell: ClusterId) {
+    let name = app.raft.state().state.cluster.as_ref().map(|top| top.name.clone()).unwrap_or_default();
+    let (links, name) = (app.links.clone(), format!("top/{name}"));
+    let client = CellClient { links, cell, name, copied: Arc::default(), image_turn: Arc::default() };
+    tokio::join!(poll_updates(&app, &client), run_tasks(&app, &client));
+}
+
+/// Asks for update, and records them.
+async fn poll_updates(app: &Shared, client: &CellClient) {
+    let cell = client.cell;
+    let mut heard = Instant::now();
+    let mut tracker = UpdateTracker::new(&app.raft.state().state, cell);
+    loop {
+        let state = app.raft.state().state.clone();
+        // The cell has the ids of its VMs ready, and answers at once.
+        let wait = match (tracker.with_ids, tracker.expects_arrival()) {
+            (true, _) => Duration::ZERO,
+            (false, true) => PAUSE,
+            (false, false) => WAIT,
+        };
+        let question = UpdateQuery {
+            wait_ms: u64::try_from(wait.as_millis()).unwrap_or(0),
+            addresses: state.nodes.values().map(|node| node.api_addr.clone()).collect(),
+            fingerprint: fingerprint(app, &state),
+            ..tracker.query()
+        };
+        let update = match client.post::<CellUpdate>(UPDATES, &question, wait + GRACE).await {
+            Ok(update) => update,
+            Err(why) => {
+                if heard.elapsed() > DOWN_AFTER && is_up(&state, cell) {
+                    tracing::warn!(cell = %cell, why, "a cell does not answer");
+                    record(app, ReportCell { up: false, ..empty_report(&state, cell) }).await;
+                }
+                tokio::time::sleep(PAUSE).await;
+                continue;
+            }
+        };
+        heard = Instant::now();
+        let is_recorded = match tracker.report(&app.raft.state().state, &update) {
+            Some(report) => record(app, report).await,
+            None => true,
+        };
+        if is_recorded {
+            tracker.advance(&app.raft.state().state, &update, app.raft.now());
+        }
+    }
+}
+
+fn is_up(state: &State, cell: ClusterId) -> bool {
+    state.cells.cells.get(&cell).is_some_and(|cell| cell.up)
+}
+
+/// Fingerprint of this cluster's authority, if cells must speak TLS.
+pub fn fingerprint(app: &App, state: &State) -> Option<holm_model::secret::Digest> {
+    let authority = state.access.authority.as_ref().filter(|_| app.raft.trust().encrypts());
+    authority.map(|authority| authority.certificate.fingerprint())
+}
+
+async fn record(app: &Shared, report: ReportCell) -> bool {
+    propose(app, Command::ReportCell(report)).await
+}
+
+async fn propose(app: &Shared, command: Command) -> bool {
+    let name = command.name();
+    match app.raft.propose_here(command, ACTOR).await {
+        Ok(committed) => matches!(committed.reply, holm_model::Reply::Done(_)),
+        Err(error) => {
+            tracing::debug!(command = name, %error, "not recorded");
+            false
+        }
+    }
+}
+
+/// Runs the tasks in the cell.
+async fn run_tasks(app: &Shared, client: &CellClient) {
+    let mut states = app.raft.watch();
+    let mut under_way: JoinSet<Attempt> = JoinSet::new();
+    // A copy of a disk takes long, and delays no other task.
+    let (mut busy, mut moving) = (BTreeSet::new(), BTreeSet::new());
+    let mut resting: BTreeMap<Option<VmId>, Instant> = BTreeMap::new();
+    // Why each move is repeated, so that the log has each reason once.
+    let mut delays: BTreeMap<Option<VmId>, String> = BTreeMap::new();
+    loop {
+        let state = states.borrow_and_update().state.clone();
+        for task in pending_tasks(&state, client.cell) {
+            let (places, all) = match task {
+                CellTask::Move(_) => (&mut moving, MOVES_AT_ONCE),
+                _ => (&mut busy, TASKS_AT_ONCE),
+            };
+            let rests = resting.get(&task.vm()).is_some_and(|until| *until > Instant::now());
+            if !rests && places.len() < all && places.insert(task.vm()) {
+                let client = client.to(client.cell);
+                under_way.spawn(run_task(app.clone(), client, state.clone(), task));
+            }
+        }
+        resting.retain(|_, until| *until > Instant::now());
+        let first = resting.values().min().copied().map(tokio::time::Instant::from_std);
+        tokio::select! {
+            changed = states.changed() => if changed.is_err() { return },
+            Some(ended) = under_way.join_next() => if let Ok(Attempt { vm, is_move, pause, delay }) = ended {
+                let before = delays.remove(&vm);
+                if let (Some(why), Some(id)) = (delay.filter(|_| is_move), vm) {
+                    if before.as_ref() != Some(&why) {
+                        tracing::info!(vm = %id, why, "a step of a move to another cell is repeated");
+                    }
+                    delays.insert(vm, why);
+                }
+                if is_move { moving.remove(&vm) } else { busy.remove(&vm) };
+                resting.insert(vm, Instant::now() + pause);
+            },
+            () = async {
+                match first {
+                    Some(first) => tokio::time::sleep_until(first).await,
+                    None => std::future::pending().await,
+                }
+            } => {}
+        }
+    }
+}
+
+/// Records how far the disk of a moving VM is copied, if that has changed.
+async fn report_copy_progress(
+    app: &Shared,
+    client: &CellClient,
+    leadership: Revision,
+    task: CellTask,
+    told: &mut u64,
+) {
+    let done_bytes = client.copied.done.load(Ordering::Relaxed);
+    if done_bytes == *told {
+        return;
+    }
+    *told = done_bytes;
+    let total_bytes = client.copied.total.load(Ordering::Relaxed);
+    let state = &app.raft.state().state;
+    let vm = task.vm().and_then(|vm| state.cells.vms().get(&vm));
+    let Some((vm, moving)) = vm.and_then(|vm| Some((vm.id, vm.move_under_way()?))) else { return };
+    let step = MoveStep::Phase(MovePhase::Copying { done_bytes, total_bytes });
+    let report = ReportCellMove { leadership, vm, began: moving.began, step };
+    propose(app, Command::ReportCellMove(report)).await;
+}
+
+/// Whether the task is the copy phase of a move that is still wanted.
+fn is_copying(state: &State, task: CellTask) -> bool {
+    let vm = task.vm().and_then(|vm| state.cells.vms().get(&vm)).filter(|vm| !vm.delete_asked);
+    vm.and_then(|vm| vm.move_under_way())
+        .is_some_and(|moving| matches!(moving.phase, MovePhase::Copying { .. }))
+}
+
+async fn run_task(app: Shared, client: CellClient, state: State, task: CellTask) -> Attempt {
+    let leadership = state.leadership.map(|leadership| leadership.revision).unwrap_or_default();
+    let ended = {
+        let (mut performed, mut told) = (std::pin::pin!(client.perform(&state, task)), 0);
+        loop {
+            tokio::select! {
+                ended = &mut performed => break ended,
+                () = tokio::time::sleep(PROGRESS_CHECK) => {
+                    if is_copying(&state, task) && !is_copying(&app.raft.state().state, task) {
+                        break TaskOutcome::Again("the copy is no longer wanted".to_owned());
+                    }
+                    report_copy_progress(&app, &client, leadership, task, &mut told).await;
+                }
+            }
+        }
+    };
+    let command = ended.to_command(&app.raft.state().state, leadership, client.cell, task);
+    let is_recorded = match command {
+        Some(command) => propose(&app, command).await,
+        // The cell's next report may settle it.
+        None => false,
+    };
+    let pause = match &ended {
+        TaskOutcome::Progress(_) => PROGRESS,
+        _ if is_recorded => Duration::ZERO,
+        TaskOutcome::Again(why) => {
+            tracing::debug!(?task, why, "a request to a cell is repeated");
+            PAUSE
+        }
+        _ => PAUSE,
+    };
+    let delay = if let TaskOutcome::Again(why) = ended { Some(why) } else { None };
+    Attempt { vm: task.vm(), is_move: matches!(task, CellTask::Move(_)), pause, delay }
+}
+
+/// A task that was tried, and the pause before another try if that is needed.
+struct Attempt {
+    vm: Option<VmId>,
+    is_move: bool,
+    pause: Duration,
+    /// Why the task must be repeated.
+    delay: Option<String>,
+}

@@ -1,0 +1,50 @@
+//! The commands of `holmd`. All of them except `run` work on this host's files, without the REST API.
+
+mod guests;
+mod init;
+mod join;
+mod new_node;
+mod output;
+mod recover;
+mod reset;
+mod run;
+mod set_address;
+mod test_guest;
+mod watchdog;
+
+use std::io::Write;
+use std::process::ExitCode;
+
+use anyhow::Context;
+use clap::{CommandFactory, Parser};
+
+use crate::cli::{Cli, Command};
+
+/// Runs the program and returns its exit code.
+pub fn main() -> ExitCode {
+    let result = match Cli::parse().command {
+        Command::Init(args) => init::run(args),
+        Command::Join(args) => join::run(args),
+        Command::Run(args) => run::run(args),
+        Command::Recover(args) => recover::run(&args),
+        Command::SetAddress(args) => set_address::run(args),
+        Command::Reset(args) => reset::run(&args),
+        Command::StopGuests(args) => guests::stop(args),
+        Command::AllowGuests(args) => guests::allow(&args),
+        Command::Watchdog(args) => watchdog::run(args),
+        // The shim stays single-threaded, so it runs before any runtime exists; this call does not return.
+        Command::Shim(args) => holm_vmm::shim::main(args.args),
+        Command::TestGuest(args) => test_guest::run(&args),
+        Command::Manual { folder } => {
+            clap_mangen::generate_to(Cli::command(), folder).context("cannot write the manual pages")
+        }
+    };
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            // Standard error may be closed.
+            let _ = writeln!(std::io::stderr(), "holmd: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The text that `holmd recover` prints: the state of each node, the next command, and its cost.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use holm_raft::generation::survey::{Member, Survey, SurveyResults};
+use holm_raft::generation::verdict::Verdict;
+
+use crate::config::DEFAULT_DATA_DIR;
+
+/// Writes the commands that are to be typed.
+#[derive(Clone, Copy)]
+pub struct CommandLine<'a> {
+    pub data_dir: &'a Path,
+}
+
+impl CommandLine<'_> {
+    fn with(self, options: &str) -> String {
+        let data_dir = if self.data_dir == Path::new(DEFAULT_DATA_DIR) {
+            String::new()
+        } else {
+            format!(" --data-dir {}", self.data_dir.display())
+        };
+        format!("holmd recover{data_dir}{options}")
+    }
+
+    pub fn confirming(self, missing: &[Member]) -> String {
+        self.with(
+            &missing.iter().map(|node| format!(" --confirm-node-off {}", node.name)).collect::<String>(),
+        )
+    }
+}
+
+/// What each node has, as a table.
+pub fn node_table(found: &SurveyResults, now: SystemTime) -> String {
+    let own = &found.own;
+    let mut lines = vec![["NODE", "VOTES", "LAST ENTRY", "REVISION", "HEARD A LEADER"].map(str::to_owned)];
+    let here = own.members.iter().find(|member| member.node == own.node);
+    let here = here.map(|member| (member, Some(own)));
+    let others = found.others.iter().map(|(member, survey)| (member, survey.as_ref()));
+    for (member, survey) in here.into_iter().chain(others) {
+        let votes = own.voters.iter().any(|voters| voters.contains(&member.node));
+        let [entry, revision, heard] = match survey {
+            Some(survey) => {
+                let (term, index) = survey.last_log;
+                [format!("{index} (term {term})"), survey.revision.to_string(), heard(survey)]
+            }
+            None => ["does not answer".to_owned(), String::new(), String::new()],
+        };
+        lines.push([
+            member.name.clone(),
+            if votes { "yes" } else { "no" }.to_owned(),
+            entry,
+            revision,
+            heard,
+        ]);
+    }
+    let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
+    let widths: [usize; 5] = std::array::from_fn(width);
+    let mut text = format!(
+        "Cluster `{}`, generation {}, as `{}` sees it:\n\n",
+        own.cluster_name, own.generation.number, own.name
+    );
+    for line in &lines {
+        let cells = line.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}"));
+        let _ = writeln!(text, "  {}", cells.collect::<Vec<_>>().join("  ").trim_end());
+    }
+    if let Some((at, what)) = &own.last_change {
+        let at = SystemTime::UNIX_EPOCH + Duration::from_millis(at.0);
+        let ago = now.duration_since(at).unwrap_or_default();
+        let _ = write!(text, "\nThe last change that `{}` knows is {}: {what}.", own.name, time_ago(ago));
+    }
+    text
+}
+
+fn heard(survey: &Survey) -> String {
+    survey.heard_ms.map_or_else(|| "not since its start".to_owned(), |ms| time_ago(Duration::from_millis(ms)))
+}
+
+/// A time in the past, to the second.
+fn time_ago(ago: Duration) -> String {
+    format!("{} ago", humantime::format_duration(Duration::from_secs(ago.as_secs())))
+}
+
+/// What to do, and what it costs.
+pub fn advice(found: &SurveyResults, verdict: &Verdict, command: CommandLine<'_>) -> String {
+    let own = &found.own;
+    match verdict {
+        Verdict::Whole => "A majority of the voters answers, so there is nothing to recover. If the cluster accepts no change all \
+                           the same, `holm check` says why."
+            .to_owned(),
+        Verdict::Follow { generation, member } => format!(
+            "`{}` belongs to generation {} of this cluster: it was recovered without this node. To bring this node back with its \
+             node id and its VMs:\n\n  {}\n\nIt loses only what that generation does not know.",
+            member.name,
+            generation.number,
+            command.with(" --follow")
+        ),
+        Verdict::Behind(member) => format!(
+            "`{}` has all of the cluster's changes that `{}` has, or more, and only one of them may go on. Run `holmd recover` there.",
+            member.name, own.name
+        ),
+        Verdict::Empty => format!(
+            "`{}` has got nothing of generation {} of the cluster yet, and does not know its other nodes. Start them, or run \
+             `holmd recover` on one of them.",
+            own.name, own.generation.number
+        ),
+        Verdict::Lost { missing, is_complete } => {
+            let names = names(missing);
+            format!(
+                "Too few voters answer, so the cluster accepts no change. If you can start {names}, do that: nothing is lost then, \
+                 and nothing has to be typed.\n\n\
+                 To go on without {names}: {}\n\n\
+                 First switch off {names}, or pull the plug: a machine that still runs would run its VMs a second time. Then \
+                 state that it is off by typing\n\n  {}",
+                loss(own, *is_complete),
+                command.confirming(missing)
+            )
+        }
+    }
+}
+
+/// What going on costs, at most.
+fn loss(own: &Survey, is_complete: bool) -> String {
+    if is_complete {
+        return "no change that the cluster has acknowledged is lost.".to_owned();
+    }
+    let since = match own.heard_ms {
+        Some(ms) => {
+            format!("since `{}` last heard a leader, {}", own.name, time_ago(Duration::from_millis(ms)))
+        }
+        None => format!("after the last one that `{}` knows", own.name),
+    };
+    format!(
+        "at most, changes are lost that the cluster acknowledged {since}. VMs that this leaves in doubt are stopped and deleted \
+         nowhere: `holm node orphans` lists them."
+    )
+}
+
+pub fn names(nodes: &[Member]) -> String {
+    let names: Vec<_> = nodes.iter().map(|node| format!("`{}`", node.name)).collect();
+    match names.split_last() {
+        Some((last, rest)) if !rest.is_empty() => format!("{} and {last}", rest.join(", ")),
+        _ => names.concat(),
+    }
+}
+
+/// Names the commands that follow after a new generation was opened.
+pub fn next_steps(found: &SurveyResults, missing: &[Member]) -> String {
+    let mut text = String::new();
+    for (member, _) in found.others.iter().filter(|(_, survey)| survey.is_some()) {
+        let _ = writeln!(text, "Next, on `{}`: `holmd recover --follow`", member.name);
+    }
+    let lost = names(missing);
+    let _ = writeln!(
+        text,
+        "The records of {lost} stay, with their VMs. On a machine that comes back, run `holmd recover --follow`. For each \
+         that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then `holm vm start VM` starts each of its VMs \
+         on another node, with a new disk. `holm check` lists the remaining steps."
+    );
+    text.trim_end().to_owned()
+}

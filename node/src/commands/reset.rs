@@ -1,0 +1,135 @@
+//! `holmd reset`: takes the node out of this host, so that `holmd join` works again. The disks of its guests are kept unless the
+//! operator gives them up, in a folder that no later node takes for its own.
+
+use std::io::Write;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail};
+use holm_raft::Identity;
+
+use super::guests;
+use crate::cli::Reset;
+use crate::config::{Config, FILE};
+use crate::hypervisor::{self, vm_dir};
+
+/// `holmd reset`
+///
+/// # Errors
+/// When the daemon or a VM runs, the node's name is not confirmed, or a file cannot be removed.
+pub fn run(args: &Reset) -> Result<()> {
+    let data_dir = &std::path::absolute(&args.data_dir)?;
+    let settings = data_dir.join(FILE);
+    // By the settings guests are found that run: without them nobody may say that there are none.
+    let config = settings.exists().then(|| Config::read(data_dir)).transpose()?;
+    let name = match (&config, Identity::load(data_dir)) {
+        (_, Ok(identity)) => identity.name,
+        (Some(config), Err(_)) => config.name.clone(),
+        (None, Err(error)) => return Err(error.into()),
+    };
+    check_is_idle(config.as_ref(), args, data_dir)?;
+    let disks = vm_dir(data_dir);
+    let guests = count(&disks);
+    let kept = free_name(data_dir, &format!("disks-of-{name}"));
+    let fate = match (guests, args.delete_disks) {
+        (0, _) => "It has no guests\u{2019} disks.".to_owned(),
+        (n, true) => format!("The disks of {n} guests in {} are deleted for good.", disks.display()),
+        (n, false) => {
+            format!("The disks of {n} guests are kept in {}; --delete-disks deletes them.", kept.display())
+        }
+    };
+    let loss = format!(
+        "Node `{name}` in {}: its part of the cluster's log, its key and its copies of images are deleted, and its settings \
+         kept in {FILE}.before-reset. {fate}",
+        data_dir.display()
+    );
+    if args.confirm.as_ref() != Some(&name) {
+        bail!(
+            "nothing is changed yet. {loss} The cluster must have removed the node before: `holm node list` on another node \
+             does not show it then. To go on, add `--confirm {name}`"
+        );
+    }
+    if guests > 0 && !args.delete_disks && is_mount_point(&disks) {
+        bail!(
+            "{} is a file system of its own, which cannot be set aside: unmount it, which keeps the disks of its {guests} guests, and \
+             run this again; or add --delete-disks. Nothing was changed",
+            disks.display()
+        );
+    }
+    holm_raft::erase_node(data_dir, || {
+        if guests > 0 && !args.delete_disks {
+            std::fs::rename(&disks, &kept)?;
+        }
+        remove(&disks).and_then(|()| remove(&data_dir.join("images")))
+    })?;
+    if config.is_some() {
+        std::fs::rename(&settings, data_dir.join(format!("{FILE}.before-reset")))
+            .with_context(|| format!("cannot rename {}", settings.display()))?;
+    }
+    // The node is gone by now, so a closed output is no error.
+    let _ = writeln!(
+        std::io::stdout(),
+        "{loss}\nDone. Next: `holm node token create` on a member prints a token for `holmd join TOKEN` here; in an open cluster, \
+         `holmd join --seed HOST:PORT`"
+    );
+    Ok(())
+}
+
+/// Refuses while the daemon or a guest of the node runs.
+fn check_is_idle(config: Option<&Config>, args: &Reset, data_dir: &Path) -> Result<()> {
+    let Some(config) = config else {
+        if count(&vm_dir(data_dir)) > 0 {
+            bail!(
+                "there is no {FILE} in {}, so holmd cannot check whether guests run: put the file back, or, if this host has \
+                 rebooted since holmd last ran, move `vms` out of that directory",
+                data_dir.display()
+            );
+        }
+        return Ok(());
+    };
+    let config =
+        &Config { run_dir: args.run_dir.clone().unwrap_or(config.run_dir.clone()), ..config.clone() };
+    if UnixStream::connect(config.run_dir.join("api.sock")).is_ok() {
+        bail!("holmd runs here: stop it first, with `systemctl stop holmd`");
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let running = runtime.block_on(async {
+        let hypervisor = hypervisor::open(config, data_dir).await?;
+        guests::may_run(&hypervisor).await
+    })?;
+    if running > 0 {
+        bail!(
+            "{running} guests of this node run, or cannot be asked: `holmd stop-guests` ends them, and so does a restart of the host"
+        );
+    }
+    Ok(())
+}
+
+/// Number of guests that have a folder here.
+fn count(dir: &Path) -> usize {
+    std::fs::read_dir(dir)
+        .map_or(0, |entries| entries.flatten().filter(|entry| entry.path().is_dir()).count())
+}
+
+/// `name` in `dir`, with a number if it is taken.
+fn free_name(dir: &Path, name: &str) -> PathBuf {
+    let numbered = (2..).map(|n| dir.join(format!("{name}-{n}")));
+    let mut names = std::iter::once(dir.join(name)).chain(numbered);
+    names.find(|path| !path.exists()).expect("numbers do not end")
+}
+
+/// Removes a directory; one that is a mount point stays, empty.
+fn remove(dir: &Path) -> std::io::Result<()> {
+    match std::fs::remove_dir_all(dir) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy && is_mount_point(dir) => Ok(()),
+        done => done,
+    }
+}
+
+/// Whether a file system is mounted there; a subvolume is none.
+fn is_mount_point(dir: &Path) -> bool {
+    let Ok(dir) = dir.canonicalize() else { return false };
+    let mounts = procfs::process::Process::myself().and_then(|process| process.mountinfo());
+    mounts.is_ok_and(|mounts| mounts.into_iter().any(|mount| mount.mount_point == dir))
+}

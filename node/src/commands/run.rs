@@ -1,0 +1,78 @@
+//! `holmd run`: reads the settings, starts the log and the runtimes, and runs the daemon.
+
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use holm_raft::Timing;
+
+use crate::cli::Run;
+use crate::config::Config;
+use crate::log;
+use crate::raft_thread::RaftThread;
+use crate::wiring::{End, LAST_ERROR, serve};
+
+/// `holmd run`: runs until SIGTERM or SIGINT.
+///
+/// # Errors
+/// When a needed part cannot be started; the message names it and the remedy.
+pub fn run(mut args: Run) -> Result<()> {
+    // Shims get these paths, and have another working directory.
+    args.data_dir = std::path::absolute(&args.data_dir)?;
+    args.run_dir = args.run_dir.map(std::path::absolute).transpose()?;
+    let data_dir = args.data_dir.clone();
+    let moved = args.moved;
+    let timing = Timing {
+        replace_voter_after: Duration::from_secs(args.replace_voter_after.into()),
+        ..Timing::default()
+    };
+    let config = configuration(args)?;
+    log::init(&config.log).context("cannot start the log")?;
+    let runtime = tokio::runtime::Builder::new_multi_thread().thread_name(log::TASKS).enable_all().build()?;
+    // Work on VMs and images writes to disks on threads of its own. If a disk hangs, only they do: leases, leadership
+    // and answers go on.
+    let vms = tokio::runtime::Builder::new_multi_thread().thread_name(log::VM_TASKS).enable_all().build()?;
+    let raft = RaftThread::start()?;
+    let run_dir = config.run_dir.clone();
+    let result = runtime.block_on(serve(config, &data_dir, moved, timing, &raft.runtime, vms.handle()));
+    if let Err(error) = &result {
+        // `holm` shows it to people who find no daemon here.
+        let _ = std::fs::write(run_dir.join(LAST_ERROR), format!("{error:#}\n"));
+    }
+    runtime.shutdown_timeout(Duration::from_secs(2));
+    vms.shutdown_timeout(Duration::from_secs(1));
+    raft.end();
+    match result? {
+        End::Stopped => Ok(()),
+        End::Restart => Err(restart()).context("holmd cannot restart itself; start it by hand"),
+    }
+}
+
+/// Begins this program anew with the same arguments. Returns only if that fails.
+fn restart() -> std::io::Error {
+    match std::env::current_exe() {
+        Ok(program) => Command::new(program).args(std::env::args_os().skip(1)).exec(),
+        Err(error) => error,
+    }
+}
+
+fn configuration(args: Run) -> Result<Config> {
+    let mut config = Config::read(&args.data_dir)?;
+    config.insecure |= args.insecure;
+    if let Some(run_dir) = args.run_dir {
+        config.run_dir = run_dir;
+    }
+    if let Some(kind) = args.hypervisor {
+        config.hypervisor.kind = kind;
+    }
+    if let Some(enabled) = args.networks {
+        config.networks.enabled = enabled;
+    }
+    if let Some(level) = args.log {
+        config.log.level = level;
+    }
+    // Also while the cluster is being closed, and after it was opened again: no node may fail to start for that.
+    config.check(holm_raft::encrypts(&args.data_dir)?)?;
+    Ok(config)
+}

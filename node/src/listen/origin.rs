@@ -1,0 +1,42 @@
+//! The other end of a connection, and the origin of its requests.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use holm_model::NodeId;
+use holm_model::secret::Digest;
+use holm_trust::{Peer, PeerRelation, Trust};
+
+/// The source of a request. Every request has it as an extension.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// The Unix socket: root.
+    Local,
+    /// The top of this cluster, over a connection that this node opened. It says on whose behalf it asks.
+    Top,
+    /// The network. `node` is the member whose certificate the client showed, `holder` tells the key of any other certificate.
+    Remote { address: SocketAddr, encrypted: bool, node: Option<NodeId>, holder: Option<Digest> },
+}
+
+/// The other end of a connection.
+#[derive(Clone, Debug)]
+pub enum Client {
+    Local,
+    Remote { address: SocketAddr, peer: Peer, trust: Arc<Trust> },
+}
+
+impl Client {
+    /// The origin of the client's next request. None if that is plain text and the cluster is closed.
+    pub fn origin(&self) -> Option<Origin> {
+        let Self::Remote { address, peer, trust } = self else { return Some(Origin::Local) };
+        let encrypted = *peer != Peer::Plain;
+        let node = match trust.standing(peer) {
+            // Not a node that this one has yet to hear of: REST believes what a node says of its callers.
+            PeerRelation::Member(node) if trust.members().keys.contains_key(&node) => Some(node),
+            PeerRelation::NonMember if !encrypted => return None,
+            _ => None,
+        };
+        let holder = peer.holder().filter(|_| node.is_none());
+        Some(Origin::Remote { address: *address, encrypted, node, holder })
+    }
+}

@@ -1,0 +1,32 @@
+//! The response to a request without TLS in a closed cluster.
+
+use axum::body::Body;
+use axum::http::{Response, header};
+use holm_api::problem::MEDIA_TYPE;
+use holm_api::{Code, Problem};
+use uuid::Uuid;
+
+pub fn refusal() -> Response<Body> {
+    let code = Code::UpgradeRequired;
+    let problem = Problem {
+        kind: format!("urn:holm:problem:{code}"),
+        title: code.title().to_owned(),
+        status: code.status(),
+        code,
+        detail: "this cluster is closed and accepts only TLS connections".to_owned(),
+        field: None,
+        request_id: Uuid::now_v7().to_string(),
+        hint: Some(
+            "run `holm login` with a login from `holm access token create NAME --role ROLE`. Root on a node needs no login"
+                .to_owned(),
+        ),
+        quota: None,
+    };
+    Response::builder()
+        .status(code.status())
+        .header(header::CONTENT_TYPE, MEDIA_TYPE)
+        .header(header::UPGRADE, "TLS/1.3")
+        .header(header::CONNECTION, "upgrade, close")
+        .body(Body::from(serde_json::to_vec(&problem).expect("a problem is plain data")))
+        .expect("the status and the headers are constants")
+}

@@ -1,0 +1,43 @@
+//! Reads records that another node stores outside the Raft log.
+
+use std::io;
+use std::time::Duration;
+
+use axum::body::Body;
+use bytes::Bytes;
+use holm_model::NodeId;
+use holm_trust::Trust;
+use hyper::header::HeaderValue;
+use hyper::{Request, StatusCode};
+
+use super::client::{Peer, Timeouts, read_body};
+
+const JSON_MAX_BYTES: usize = 4 << 20;
+
+/// Reads `path` of `node`, which is at `address`, as JSON. The caller must limit the time.
+///
+/// # Errors
+/// When the node cannot be reached, or does not respond with the expected JSON.
+pub async fn read_json<T: serde::de::DeserializeOwned>(
+    trust: &Trust,
+    node: NodeId,
+    address: &str,
+    path: &str,
+    headers: impl IntoIterator<Item = (&'static str, HeaderValue)>,
+) -> io::Result<T> {
+    let mut request = Request::get(path);
+    for (name, value) in headers {
+        request = request.header(name, value);
+    }
+    let request = request.body(Body::empty()).map_err(io::Error::other)?;
+    let body = read(Peer::Member { trust, node, address }, request).await?;
+    serde_json::from_slice(&body).map_err(io::Error::other)
+}
+
+async fn read(peer: Peer<'_>, request: Request<Body>) -> io::Result<Bytes> {
+    let response = peer.send(request, Timeouts { response: Duration::MAX, ..Timeouts::DEFAULT }).await?;
+    if response.status() != StatusCode::OK {
+        return Err(io::Error::other(format!("the node responded with {}", response.status())));
+    }
+    read_body(response, JSON_MAX_BYTES).await
+}

@@ -1,0 +1,95 @@
+//! Starts the tasks of the agent.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use holm_vmm::image_store::ImageStore;
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::tasks::{essential, essential_until_done};
+use crate::agent::host_facts::Cpu;
+use crate::agent::host_parts::DedicatedParts;
+use crate::agent::images::{self, Images};
+use crate::agent::node_report::{self, NodeSettings};
+use crate::agent::orphans::Orphans;
+use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses, vms};
+use crate::app::Shared;
+use crate::config::Config;
+use crate::health::ProbePaths;
+use crate::hypervisor::{vm_dir, vmm_user};
+use crate::lease;
+
+/// Paths and addresses that the health checks examine.
+fn places(config: &Config, data_dir: &Path, images: &Arc<ImageStore>) -> ProbePaths {
+    let advertised = [config.peer.advertised(), config.api.advertised()];
+    let advertised = advertised.iter().filter_map(|address| address.parse::<SocketAddr>().ok());
+    let addresses = advertised.chain([config.peer.listen, config.api.listen]).map(|address| address.ip());
+    let vmm = config.hypervisor.binary.as_deref().and_then(Path::file_name);
+    ProbePaths {
+        data_dir: data_dir.to_owned(),
+        vm_dir: vm_dir(data_dir),
+        run_dir: config.run_dir.clone(),
+        images: images.clone(),
+        addresses: addresses.collect(),
+        vmm: vmm.unwrap_or("cloud-hypervisor".as_ref()).to_owned(),
+        proc: "/proc".into(),
+    }
+}
+
+pub fn start(
+    app: &Shared,
+    config: &Config,
+    data_dir: &Path,
+    stop: &CancellationToken,
+    tasks: &TaskTracker,
+    vms_runtime: &Handle,
+) -> Result<()> {
+    let boot_id = holm_vmm::host::boot_id().context("cannot read the host's boot id")?;
+    let here = NodeSettings {
+        boot_id,
+        peer_addr: config.peer.advertised(),
+        api_addr: config.api.advertised(),
+        ratios: config.inventory,
+        dedicated: DedicatedParts {
+            cpus: config.cpu.dedicated_cpus().unwrap_or_default(),
+            pci: config.pci.clone(),
+        },
+        firmware: config.hypervisor.firmware.clone(),
+        cpu: Cpu::read(),
+        places: places(config, data_dir, &app.images),
+    };
+    let images = Images::new(app.clone());
+    let orphans = Arc::new(Orphans::default());
+    adopt::log_missing_protection();
+    essential_until_done(tasks, "catching up", vms::catch_up(app.clone(), stop.clone()));
+    essential(tasks, stop, "node report", node_report::run(app.clone(), here, orphans.clone(), stop.clone()));
+    essential(tasks, stop, "load", load::run(app.clone(), stop.clone()));
+    essential(
+        tasks,
+        stop,
+        "lease",
+        lease::renewal::run(app.raft.clone(), app.lease.clone(), boot_id, stop.clone()),
+    );
+    essential(tasks, stop, "fence", fence::run(app.clone(), boot_id, stop.clone()));
+    let networks = config.networks.enabled.then(|| holm_net::Settings {
+        run_dir: config.run_dir.clone(),
+        cluster: app.raft.identity().cluster,
+        owner: vmm_user().map_or_else(|| nix::unistd::geteuid().as_raw(), |user| user.uid),
+        address: peer_addresses::resolve(&config.peer.advertised())
+            .first()
+            .copied()
+            .unwrap_or(config.peer.listen.ip()),
+        resolvers: holm_net::resolvers::Resolvers::default(),
+        managers: holm_net::managers::Managers::default(),
+    });
+    essential(tasks, stop, "networks", network::run(app.clone(), networks, stop.clone()));
+    let _on = vms_runtime.enter();
+    essential(tasks, stop, "images", images::run(images.clone(), stop.clone()));
+    essential(tasks, stop, "deleted images", image_deletions::run(app.clone(), stop.clone()));
+    essential(tasks, stop, "VMs", vms::run(app.clone(), images, orphans, boot_id, stop.clone()));
+    Ok(())
+}
