@@ -1,11 +1,13 @@
-//! `cargo xtask check-deps`: checks which crate of the workspace depends on which, and within a crate which room
-//! imports from which ([`rooms`]). The table has the arrows of the design; an arrow that is not in it is forbidden,
+//! `cargo xtask check-deps`: checks which crate of the workspace depends on which, and within a crate which module
+//! imports from which ([`layers`], [`cycles`]). The table has the arrows of the design; an arrow that is not in it is forbidden,
 //! development dependencies included, so that a test cannot tie together what the code keeps apart. Also checks that
 //! planted bugs, which the test suites need, are only in builds that ask for them: no default feature and no normal
 //! dependency turns them on.
 
+mod cycles;
+mod layers;
 mod paths;
-mod rooms;
+mod plans;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -136,8 +138,9 @@ pub fn run() -> anyhow::Result<()> {
         serde_json::from_slice(&output.stdout).context("cargo metadata is not as expected")?;
     let faults = faults(&metadata);
     let between: Vec<String> = faults.iter().map(ToString::to_string).collect();
-    let inside = rooms::check(&metadata.workspace_root)?;
-    let inside: Vec<String> = inside.iter().map(ToString::to_string).collect();
+    let inside = layers::check(&metadata.workspace_root)?;
+    let mut inside: Vec<String> = inside.iter().map(ToString::to_string).collect();
+    inside.extend(cycles::check(&metadata.workspace_root)?);
     let forbidden = [between, inside].concat();
     forbidden.iter().for_each(|fault| eprintln!("{fault}"));
     if !forbidden.is_empty() {
