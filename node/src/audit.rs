@@ -103,7 +103,7 @@ impl Audit {
         let left_out = self.0.limiter.lock().take_left_out();
         for (from, left_out) in left_out {
             let from = from.map_or_else(|| "other addresses".to_owned(), |from: IpAddr| from.to_string());
-            let reason = Some("more refusals than are recorded from one address".to_owned());
+            let reason = Some("the limit for recording refusals from one address was exceeded".to_owned());
             let record = Record { from, status: Some(429), reason, left_out, ..Record::default() };
             self.0.refusals.write_line(&line(&stamped(record, &self.0.clock)));
         }
@@ -142,7 +142,7 @@ impl Audit {
                     self.write(Record { caller, status, reason: refused, ..Record::of(from, &what) });
                 }
                 Err(RecvError::Lagged(missed)) => {
-                    let reason = Some("more calls of other hosts than could be recorded".to_owned());
+                    let reason = Some("calls from other hosts arrived too fast to be recorded".to_owned());
                     let record = Record { from: "other addresses".to_owned(), reason, ..Record::default() };
                     let record =
                         stamped(Record { status: Some(429), left_out: missed, ..record }, &self.0.clock);

@@ -15,7 +15,7 @@ pub use self::install::{Init, Join, Node};
 pub use self::repair::{Recover, Reset, SetAddress};
 pub use self::run::Run;
 
-/// The Holm daemon: the same on every node.
+/// The Holm daemon, which runs on every node.
 #[derive(Debug, Parser)]
 #[command(name = "holmd", version, propagate_version = true)]
 pub struct Cli {
@@ -26,34 +26,38 @@ pub struct Cli {
 /// The commands of `holmd`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Make this host the first node of a new cluster.
+    /// Create a cluster with this host as its first node.
     Init(Init),
-    /// Make this host a further node of a cluster that runs.
+    /// Add this host to an existing cluster as a new node.
     Join(Join),
     /// Run the daemon.
     Run(Run),
-    /// Go on after most voters were lost for good. Without options it changes nothing: it shows what each node has, what
-    /// would be lost, and what to type.
-    Recover(Recover),
-    /// Give this node other addresses, and tell it where other members are now. Its VMs run on.
-    SetAddress(SetAddress),
-    /// Take the node out of this host, so that it can join a cluster anew.
+    /// Recover the cluster after the permanent loss of most voters.
     ///
-    /// For a node that was removed from its cluster, or whose data is damaged. Without --confirm it changes nothing, and says what
-    /// it would delete.
+    /// Without options, this command changes no data. It shows the state of each node, the changes that could be lost,
+    /// and the next command to run.
+    Recover(Recover),
+    /// Change the addresses of this node, or record the new addresses of other nodes. VMs keep running.
+    SetAddress(SetAddress),
+    /// Delete the node's data from this host, so that the host can join a cluster again.
+    ///
+    /// Use this command for a node that was removed from its cluster or has damaged data. Without --confirm, it only
+    /// lists the data that it would delete.
     Reset(Reset),
-    /// Power off every guest of this host, for its shutdown; the daemon need not run.
+    /// Shut down all guests on this host, for example before a reboot. Works without the daemon.
     StopGuests(StopGuests),
-    /// Let guests start again that `stop-guests` holds off; a boot does the same.
+    /// Allow guests to start again after `holmd stop-guests`. A reboot has the same effect.
     AllowGuests(AllowGuests),
-    /// Feed the host's hardware watchdog for as long as no VM outlives its lease; see holm-watchdog.service.
+    /// Feed the hardware watchdog, which resets the host if a VM runs after its lease has expired.
+    ///
+    /// The systemd unit holm-watchdog.service runs this command.
     Watchdog(Watchdog),
-    /// The process that parents one VM; started by the daemon.
+    /// Supervise one VM. The daemon starts this process.
     #[command(hide = true, disable_help_flag = true)]
     Shim(Shim),
     /// Write the built-in test guest, a kernel image of a few hundred bytes, to a file.
     TestGuest(TestGuest),
-    /// Write the manual pages of this program into a folder.
+    /// Write the manual pages of this program to a directory.
     #[command(hide = true)]
     Manual { folder: PathBuf },
 }

@@ -8,7 +8,6 @@ mod sections;
 use std::net::ToSocketAddrs;
 use std::path::{Path, PathBuf};
 
-use holm_model::Reason;
 use holm_vmm::durable::{self, Sync};
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +67,7 @@ impl Config {
     /// When it is missing or malformed.
     pub fn read(data_dir: &Path) -> Result<Self, Error> {
         let path = data_dir.join(FILE);
-        let bytes = std::fs::read(&path).map_err(|source| Error::Read { path: path.clone(), source })?;
+        let bytes = std::fs::read(&path).map_err(|error| Error::Read { path: path.clone(), error })?;
         let text = match String::from_utf8(bytes) {
             // UTF-16 without a byte order mark: every other byte of plain text is zero.
             Ok(text) if text.contains('\0') => return Err(Error::Encoding { path, encoding: UTF_16 }),
@@ -87,7 +86,7 @@ impl Config {
     pub fn write(&self, data_dir: &Path) -> Result<(), Error> {
         let path = data_dir.join(FILE);
         let text = toml::to_string_pretty(self)
-            .map_err(|e| Error::Invalid { field: "holmd.toml", message: e.to_string() })?;
+            .map_err(|error| Error::Write { path: path.clone(), source: std::io::Error::other(error) })?;
         durable::replace(&path, text.as_bytes(), 0o644, Sync::Yes)
             .map_err(|source| Error::Write { path, source })
     }
@@ -108,56 +107,79 @@ impl Config {
     /// # Errors
     /// Names the field and the fix.
     pub fn check(&self, is_closed: bool) -> Result<(), Error> {
-        holm_model::limits::name("name", &self.name).map_err(|reason| match reason {
-            Reason::Invalid { message, .. } => Error::Invalid { field: "name", message },
-            other => Error::Invalid { field: "name", message: other.to_string() },
-        })?;
-        for (field, service) in [("peer", &self.peer), ("api", &self.api)] {
+        if holm_model::limits::name("name", &self.name).is_err() {
+            return Err(Error::Invalid { field: "name", message: invalid_name(&self.name) });
+        }
+        for (field, advertise, service) in
+            [("peer", "peer.advertise", &self.peer), ("api", "api.advertise", &self.api)]
+        {
             if !service.listen.ip().is_loopback() && !self.insecure && !is_closed {
                 return Err(Error::Insecure { field, address: service.listen });
             }
-            let advertised = service.advertised();
-            match advertised.to_socket_addrs() {
-                Ok(mut addresses) => {
-                    if addresses.any(|a| a.ip().is_unspecified() || a.port() == 0) {
-                        return Err(Error::Unreachable { field, address: advertised });
-                    }
+            let address = service.advertised();
+            let resolved = address.to_socket_addrs();
+            let message = match resolved
+                .map(|mut all| all.any(|one| one.ip().is_unspecified() || one.port() == 0))
+            {
+                Ok(false) => continue,
+                Ok(true) if service.advertise.is_none() => return Err(Error::Unreachable { field, address }),
+                Ok(true) => {
+                    format!("is {address}, which other nodes cannot connect to. Use a specific host and port")
                 }
-                Err(e) => {
-                    let message = format!("{advertised:?} must be HOST:PORT and resolve ({e})");
-                    return Err(Error::Invalid { field: "advertise", message });
+                Err(error) => {
+                    format!("is {address:?}, which cannot be resolved ({error}). Use the form HOST:PORT")
                 }
-            }
+            };
+            return Err(Error::Invalid { field: advertise, message });
         }
         for (field, ratio) in self.inventory.ratios() {
             if !(0.001..=1000.0).contains(&ratio) {
-                let message = format!("is {ratio}, must be 0.001 to 1000");
+                let message = format!("is {ratio}, but must be between 0.001 and 1000");
                 return Err(Error::Invalid { field, message });
             }
         }
         if self.cpu.dedicated_cpus().is_none() {
-            let message = format!("is {:?}, write it as 4-15,20", self.cpu.dedicated);
+            let message = format!(
+                "is {:?}, which is not a valid list of CPUs. Use numbers and ranges, for example 4-15,20",
+                self.cpu.dedicated
+            );
             return Err(Error::Invalid { field: "cpu.dedicated", message });
         }
         for pci in &self.pci {
             pci.check().map_err(|message| Error::Invalid { field: "pci", message })?;
         }
         if self.peer.listen == self.api.listen {
-            let message =
-                format!("is {}, the address of the peer service too: give each its own", self.api.listen);
+            let message = format!(
+                "is {}, which is also the address for other nodes. Use a different port for the REST API",
+                self.api.listen
+            );
             return Err(Error::Invalid { field: "api.listen", message });
         }
         if let Some(firmware) = self.hypervisor.firmware.as_ref().filter(|firmware| !firmware.is_file()) {
-            let message = format!("there is no file {}", firmware.display());
+            let message = format!(
+                "is {}, but that file does not exist. Correct the path, or remove the setting",
+                firmware.display()
+            );
             return Err(Error::Invalid { field: "hypervisor.firmware", message });
         }
         // sockaddr_un holds 108 bytes; a VM's sockets need room below.
         if self.run_dir.as_os_str().len() > 60 {
-            let message = "is too long for Unix sockets below it, use at most 60 bytes".to_owned();
+            let message =
+                "is too long for the Unix sockets in that directory. Use a path of at most 60 bytes"
+                    .to_owned();
             return Err(Error::Invalid { field: "run_dir", message });
         }
         Ok(())
     }
+}
+
+/// Describes an invalid name of a node or cluster, in a sentence that begins with its setting or option.
+pub fn invalid_name(name: &str) -> String {
+    format!(
+        "is {name:?}, which is not a valid name. Use 1 to {} letters, digits, `-`, `_` and `.`, and begin with a letter \
+         or digit. A number or UUID is not allowed",
+        holm_model::limits::NAME_MAX
+    )
 }
 
 const UTF_16: &str = "UTF-16 (some editors call it \"Unicode\")";

@@ -23,7 +23,7 @@ pub async fn run(raft: Handle, stop: CancellationToken) {
         let published = states.borrow_and_update().clone();
         let oldest = published.state.events.oldest();
         if logged < oldest {
-            tracing::info!(after = %logged, until = %oldest, "the events of these revisions are not in this log");
+            tracing::info!(after = %logged, until = %oldest, "the events of these revisions have expired and cannot be logged");
             logged = oldest;
         }
         if let Since::Events(events) = published.state.events.since(logged) {

@@ -27,11 +27,11 @@ pub async fn open(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor
         vmm_user: vmm_user(),
     };
     let simulated = |reason: String| -> Result<Arc<dyn Hypervisor>> {
-        tracing::warn!(reason, "VMs are simulated: no guest runs on this node");
+        tracing::warn!(reason, "VMs are simulated, so no real guest runs on this node");
         Ok(Arc::new(Simulated::new(dir.clone(), reason)?))
     };
     match config.hypervisor.kind {
-        HypervisorChoice::Simulated => simulated("asked for by configuration".to_owned()),
+        HypervisorChoice::Simulated => simulated("selected in the configuration".to_owned()),
         HypervisorChoice::CloudHypervisor => Ok(Arc::new(CloudHypervisor::new(settings)?)),
         HypervisorChoice::Auto => match detect(settings.vmm_binary.as_deref()).await {
             Ok(_) => Ok(Arc::new(CloudHypervisor::new(settings)?)),

@@ -25,10 +25,10 @@ pub async fn run(raft: Handle, stop: CancellationToken) {
             () = stop.cancelled() => return,
             led = status.wait_for(|status| status.leading) => if led.is_err() { return },
         }
-        tracing::info!(node = %raft.node_id(), "leading");
+        tracing::info!(node = %raft.node_id(), "this node is now the leader");
         tokio::select! {
             () = stop.cancelled() => return,
-            () = lead(&raft, &controllers) => tracing::info!(node = %raft.node_id(), "no longer leading"),
+            () = lead(&raft, &controllers) => tracing::info!(node = %raft.node_id(), "this node is no longer the leader"),
         }
     }
 }
@@ -70,7 +70,7 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
                     command => raft.propose_here(command, &actor).await,
                 };
                 if let Err(error) = proposed {
-                    tracing::debug!(controller = controller.name(), command = name, term, %error, "not decided");
+                    tracing::debug!(controller = controller.name(), command = name, term, %error, "the command of a controller was not committed");
                     break;
                 }
             }

@@ -50,9 +50,9 @@ pub fn init(config: &LogConfig) -> io::Result<()> {
     // SAFETY: the function takes nothing and never unwinds.
     unsafe { nix::libc::atexit(flush_at_exit) };
     std::panic::set_hook(Box::new(|panic| {
-        tracing::error!(%panic, "a panic");
+        tracing::error!(%panic, "a thread panicked");
         if !matches!(std::thread::current().name(), Some(TASKS | VM_TASKS | RAFT_TASKS)) {
-            tracing::error!("the daemon cannot go on and exits; running VMs are left alone");
+            tracing::error!("the daemon cannot continue and exits. VMs keep running");
             std::process::exit(holm_raft::EXIT_CODE);
         }
     }));

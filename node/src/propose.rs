@@ -26,12 +26,12 @@ pub async fn propose_after(raft: &Handle, command: Command, seen: Revision) -> O
     match raft.propose(proposal, PROPOSE_TIMEOUT).await {
         Ok(committed) => {
             if let Reply::Rejected(reason) = &committed.reply {
-                tracing::debug!(command = name, %reason, "refused");
+                tracing::debug!(command = name, %reason, "the cluster refused a command of this node");
             }
             Some(committed.reply)
         }
         Err(error) => {
-            tracing::debug!(command = name, %error, "no answer");
+            tracing::debug!(command = name, %error, "a command of this node got no response");
             None
         }
     }

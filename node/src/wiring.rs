@@ -54,7 +54,7 @@ pub async fn serve(
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     std::fs::create_dir_all(&config.run_dir)
-        .with_context(|| format!("cannot make {}", config.run_dir.display()))?;
+        .with_context(|| format!("cannot create the directory {}", config.run_dir.display()))?;
     let hypervisor = hypervisor::open(&config, data_dir).await?;
     let images = Arc::new(ImageStore::open(data_dir.join("images"))?);
     let settings = data_dir.join(FILE);
@@ -106,12 +106,12 @@ pub async fn serve(
         _ = interrupt.recv() => End::Stopped,
         () = until_recovery_is_planned(data_dir) => End::Restart,
     };
-    tracing::info!("stopping; running VMs are left alone");
+    tracing::info!("stopping the daemon. VMs keep running");
     systemd::notify(if matches!(end, End::Restart) { NotifyState::Reloading } else { NotifyState::Stopping });
     stop.cancel();
     tasks.close();
     if tokio::time::timeout(Duration::from_secs(5), tasks.wait()).await.is_err() {
-        tracing::warn!("some tasks did not end in time");
+        tracing::warn!("some tasks did not stop in time");
     }
     app.raft.stop().await;
     app.audit.flush(log::FLUSH_TIMEOUT);
@@ -129,7 +129,7 @@ fn start_http(
 ) -> Result<()> {
     if std::os::unix::net::UnixStream::connect(socket).is_ok() {
         bail!(
-            "another daemon uses {}: give each node on a machine its own --run-dir",
+            "another daemon uses {}. Give each node on a host its own --run-dir",
             socket.parent().unwrap_or(socket).display()
         );
     }
@@ -156,8 +156,8 @@ async fn log_if_removed(app: Shared, data_dir: PathBuf) {
     };
     if removed {
         tracing::error!(
-            "this node was removed from the cluster and starts nothing any more; to make this host a new member, stop \
-             holmd, and run `holmd reset --data-dir {}` and `holmd join`",
+            "this node was removed from the cluster and no longer starts VMs. To add this host as a new node, stop holmd, \
+             and then run `holmd reset --data-dir {}` and `holmd join`",
             data_dir.display()
         );
         systemd::notify(NotifyState::Status("removed from the cluster"));

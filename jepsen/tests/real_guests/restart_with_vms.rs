@@ -150,7 +150,7 @@ async fn restart(cluster: &mut Cluster, by: &str, vms: usize) -> Result<bool> {
 
 fn adopted_lines(daemon: &Daemon) -> Result<Vec<String>> {
     let log = std::fs::read_to_string(daemon.log_file())?;
-    Ok(log.lines().filter(|line| line.contains("VMs of this host adopted")).map(str::to_owned).collect())
+    Ok(log.lines().filter(|line| line.contains("adopted the VMs of this host")).map(str::to_owned).collect())
 }
 
 /// The real VMM, with a log of its API requests by process.

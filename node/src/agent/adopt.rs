@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 /// Logs the protection that shims of this host lack.
 pub fn log_missing_protection() {
     for what in holm_vmm::shim::missing_protection() {
-        tracing::warn!(what, "shims of this node are less protected than they should be");
+        tracing::warn!(what, "a protection for VM shims is not available on this host");
     }
 }
 
@@ -96,7 +96,7 @@ impl Adoption {
             off = count(FirstObservation::Off),
             unknown = count(FirstObservation::Unknown),
             after_ms = self.began.elapsed().as_millis() as u64,
-            "VMs of this host adopted"
+            "adopted the VMs of this host"
         );
     }
 }

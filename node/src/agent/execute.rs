@@ -20,7 +20,7 @@ impl Executor {
             Step::Stop(mode) => Ok(hypervisor.stop(vm, *mode).await?),
             Step::Bind { epoch, bound } => Ok(hypervisor.bind(vm, *epoch, *bound).await?),
             Step::Enforce => {
-                tracing::warn!(%vm, "its lease has ended and its shim has not ended it: killed");
+                tracing::warn!(%vm, "killing a VM, because its lease has expired and its shim has not stopped it");
                 Ok(hypervisor.enforce(vm).await?)
             }
             Step::Arm(lease) => Ok(hypervisor.arm(vm, self.app.lease.of(*lease)).await?),

@@ -28,9 +28,9 @@ pub struct Executor {
 /// Why a step must be tried again later.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    #[error("the cluster did not confirm this step; the agent retries")]
+    #[error("the cluster did not confirm this step")]
     NotConfirmed,
-    #[error("its image is not available at present")]
+    #[error("the VM's image is currently unavailable")]
     Image(#[source] images::Error),
     #[error(transparent)]
     Hypervisor(#[from] Error),

@@ -73,7 +73,7 @@ async fn come_back(app: &Shared, boot_id: BootId) {
             left if left.is_empty() => unfence(app, boot_id, &fence, &found).await,
             left => {
                 let left = left.join("; ");
-                tracing::info!(left, "still fenced: stopping the VMs that this node lost");
+                tracing::info!(left, "this node stays fenced while it stops the VMs that it lost");
                 PERIOD
             }
         };
@@ -130,7 +130,7 @@ async fn unfence(app: &Shared, boot_id: BootId, fence: &Fence, found: &BTreeSet<
             tracing::info!(
                 lost = fence.lost.len(),
                 ?found,
-                "no longer fenced: none of the VMs that this node lost runs here"
+                "this node is no longer fenced, because it has stopped all VMs that it lost"
             );
             Duration::ZERO
         }

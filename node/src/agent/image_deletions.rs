@@ -23,10 +23,10 @@ pub fn remove(app: &App, image: &Image) {
     }
     match app.images.remove(&image.sha256) {
         Ok(()) => {
-            tracing::info!(image = %image.name, bytes = image.size_bytes, "bytes of a deleted image removed")
+            tracing::info!(image = %image.name, bytes = image.size_bytes, "removed the data of a deleted image")
         }
         Err(error) => {
-            tracing::warn!(image = %image.name, error = %chain(&error), "cannot remove the bytes of a deleted image");
+            tracing::warn!(image = %image.name, error = %chain(&error), "cannot remove the data of a deleted image");
         }
     }
 }

@@ -34,7 +34,7 @@ const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 /// Why an image is not here.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("image `{0}` is held by no node that can be reached")]
+    #[error("no reachable node has a copy of image `{0}`")]
     NoHolder(String),
     #[error("image `{0}` was deleted")]
     Deleted(String),
@@ -45,7 +45,7 @@ pub enum Error {
         #[source]
         source: holm_vmm::image_store::Error,
     },
-    #[error("the disk of image `{name}` could not be made")]
+    #[error("image `{name}` could not be converted to a disk")]
     Disk {
         name: String,
         #[source]
@@ -98,7 +98,7 @@ impl Images {
                 () = tokio::time::sleep(PROGRESS_PERIOD) => {
                     let here = self.progress.lock().get(&image.sha256).copied().unwrap_or(0);
                     progress(match self.app.images.contains(&image.sha256) {
-                        true => format!("making the disk of image {}", image.name),
+                        true => format!("converting image {} to a disk", image.name),
                         false => format!("fetching image {}: {} %", image.name, here * 100 / image.size_bytes.max(1)),
                     }).await;
                 }
@@ -157,7 +157,7 @@ impl Images {
                     return Ok(());
                 }
                 Err(error) => {
-                    tracing::warn!(image = %image.name, from = %holder, error = %chain(&error), "image not fetched");
+                    tracing::warn!(image = %image.name, from = %holder, error = %chain(&error), "cannot fetch an image");
                     last = error;
                 }
             }
@@ -256,8 +256,12 @@ fn drop_orphans(images: &Images) {
             continue;
         }
         match images.app.images.remove(&stored.sha256) {
-            Ok(()) => tracing::info!(sha256 = stored.sha256, "image bytes that no record names were removed"),
-            Err(error) => tracing::warn!(error = %chain(&error), "cannot remove image bytes"),
+            Ok(()) => {
+                tracing::info!(sha256 = stored.sha256, "removed the data of an image that no longer exists")
+            }
+            Err(error) => {
+                tracing::warn!(error = %chain(&error), "cannot remove the data of an image that no longer exists")
+            }
         }
     }
 }

@@ -94,8 +94,8 @@ pub async fn run(app: Shared, here: NodeSettings, orphans: Arc<Orphans>, stop: C
                     tracing::error!(
                         node = %app.raft.node_id(),
                         boot = %here.boot_id,
-                        "another machine uses this node's identity: it reported after this one, which starts nothing \
-                         any more; switch off the copy, then reboot this host"
+                        "another host uses this node's identity and has reported more recently, so this host no longer starts VMs. \
+                         Power off the copy, and then reboot this host"
                     );
                     PERIOD
                 }

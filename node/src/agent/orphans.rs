@@ -51,11 +51,11 @@ impl Orphans {
 pub fn stray(state: &State, me: NodeId, vm: VmId, observed: &Observation) -> Option<&'static str> {
     let Observation::Known(here) = observed else { return None };
     if state.is_lost(here.epoch) {
-        return Some("placed by an entry that this cluster has lost");
+        return Some("placed by a change that this cluster has lost");
     }
     let record = state.vms.get(&vm);
     if record.is_none() && !here.released && state.is_uncertain(here.epoch) {
-        return Some("placed before this cluster lost changes, and deleted while this host was away");
+        return Some("placed before this cluster lost changes, and deleted while this node was unreachable");
     }
     let claim = record.and_then(|vm| vm.claim.as_ref())?;
     // Each claim is on one node.
@@ -68,10 +68,10 @@ fn describe(cluster: ClusterId, stray: Option<&str>, observed: &Observation) -> 
     let Observation::Known(instance) = observed else { return None };
     let state = if alive(&instance.state) { ORPHAN_RUNS } else { "it is off" };
     if let Some(why) = stray.filter(|_| !is_foreign(cluster, instance)) {
-        return Some(format!("{why}, at epoch {}; {state}", instance.epoch));
+        return Some(format!("{why} (epoch {}), and {state}", instance.epoch));
     }
     let placed_by = instance.cluster.filter(|_| is_foreign(cluster, instance))?;
-    Some(format!("placed by cluster {placed_by} at its epoch {}; {state}", instance.epoch))
+    Some(format!("placed by cluster {placed_by} (epoch {}), and {state}", instance.epoch))
 }
 
 #[cfg(test)]
@@ -111,7 +111,7 @@ mod tests {
         assert!(orphans.note(cluster(1), None, vm, &running(Some(cluster(2)))));
         assert!(!orphans.note(cluster(1), None, vm, &running(Some(cluster(2)))), "told once");
         let told = orphans.to_report();
-        assert!(told[&vm].ends_with("at its epoch 7; it runs"), "{told:?}");
+        assert!(told[&vm].ends_with("(epoch 7), and it runs"), "{told:?}");
         orphans.note(cluster(1), None, vm, &Observation::Absent);
         assert!(orphans.to_report().is_empty(), "somebody removed it");
     }
@@ -122,12 +122,12 @@ mod tests {
         let vm = VmId(Uuid::from_u128(1));
         assert!(orphans.note(
             cluster(1),
-            Some("placed by an entry that this cluster has lost"),
+            Some("placed by a change that this cluster has lost"),
             vm,
             &running(Some(cluster(1)))
         ));
         let told = orphans.to_report();
-        assert_eq!(told[&vm], "placed by an entry that this cluster has lost, at epoch 7; it runs");
+        assert_eq!(told[&vm], "placed by a change that this cluster has lost (epoch 7), and it runs");
     }
 
     #[test]

@@ -37,18 +37,22 @@ pub fn plan(on: PlanContext, vm: Option<&Vm>, observed: &Observation) -> Step {
     // Nothing is known of this placement: it may hold the only copy of the VM's disks.
     if on.is_stray {
         return match ours {
-            Some(_) => Step::Wait("a placement that the cluster does not know occupies this VM's directory"),
+            Some(_) => {
+                Step::Wait("this VM's directory contains a placement that is missing from the cluster state")
+            }
             None => Step::Nothing,
         };
     }
     match (ours, here) {
         (Some((_, claim)), Some(instance)) if lags(instance.epoch > claim.epoch) => {
-            Step::Wait("the replica lags")
+            Step::Wait("this node's copy of the cluster state is out of date")
         }
         (Some((_, claim)), Some(instance)) if instance.epoch < claim.epoch => clean_up(instance),
         (Some((vm, claim)), here) => converge(on, vm, claim.epoch, here),
         (None, None) => Step::Nothing,
-        (None, Some(instance)) if lags(instance.epoch.0 > on.applied) => Step::Wait("the replica lags"),
+        (None, Some(instance)) if lags(instance.epoch.0 > on.applied) => {
+            Step::Wait("this node's copy of the cluster state is out of date")
+        }
         (None, Some(instance)) => clean_up(instance),
     }
 }
@@ -93,15 +97,17 @@ fn converge(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> 
     if on.is_uncertain {
         let run = vm.power.run;
         match here {
-            None if !on.caught_up => return Step::Wait("waiting for a quorum: the VM may have been moved"),
+            None if !on.caught_up => {
+                return Step::Wait("waiting for a quorum, because the VM may have been moved");
+            }
             // A lost entry began this run, since the replica has all that the cluster knows.
             Some(instance) if instance.run > run && on.caught_up => {
-                let step = "its run is newer than its record".to_owned();
+                let step = "the VM was started by a change that the cluster has lost".to_owned();
                 return power::report(on, vm, epoch, instance.run, ObservedState::Progress { step });
             }
             None if vm.power.want == WantPower::On => {
-                let reason = "its files are not on this host: changes that the cluster has lost may have moved or deleted \
-                              it, see `holm node orphans`"
+                let reason = "the VM's files are not on this host. A change that the cluster has lost may have moved or deleted the VM. Run \
+                 `holm node orphans` to look for it"
                     .to_owned();
                 return power::report(on, vm, epoch, run, ObservedState::Failed { reason });
             }
@@ -121,7 +127,7 @@ fn given_back(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -
     if vm.status == VmStatus::Build {
         let reason = match here.map(|instance| &instance.state) {
             Some(InstanceState::Ended(ExitCause::Failed { reason })) => reason.clone(),
-            _ => "it could not be built, and the daemon was restarted since".to_owned(),
+            _ => "the VM could not be built. The reason was lost when the daemon restarted".to_owned(),
         };
         return Step::GiveBack { epoch, reason };
     }
@@ -129,7 +135,7 @@ fn given_back(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -
         return Step::Nothing;
     }
     let reason =
-        "its host gave this placement back; its disk is still there, but it cannot start again".to_owned();
+        "the node has released this VM. Its disk still exists, but the VM cannot start again".to_owned();
     power::report(on, vm, epoch, vm.power.run, ObservedState::Failed { reason })
 }
 

@@ -188,10 +188,9 @@ fn the_next_step_follows_from_record_and_host() {
     let start_2 = Step::Start { epoch: epoch(10), run: 2, confirm: false };
     let give_up = Step::GiveUp { epoch: epoch(10), run: 1, reason: "it died".into() };
     let lost = ObservedState::Failed {
-        reason: "its host gave this placement back; its disk is still there, but it cannot start again"
-            .into(),
+        reason: "the node has released this VM. Its disk still exists, but the VM cannot start again".into(),
     };
-    let lags = Step::Wait("the replica lags");
+    let lags = Step::Wait("this node's copy of the cluster state is out of date");
     let table: Vec<(&str, Option<Vm>, Observation, Step)> = vec![
         (
             "unknown is never absent",
@@ -272,7 +271,7 @@ fn the_next_step_follows_from_record_and_host() {
 fn give_back() -> Step {
     Step::GiveBack {
         epoch: epoch(10),
-        reason: "it could not be built, and the daemon was restarted since".into(),
+        reason: "the VM could not be built. The reason was lost when the daemon restarted".into(),
     }
 }
 
@@ -346,7 +345,7 @@ fn frozen_guest_is_reported_as_paused_once_per_reason_and_can_be_stopped() {
     assert!(matches!(plan(on(), Some(&paused), &frozen("slow")), Step::Stop(_)));
     assert_eq!(
         plan(on(), Some(&paused), &here(10, 1, ended(ExitCause::Requested))),
-        noted(ObservedState::Stopped, "the guest was frozen by a pause when it was stopped")
+        noted(ObservedState::Stopped, "the guest was still paused when it was stopped")
     );
 }
 

@@ -68,7 +68,7 @@ impl RecoverySurvey {
                     format!("not verified since the recovery, so Holm assumes that {ORPHAN_RUNS}"),
                 );
             } else if self.orphans.note(identity.cluster, stray(state, me, vm, &observed), vm, &observed) {
-                tracing::warn!(%vm, "a VM that this cluster does not know is on this host: it is left alone");
+                tracing::warn!(%vm, "found a VM on this host that is missing from the cluster state. Holm will not stop or delete it");
             }
         }
         self.is_complete = has_generation(state) && unverified.is_empty();

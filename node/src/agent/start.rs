@@ -76,7 +76,7 @@ impl Executor {
             Err(error @ Error::Io { .. }) => chain(&error),
             Err(error) => return Err(error.into()),
         };
-        tracing::warn!(vm = %record.name, node = %self.app.raft.node_id(), %epoch, reason, "start failed");
+        tracing::warn!(vm = %record.name, node = %self.app.raft.node_id(), %epoch, reason, "cannot start a VM");
         if record.status == VmStatus::Build {
             self.give_up(vm, epoch, run, &reason, retry).await
         } else {
@@ -100,7 +100,7 @@ impl Executor {
         let (executor, vm, run) = (self.clone(), record.id, record.power.run);
         tokio::spawn(async move {
             let told = executor.report_state(vm, epoch, run, state).await;
-            tracing::debug!(%vm, ?told, "starts again");
+            tracing::debug!(%vm, ?told, "reported that a VM is starting again");
         });
     }
 
@@ -110,7 +110,7 @@ impl Executor {
         let Interfaces { nics, lacks } = self.app.networks.ensure(&ports, vm).await.map_err(Error::NotYet)?;
         self.try_start(vm, epoch, run, boot, nics).await?;
         if let Some(why) = lacks {
-            let note = Some(format!("it runs without a network: {why}"));
+            let note = Some(format!("the VM runs without a network: {why}"));
             let report = Report { epoch, run, state: ObservedState::Running, armed_for: None, note };
             // The report is only for people: the VM runs.
             let _ = self.report(vm, report).await;
@@ -174,8 +174,10 @@ impl Executor {
         }
         match self.app.lease.status(published.log_index) {
             Status::Ready(id) => Ok(Some(Permission { lease: Some(self.app.lease.of(id)), published })),
-            Status::Behind(id) => Err(Error::NoLease(format!("the replica lags behind lease {id}"))),
-            Status::None => Err(Error::NoLease("this node holds none".to_owned())),
+            Status::Behind(id) => Err(Error::NoLease(format!(
+                "this node has not yet applied the changes that lease {id} requires"
+            ))),
+            Status::None => Err(Error::NoLease("this node has not been granted a lease".to_owned())),
         }
     }
 
@@ -217,7 +219,7 @@ impl Executor {
 /// Why there is no image to boot.
 #[derive(Debug, thiserror::Error)]
 enum NoBoot {
-    #[error("image {0} is gone")]
+    #[error("image {0} no longer exists")]
     Gone(ImageId),
     #[error(transparent)]
     Image(#[from] images::Error),
@@ -243,7 +245,8 @@ fn seed(state: &State, vm: &Vm) -> Option<Seed> {
 fn volumes(state: &State, record: &Vm) -> Result<Vec<SharedVolume>, Error> {
     let one = |id: &VolumeId| {
         let volume = state.volumes.get(id);
-        let volume = volume.ok_or_else(|| Error::Refused(format!("its volume {id} is gone")))?;
+        let volume =
+            volume.ok_or_else(|| Error::Refused(format!("the VM's volume {id} no longer exists")))?;
         Ok(SharedVolume {
             id: *id,
             name: volume.name.clone(),

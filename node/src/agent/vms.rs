@@ -159,7 +159,10 @@ pub async fn catch_up(app: Shared, stop: CancellationToken) {
         match app.raft.read(Duration::from_secs(3)).await {
             Ok(_) if is_recognised => {
                 app.set_caught_up();
-                tracing::info!(after_ms = began.elapsed().as_millis() as u64, "replica has caught up");
+                tracing::info!(
+                    after_ms = began.elapsed().as_millis() as u64,
+                    "this node has caught up with the cluster state"
+                );
             }
             Ok(_) => {
                 app.heard_quorum();

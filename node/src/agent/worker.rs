@@ -96,7 +96,7 @@ impl WorkerContext {
         let app = &self.executor.app;
         let stray = stray(&app.raft.state().state, app.raft.node_id(), vm, observed);
         if self.orphans.note(app.raft.identity().cluster, stray, vm, observed) {
-            tracing::warn!(%vm, "a VM that this cluster does not know is on this host: it is left alone");
+            tracing::warn!(%vm, "found a VM on this host that is missing from the cluster state. Holm will not stop or delete it");
         }
         if app.held() {
             self.order.reset();
@@ -203,7 +203,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
             context.had_turn(vm);
         }
         if let Err(error) = &performed {
-            tracing::warn!(%vm, ?step, error = %chain(error), "step failed, will be tried again");
+            tracing::warn!(%vm, ?step, error = %chain(error), "a step for a VM failed and will be retried");
         }
         if performed.is_err() || repeated {
             let _ = tokio::time::timeout(backoff, wake.notified()).await;

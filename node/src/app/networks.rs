@@ -78,7 +78,7 @@ impl HostNetworks {
         };
         let lasting = describe(true);
         if lasting.is_empty() {
-            return Err(format!("its network is not ready: {}", describe(false)));
+            return Err(format!("the VM's network is not ready: {}", describe(false)));
         }
         Ok(Interfaces { nics, lacks: Some(lasting) })
     }
@@ -126,7 +126,7 @@ impl HostNetworks {
 
     /// Records that this host makes no networks: no start waits for any, and VMs with real guests report the lack.
     pub fn switch_off(&self, is_real: bool) {
-        let lacks = is_real.then(|| "networks are switched off on this node (`networks.enabled`)".to_owned());
+        let lacks = is_real.then(|| "networks are disabled on this node by `networks.enabled`".to_owned());
         self.checked.send_replace(Arc::new(CheckResult {
             served_requests: u64::MAX,
             scope: Err(lacks),

@@ -84,7 +84,7 @@ fn endpoint_of(top: Option<&Top>) -> Option<(ClusterId, &[String], Option<Digest
 }
 
 async fn link_to_all(app: &Shared, top: &Top, router: &Router) {
-    tracing::info!(top = top.name, "connects to the top that this cluster has joined");
+    tracing::info!(top = top.name, "connecting to the top of this cell");
     let (mut nodes, refusals) = (JoinSet::new(), Arc::new(Refusals::default()));
     for address in &top.addresses {
         nodes.spawn(link_to(app.clone(), address.clone(), top.clone(), router.clone(), refusals.clone()));
@@ -137,7 +137,7 @@ async fn leave(app: &Shared, top: &Top) {
     let (seen, command) = (app.raft.state().state.revision, Command::SetTop(SetTop { top: None }));
     let proposal = Proposal { key: None, seen, actor, command };
     if let Err(error) = app.raft.propose(proposal, PAUSE_MAX).await {
-        tracing::debug!(%error, "not recorded; it is tried again");
+        tracing::debug!(%error, "cannot record that this cluster has left its top. Holm will try again");
     }
 }
 

@@ -42,7 +42,7 @@ pub fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> 
                 let mut fetches = app.fetches.lock();
                 fetches.remove(&wanted.sha256);
                 if let Err(why) = fetched {
-                    tracing::warn!(image = wanted.name, why, "an image of the top was not fetched");
+                    tracing::warn!(image = wanted.name, why, "cannot fetch an image from the top");
                     fetches.insert(wanted.sha256, Err(why));
                 }
             });
@@ -89,7 +89,9 @@ async fn record(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
     let proposal = Proposal { key: None, seen: app.raft.state().state.revision, actor, command };
     match app.raft.propose(proposal, RECORD_TIMEOUT).await {
         Ok(committed) => match committed.reply {
-            Reply::Rejected(reason) => Err(format!("image `{}` of the top: {reason}", wanted.name)),
+            Reply::Rejected(reason) => {
+                Err(format!("cannot add the top's image `{}` to the cell: {reason}", wanted.name))
+            }
             Reply::Done(_) | Reply::Duplicate(_) => Ok(()),
         },
         Err(error) => Err(error.to_string()),

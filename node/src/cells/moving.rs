@@ -27,7 +27,7 @@ use super::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_fina
 use super::exchange::{Release, Released, TakeBack, TakenBack, VM};
 use super::outcome::TaskOutcome;
 
-const DELETED: &str = "it was deleted in its cell";
+const DELETED: &str = "the VM was deleted in its cell";
 
 fn abandoning(message: impl Into<String>) -> MoveStep {
     MoveStep::Phase(MovePhase::Abandoning { message: message.into() })
@@ -43,9 +43,9 @@ impl CellClient {
         let Some(moving) = vm.move_under_way() else { return Ok(TaskOutcome::Done) };
         let there = self.to(moving.to);
         let step = match &moving.phase {
-            MovePhase::Copying { .. } if vm.delete_asked => abandoning("it is being deleted"),
+            MovePhase::Copying { .. } if vm.delete_asked => abandoning("the VM is being deleted"),
             MovePhase::Copying { .. } if !state.cells.cells.get(&moving.to).is_some_and(|cell| cell.up) => {
-                abandoning("the other cell does not answer")
+                abandoning("the target cell does not respond")
             }
             MovePhase::Copying { .. } => match self.copy(&there, state, vm, moving).await {
                 Ok(step) => step,
@@ -86,7 +86,7 @@ impl CellClient {
         let record = self.shut_down(&path, moving).await?;
         self.copy_disk(there, &path, restore)
             .await
-            .map_err(|error| error.about("its disk cannot be copied"))?;
+            .map_err(|error| error.about("the VM's disk cannot be copied"))?;
         Ok(MoveStep::Phase(MovePhase::Switching { copied: Revision(record.revision) }))
     }
 
@@ -96,12 +96,14 @@ impl CellClient {
         let record = record.ok_or_else(|| MoveError::abandon(DELETED))?;
         if !record.volumes.is_empty() {
             let names = record.volumes.join(", ");
-            return Err(MoveError::abandon(format!("its shared volumes stay in their cell: {names}")));
+            return Err(MoveError::abandon(format!(
+                "the VM has shared volumes, which cannot leave their cell: {names}"
+            )));
         }
         match &record.node {
-            None => Err(MoveError::abandon(format!("it is {} and has no node", record.status))),
+            None => Err(MoveError::abandon(format!("the VM is {} and has no node", record.status))),
             Some(node) if record.node_up == Some(false) => Err(MoveError::abandon(format!(
-                "its node {node} is down. Repeat the move when the node is back"
+                "the VM's node {node} is down. Repeat the move when the node is back"
             ))),
             Some(_) => Ok(record),
         }
@@ -114,11 +116,13 @@ impl CellClient {
             match (record.power, record.task_state) {
                 // The move would stop it and never start it again.
                 (WantPower::On, _) if !moving.was_on => {
-                    return Err(MoveError::abandon("it was started while the move began. Repeat the move"));
+                    return Err(MoveError::abandon("the VM was started as the move began. Repeat the move"));
                 }
                 (WantPower::On, None) => drop(self.set_power(&format!("{path}/stop"), None).await?),
                 (WantPower::Off, None) if record.status == VmStatus::Shutoff => return Ok(record),
-                (WantPower::Off, None) => return Err(MoveError::abandon(format!("it is {}", record.status))),
+                (WantPower::Off, None) => {
+                    return Err(MoveError::abandon(format!("the VM is {}", record.status)));
+                }
                 (_, Some(_)) => {}
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -137,14 +141,14 @@ impl CellClient {
         let path = format!("/v1/vms/{}", vm.id);
         // Hours may have passed since the copy was made, and the original must not be deleted without it.
         if there.find::<Vm>(&path).await?.is_none_or(|copy| copy.status == VmStatus::Deleting) {
-            return Ok(abandoning("its copy was deleted in the other cell"));
+            return Ok(abandoning("the copy of the VM was deleted in the target cell"));
         }
         let headers = [(holm::PROJECT, vm.project().to_owned()), (holm::CALLER, self.caller())];
         let release = Release { key: key("switch", vm, moving), seen: moving.seen_here, copied };
         let target = format!("{VM}/{}/release", vm.id);
         match self.request(Method::POST, &target, &headers, Some(&release), TIMEOUT).await? {
             Released::Released => {}
-            Released::Changed => return Ok(abandoning("it was changed in its cell meanwhile")),
+            Released::Changed => return Ok(abandoning("the VM was changed in its cell during the move")),
             Released::Deleted => return Ok(abandoning(DELETED)),
         }
         let refusal = match moving.was_on && !vm.delete_asked {

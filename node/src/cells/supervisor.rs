@@ -97,7 +97,7 @@ async fn poll_updates(app: &Shared, client: &CellClient) {
             Ok(update) => update,
             Err(why) => {
                 if heard.elapsed() > DOWN_AFTER && is_up(&state, cell) {
-                    tracing::warn!(cell = %cell, why, "a cell does not answer");
+                    tracing::warn!(cell = %cell, why, "a cell does not respond");
                     record(app, ReportCell { up: false, ..empty_report(&state, cell) }).await;
                 }
                 tokio::time::sleep(PAUSE).await;
@@ -134,7 +134,7 @@ async fn propose(app: &Shared, command: Command) -> bool {
     match app.raft.propose_here(command, ACTOR).await {
         Ok(committed) => matches!(committed.reply, holm_model::Reply::Done(_)),
         Err(error) => {
-            tracing::debug!(command = name, %error, "not recorded");
+            tracing::debug!(command = name, %error, "cannot record a report about a cell");
             false
         }
     }
@@ -170,7 +170,7 @@ async fn run_tasks(app: &Shared, client: &CellClient) {
                 let before = delays.remove(&vm);
                 if let (Some(why), Some(id)) = (delay.filter(|_| is_move), vm) {
                     if before.as_ref() != Some(&why) {
-                        tracing::info!(vm = %id, why, "a step of a move to another cell is repeated");
+                        tracing::info!(vm = %id, why, "retrying a step of a move to another cell");
                     }
                     delays.insert(vm, why);
                 }
@@ -225,7 +225,7 @@ async fn run_task(app: Shared, client: CellClient, state: State, task: CellTask)
                 ended = &mut performed => break ended,
                 () = tokio::time::sleep(PROGRESS_CHECK) => {
                     if is_copying(&state, task) && !is_copying(&app.raft.state().state, task) {
-                        break TaskOutcome::Again("the copy is no longer wanted".to_owned());
+                        break TaskOutcome::Again("the copy is no longer needed".to_owned());
                     }
                     report_copy_progress(&app, &client, leadership, task, &mut told).await;
                 }
@@ -242,7 +242,7 @@ async fn run_task(app: Shared, client: CellClient, state: State, task: CellTask)
         TaskOutcome::Progress(_) => PROGRESS,
         _ if is_recorded => Duration::ZERO,
         TaskOutcome::Again(why) => {
-            tracing::debug!(?task, why, "a request to a cell is repeated");
+            tracing::debug!(?task, why, "retrying a request to a cell");
             PAUSE
         }
         _ => PAUSE,

@@ -88,7 +88,9 @@ impl CellClient {
                 Ok(match (is_there, problem.code) {
                     (Some(_), _) => TaskOutcome::Done,
                     (None, Code::NotFound) => TaskOutcome::Deleted,
-                    (None, Code::Expired) => TaskOutcome::Refused("the request came too late".to_owned()),
+                    (None, Code::Expired) => {
+                        TaskOutcome::Refused("the request expired before it reached the cell".to_owned())
+                    }
                     (None, _) => TaskOutcome::Refused(describe_refusal(&problem)),
                 })
             }
@@ -99,14 +101,14 @@ impl CellClient {
     async fn take_back(&self, vm: &CellVm, request: &CellRequest) -> Result<TaskOutcome, RequestError> {
         let why = match &vm.fault {
             Some(fault) => (**fault).clone(),
-            None => "it could not build the VM".to_owned(),
+            None => "the cell could not build the VM".to_owned(),
         };
         let body = TakeBack { key: key(vm, request), seen: request.seen, even_if_built: vm.delete_asked };
         let headers = [(holm::PROJECT, vm.project().to_owned()), (holm::CALLER, self.caller())];
         let path = format!("{VM}/{}/take-back", vm.id);
         Ok(match self.request(Method::POST, &path, &headers, Some(&body), TIMEOUT).await? {
             TakenBack::Gone => TaskOutcome::Refused(why),
-            TakenBack::Going => TaskOutcome::Again("it is being deleted there".to_owned()),
+            TakenBack::Going => TaskOutcome::Again("the cell is still deleting the VM".to_owned()),
             TakenBack::Built => TaskOutcome::Done,
         })
     }
@@ -118,7 +120,7 @@ impl CellClient {
             .request::<serde::de::IgnoredAny>(Method::DELETE, &path, &headers, None::<&()>, TIMEOUT)
             .await;
         match deleted {
-            Ok(_) => Ok(TaskOutcome::Again("it is being deleted there".to_owned())),
+            Ok(_) => Ok(TaskOutcome::Again("the cell is still deleting the VM".to_owned())),
             Err(RequestError::Refused(problem)) if problem.code == Code::NotFound => Ok(TaskOutcome::Deleted),
             Err(error) => Err(error),
         }

@@ -52,7 +52,7 @@ pub async fn post<T: DeserializeOwned>(
         match tokio::time::timeout(TIMEOUT, exchange(top, address, path, body.clone())).await {
             Ok(Ok((StatusCode::OK, answer))) => {
                 return serde_json::from_slice(&answer).map_err(|error| {
-                    Error::Unreachable(format!("{address} sent an unexpected answer: {error}"))
+                    Error::Unreachable(format!("{address} sent an unexpected response: {error}"))
                 });
             }
             Ok(Ok((status, answer))) => {
@@ -65,7 +65,7 @@ pub async fn post<T: DeserializeOwned>(
                 }
             }
             Ok(Err(error)) => failures.push(format!("{address}: {error}")),
-            Err(_) => failures.push(format!("{address}: no answer")),
+            Err(_) => failures.push(format!("{address}: no response")),
         }
     }
     Err(Error::Unreachable(failures.join("; ")))

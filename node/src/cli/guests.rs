@@ -13,11 +13,11 @@ pub struct StopGuests {
     /// Data directory of the node.
     #[arg(long, env = "HOLMD_DATA_DIR", default_value = DEFAULT_DATA_DIR, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Overrides `run_dir` of holmd.toml.
+    /// Overrides `run_dir` in holmd.toml.
     #[arg(long, env = "HOLMD_RUN_DIR", value_name = "DIR")]
     pub run_dir: Option<PathBuf>,
-    /// Guests that do not answer the power button are switched off after this long: `90s`, `5m`; a bare number is
-    /// seconds.
+    /// Time after which a guest that ignores the power button is powered off, for example `90s` or `5m`. A number
+    /// without a unit means seconds.
     #[arg(long, default_value = "60s", value_name = "DURATION", value_parser = seconds)]
     pub timeout: u32,
 }
@@ -28,7 +28,7 @@ pub struct AllowGuests {
     /// Data directory of the node.
     #[arg(long, env = "HOLMD_DATA_DIR", default_value = DEFAULT_DATA_DIR, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Overrides `run_dir` of holmd.toml.
+    /// Overrides `run_dir` in holmd.toml.
     #[arg(long, env = "HOLMD_RUN_DIR", value_name = "DIR")]
     pub run_dir: Option<PathBuf>,
 }
@@ -36,17 +36,18 @@ pub struct AllowGuests {
 /// `holmd watchdog`
 #[derive(Debug, Args)]
 pub struct Watchdog {
-    /// The watchdog.
+    /// The watchdog device.
     #[arg(long, default_value = "/dev/watchdog", value_name = "FILE")]
     pub device: PathBuf,
     /// Data directory of the node.
     #[arg(long, env = "HOLMD_DATA_DIR", default_value = DEFAULT_DATA_DIR, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Overrides `run_dir` of holmd.toml.
+    /// Overrides `run_dir` in holmd.toml.
     #[arg(long, env = "HOLMD_RUN_DIR", value_name = "DIR")]
     pub run_dir: Option<PathBuf>,
-    /// The host is reset this long after the last look that found all well: `4s`; a bare number is seconds. Less than the
-    /// cluster's lease margin, or a VM may start elsewhere before this host is gone.
+    /// Time from the last successful check until the host is reset, for example `4s`. A number without a unit means
+    /// seconds. It must be shorter than the cluster's lease margin. Otherwise a VM could start on another node before
+    /// this host is reset.
     #[arg(long, default_value = "4s", value_name = "DURATION", value_parser = watchdog_seconds)]
     pub timeout: u32,
 }
@@ -61,6 +62,7 @@ pub struct Shim {
 /// `holmd test-guest`
 #[derive(Debug, Args)]
 pub struct TestGuest {
+    /// Behaviour of the guest.
     #[arg(long, value_enum, default_value_t = Variant::Banner)]
     pub variant: Variant,
     /// File to write.
@@ -72,12 +74,12 @@ pub struct TestGuest {
 pub enum Variant {
     /// Prints its banner and idles.
     Banner,
-    /// Echoes what it reads; powers off on `q`. Polls, so it keeps a CPU busy.
+    /// Echoes its input, and powers off when it reads `q`. Keeps one CPU busy.
     Echo,
-    /// Powers off at once.
+    /// Powers off immediately.
     Poweroff,
-    /// Resets for ever.
+    /// Reboots in an endless loop.
     Reset,
-    /// Prints for ever.
+    /// Prints text in an endless loop.
     Flood,
 }

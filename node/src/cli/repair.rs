@@ -14,11 +14,12 @@ pub struct Recover {
     /// Data directory of this node.
     #[arg(long, env = "HOLMD_DATA_DIR", default_value = DEFAULT_DATA_DIR, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// You state that this machine is off, and stays off until it is told to follow; once for each voter that does not answer.
+    /// Confirm that this node is off, and stays off until you run `holmd recover --follow` on it. Repeat the option for
+    /// each unreachable voter.
     #[arg(long, value_name = "NODE")]
     pub confirm_node_off: Vec<String>,
-    /// Bring this node back to a cluster that was recovered without it, with its node id and its VMs. Name a member's peer service
-    /// if the cluster was restored from a backup on machines that this node does not know.
+    /// Rejoin a cluster that was recovered without this node. The node keeps its id and its VMs. If the cluster was
+    /// restored from a backup on new hosts, give the peer address of one of them.
     #[arg(long, conflicts_with = "confirm_node_off", value_name = "HOST:PORT", num_args = 0..=1, default_missing_value = "")]
     pub follow: Option<String>,
 }
@@ -29,20 +30,20 @@ pub struct SetAddress {
     /// Data directory of the node.
     #[arg(long, env = "HOLMD_DATA_DIR", default_value = DEFAULT_DATA_DIR, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// New address of the peer service.
+    /// New address on which to listen for other nodes.
     #[arg(long, value_name = "IP:PORT")]
     pub peer_listen: Option<SocketAddr>,
-    /// How other nodes reach the peer service [default: the listen address].
+    /// Address that other nodes connect to, for example behind NAT [default: the value of --peer-listen].
     #[arg(long, value_name = "HOST:PORT")]
     pub peer_advertise: Option<String>,
-    /// New address of the REST service.
+    /// New address on which to serve the REST API.
     #[arg(long, value_name = "IP:PORT")]
     pub api_listen: Option<SocketAddr>,
-    /// How others reach the REST service [default: the listen address].
+    /// Address of the REST API for clients and other nodes [default: the value of --api-listen].
     #[arg(long, value_name = "HOST:PORT")]
     pub api_advertise: Option<String>,
-    /// Where the peer service of another member is now, which moved too; may be given several times. One member that all others
-    /// are told is enough: it brings them together.
+    /// New peer address of another node that has also moved. Can be repeated. It is enough to give every node the
+    /// address of the same one node.
     #[arg(long, value_name = "NAME=HOST:PORT", value_parser = member)]
     pub member: Vec<(String, String)>,
 }
@@ -53,13 +54,13 @@ pub struct Reset {
     /// Data directory of the node.
     #[arg(long, env = "HOLMD_DATA_DIR", default_value = DEFAULT_DATA_DIR, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Overrides `run_dir` of holmd.toml.
+    /// Overrides `run_dir` in holmd.toml.
     #[arg(long, env = "HOLMD_RUN_DIR", value_name = "DIR")]
     pub run_dir: Option<PathBuf>,
-    /// The name of this node: you have read what is deleted.
+    /// Confirm the deletion by giving the name of this node.
     #[arg(long, value_name = "NAME")]
     pub confirm: Option<String>,
-    /// Delete the guests' disks too; otherwise they are kept in a folder of their own.
+    /// Also delete the disks of the guests. Without this option, they are moved to a separate directory.
     #[arg(long)]
     pub delete_disks: bool,
 }

@@ -10,28 +10,29 @@ use crate::config::{DEFAULT_DATA_DIR, HypervisorChoice};
 /// `holmd run`
 #[derive(Debug, Args)]
 pub struct Run {
-    /// Directory that `holmd init` or `holmd join` prepared.
+    /// Data directory that `holmd init` or `holmd join` created.
     #[arg(long, env = "HOLMD_DATA_DIR", default_value = DEFAULT_DATA_DIR, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Overrides `run_dir` of holmd.toml.
+    /// Overrides `run_dir` in holmd.toml.
     #[arg(long, env = "HOLMD_RUN_DIR", value_name = "DIR")]
     pub run_dir: Option<PathBuf>,
-    /// Overrides `hypervisor.kind` of holmd.toml.
+    /// Overrides `hypervisor.kind` in holmd.toml.
     #[arg(long, env = "HOLMD_HYPERVISOR")]
     pub hypervisor: Option<HypervisorChoice>,
-    /// Overrides `insecure` of holmd.toml.
+    /// Overrides `insecure` in holmd.toml.
     #[arg(long, env = "HOLMD_INSECURE")]
     pub insecure: bool,
-    /// Overrides `networks.enabled` of holmd.toml: whether to make networks for VMs on this host.
+    /// Whether to create networks for VMs on this host. Overrides `networks.enabled` in holmd.toml.
     #[arg(long, env = "HOLMD_NETWORKS", value_name = "BOOL")]
     pub networks: Option<bool>,
-    /// Overrides `log.level` of holmd.toml.
+    /// Overrides `log.level` in holmd.toml.
     #[arg(long, env = "HOLMD_LOG", value_name = "FILTER")]
     pub log: Option<String>,
-    /// The data directory was moved here from another machine, and is used nowhere else any more. Needed once.
+    /// Confirm that the data directory was moved from another host and is no longer used there. Needed only for the
+    /// first start after the move.
     #[arg(long)]
     pub moved: bool,
-    /// How long a voter may be silent before another node votes in its place. For tests, which cannot wait so long.
+    /// Time after which an unreachable voter is replaced by another node. For tests only.
     #[arg(
         long,
         hide = true,

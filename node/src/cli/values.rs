@@ -15,7 +15,7 @@ pub fn seconds(text: &str) -> Result<u32, String> {
 pub fn watchdog_seconds(text: &str) -> Result<u32, String> {
     let duration = holm_api::quantity::duration(text).map_err(|error| error.to_string())?;
     let seconds = u32::try_from(duration.as_secs()).ok().filter(|seconds| WATCHDOG_SECONDS.contains(seconds));
-    seconds.ok_or_else(|| format!("a watchdog cannot wait `{text}`; write a time from `2s` to `10m`"))
+    seconds.ok_or_else(|| format!("`{text}` is out of range for a watchdog. Use a time from `2s` to `10m`"))
 }
 
 /// A member and its address.
@@ -24,6 +24,8 @@ pub fn member(text: &str) -> Result<(String, String), String> {
         Some((name, address)) if !name.is_empty() && address.contains(':') => {
             Ok((name.into(), address.into()))
         }
-        _ => Err(format!("`{text}` names no member and its address: write NAME=HOST:PORT")),
+        _ => Err(format!(
+            "`{text}` is not a node name with an address. Use NAME=HOST:PORT, for example node2=10.0.0.2:7461"
+        )),
     }
 }

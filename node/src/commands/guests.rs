@@ -63,9 +63,9 @@ pub fn stop(args: StopGuests) -> Result<()> {
             }
             stopped.extend(now);
         }
-        let held = "none starts before the next boot, or `holmd allow-guests`.";
+        let held = "No guest starts until you reboot the host or run `holmd allow-guests`.";
         // Standard output may be closed.
-        let _ = writeln!(std::io::stdout(), "{} guests stopped; {held}", stopped.len());
+        let _ = writeln!(std::io::stdout(), "{} guests stopped. {held}", stopped.len());
         if !failed.is_empty() {
             bail!("{} guests could not be stopped: {}", failed.len(), failed.join("; "));
         }

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use holm_backup::{Backup, passphrase};
 use holm_model::access::AccessMode;
 use holm_raft::NewNode;
 
 use super::new_node::{config, prepare, run_command};
 use super::output::print;
-use crate::cli::Init;
-use crate::config::Config;
+use crate::cli::{Init, Node};
+use crate::config::{Config, invalid_name};
 
 /// `holmd init`
 ///
@@ -20,12 +20,14 @@ pub fn run(mut args: Init) -> Result<()> {
     args.node.expand_address();
     let config = config(&mut args.node)?;
     if let Some(file) = &args.restore {
-        return restore(file, args.passphrase_file.as_deref(), &args.node.data_dir, &config);
+        return restore(file, args.passphrase_file.as_deref(), &args.node, &config);
     }
     // On loopback there is nobody to be asked, and nobody who listens.
     let is_closed = config.is_exposed() && !config.insecure;
-    prepare(&args.node.data_dir, &config, is_closed)?;
-    holm_model::limits::name("cluster", &args.cluster)?;
+    if holm_model::limits::name("cluster", &args.cluster).is_err() {
+        bail!("--cluster {}", invalid_name(&args.cluster));
+    }
+    prepare(&args.node, &config, is_closed)?;
     let data_dir = &args.node.data_dir;
     // The configuration comes before the identity: a host that fails in between is no node yet, and `init` can run
     // again.
@@ -46,21 +48,22 @@ pub fn run(mut args: Init) -> Result<()> {
     ));
     if is_closed {
         print(
-            "Then: `holm node token create` admits another node, `holm access token create` a person or a program",
+            "To add a node, run `holm node token create`. To give a user or program access, run `holm access token create`.",
         );
     }
     Ok(())
 }
 
 /// `holmd init --restore`
-fn restore(file: &Path, passphrase: Option<&Path>, data_dir: &Path, config: &Config) -> Result<()> {
+fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config) -> Result<()> {
+    let data_dir = &node.data_dir;
     let bytes = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let passphrase = passphrase::read(passphrase, false)?;
     let Backup { taken_at, state } =
         Backup::open(&bytes, &passphrase).with_context(|| format!("cannot restore {}", file.display()))?;
     holm_raft::generation::forget_unstarted(data_dir)
         .with_context(|| format!("cannot repeat the restore in {}", data_dir.display()))?;
-    prepare(data_dir, config, state.access.mode != AccessMode::Open || state.access.authority.is_some())?;
+    prepare(node, config, state.access.mode != AccessMode::Open || state.access.authority.is_some())?;
     config.write(data_dir)?;
     let (peer_addr, api_addr) = (config.peer.advertised(), config.api.advertised());
     let node = NewNode { data_dir, name: &config.name, peer_addr: &peer_addr, api_addr: &api_addr };
@@ -69,23 +72,24 @@ fn restore(file: &Path, passphrase: Option<&Path>, data_dir: &Path, config: &Con
     let before: Vec<_> = state.nodes.values().map(|node| node.name.clone()).collect();
     let revision = state.revision;
     let admit = match state.access.authority {
-        Some(_) => "`holm node token create`".to_owned(),
-        None => format!("`holmd join --seed {peer_addr}` on each"),
+        Some(_) => "create a token with `holm node token create` and run `holmd join` on each".to_owned(),
+        None => format!("run `holmd join --seed {peer_addr}` on each"),
     };
     let images = match state.images.is_empty() {
         true => "",
         false => {
-            "\nImages are not in the backup: import the same files under the same names with `holm image import`."
+            "\nThe backup does not contain images. Import the same files under the same names with `holm image import`."
         }
     };
     holm_raft::restore_cluster(node, state, &format!("the backup of {taken_at}"))?;
     print(&format!(
-        "Cluster `{name}` is restored as of {taken_at} (revision {revision}), with node `{}`.\nNext: {}\nThen add other machines \
-         as new nodes: {admit}.{images}\nThe previous nodes ({}) and their VMs stay in the records, and none of these VMs \
-         starts elsewhere by itself. For each of these machines:\n  it still runs: `holmd recover --follow {peer_addr}` on it brings it \
-         back with its VMs\n  it is permanently off: `holm node remove NODE --confirm-node-off`, then `holm vm start VM` rebuilds each VM \
-         from its image\n  it was stolen: remove it, then `holm access rotate` makes its keys worthless\nNo VM starts elsewhere until every one of \
-         these machines is back or removed. `holm check` lists the remaining steps.",
+        "Cluster `{name}` is restored as of {taken_at} (revision {revision}), with node `{}`.\nNext: {}\nTo add other \
+         hosts as new nodes, {admit}.{images}\nThe previous nodes ({}) and their VMs stay in the cluster state. Holm \
+         does not start these VMs on other nodes automatically. For each previous node:\n  If it still runs, run \
+         `holmd recover --follow {peer_addr}` on it. It then returns with its VMs.\n  If it is permanently off, run \
+         `holm node remove NODE --confirm-node-off`. Then `holm vm start VM` rebuilds each VM from its image.\n  If it \
+         was stolen, remove it. Then run `holm access rotate` to revoke its keys.\nNo VM starts on another node until \
+         all previous nodes have returned or were removed. `holm check` lists the remaining steps.",
         config.name,
         run_command(data_dir),
         before.join(", ")

@@ -33,7 +33,8 @@ pub fn run(mut args: Join) -> Result<()> {
         && let Some(name) = args.node.name.replace(old.clone()).filter(|name| *name != old)
     {
         bail!(
-            "--name {name} cannot be combined with --replace {old}: the new machine has the name of the old one"
+            "--name {name} cannot be combined with --replace {old}, because the new node keeps the name of the old one. \
+             Omit --name"
         );
     }
     if let Some(invitation) = &invitation {
@@ -44,7 +45,7 @@ pub fn run(mut args: Join) -> Result<()> {
     }
     let config = config(&mut args.node)?;
     let data_dir = &args.node.data_dir;
-    prepare(data_dir, &config, invitation.is_some())?;
+    prepare(&args.node, &config, invitation.is_some())?;
     config.write(data_dir)?;
     let (peer_addr, api_addr) = (config.peer.advertised(), config.api.advertised());
     let timeout = Duration::from_secs(args.timeout.into());
@@ -108,7 +109,7 @@ fn check_seed(seed: &str) -> Result<()> {
             Ok(())
         }
         _ => bail!(
-            "--seed is {seed:?}, must be HOST:PORT of a member's peer service (its port is 7461 unless set)"
+            "--seed is {seed:?}, but must be HOST:PORT. Use the peer address of any node, which has port 7461 by default"
         ),
     }
 }
@@ -131,10 +132,11 @@ fn check_reachable(
         return Ok(());
     }
     let (option, address) = if peer { ("peer", node.peer_listen) } else { ("api", node.api_listen) };
+    let option = if node.address.is_some() { "--address".to_owned() } else { format!("--{option}-listen") };
     let here = towards(seed).map_or_else(|| "THIS-HOST".to_owned(), |ip| ip.to_string());
     bail!(
-        "--{option}-listen is {address}, where {seed} cannot reach this node: add `--peer-listen {here}:{} --api-listen \
-         {here}:{} --insecure`, on a network you trust",
+        "{option} is {address}, where {seed} cannot reach this node. On a trusted network, use `--peer-listen \
+         {here}:{} --api-listen {here}:{} --insecure`",
         node.peer_listen.port(),
         node.api_listen.port()
     )

@@ -42,17 +42,31 @@ pub fn config(node: &mut Node) -> Result<Config> {
     })
 }
 
-/// Checks the settings and makes the directory; nothing else is changed yet.
-pub fn prepare(data_dir: &Path, config: &Config, is_closed: bool) -> Result<()> {
-    config.check(is_closed)?;
+/// Validates the settings and creates the data directory.
+pub fn prepare(node: &Node, config: &Config, is_closed: bool) -> Result<()> {
+    let listen = |option| if node.address.is_some() { "--address" } else { option };
+    let options = [
+        (
+            "name",
+            if node.name.is_some() { "--name" } else { "the host name, which is the default for --name," },
+        ),
+        ("peer.listen", listen("--peer-listen")),
+        ("api.listen", listen("--api-listen")),
+        ("peer.advertise", "--peer-advertise"),
+        ("api.advertise", "--api-advertise"),
+        ("run_dir", "--run-dir"),
+    ];
+    config.check(is_closed).map_err(|error| error.naming(&options))?;
+    let data_dir = &node.data_dir;
     if Identity::exists(data_dir) && !holm_raft::join::is_under_way(data_dir) {
         bail!(
-            "{} holds a node already, which `systemctl start holmd` starts; to make this host a new node, remove it from the \
-             cluster first, and then run `holmd reset`",
+            "{} already contains a node. To start it, run `systemctl start holmd`. To make this host a new node, remove \
+             the old node from its cluster and then run `holmd reset`",
             data_dir.display()
         );
     }
-    std::fs::create_dir_all(data_dir).with_context(|| format!("cannot make {}", data_dir.display()))?;
+    std::fs::create_dir_all(data_dir)
+        .with_context(|| format!("cannot create the directory {}", data_dir.display()))?;
     Ok(())
 }
 
@@ -62,7 +76,7 @@ fn absolute(path: &Path) -> Result<PathBuf> {
 }
 
 fn host_name() -> Result<String> {
-    let name = nix::unistd::gethostname().context("cannot read the host's name")?;
+    let name = nix::unistd::gethostname().context("cannot read the host name. Name the node with --name")?;
     let name = name.to_string_lossy().into_owned();
     Ok(name.split('.').next().unwrap_or_default().to_owned())
 }

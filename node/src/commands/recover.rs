@@ -37,18 +37,20 @@ pub fn run(args: &Recover) -> Result<()> {
 async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
     let command = CommandLine { data_dir };
     if let Some(plan) = Plan::read(data_dir)? {
-        print("A recovery of this node is under way already.");
+        print("A recovery of this node is already in progress.");
         return finish(data_dir, addr, plan.generation).await;
     }
     if let Some(member) = args.follow.as_deref().filter(|member| !member.is_empty()) {
         let own = Identity::load(data_dir)?.generation();
         return match generation_at(data_dir, addr, member).await? {
             Some(generation) if generation.group == own.group => bail!(
-                "this node and the one at {member} are of the same generation: there is nothing to follow"
+                "--follow is not needed, because this node and the node at {member} belong to the same generation of the \
+                 cluster"
             ),
             Some(generation) => follow(data_dir, addr, generation).await,
             None => bail!(
-                "no member of this node's cluster answers at {member}: name the peer service of one, port 7461 unless set"
+                "no node of this cluster responds at {member}. Give --follow the peer address of a running node, which has \
+                 port 7461 by default"
             ),
         };
     }
@@ -59,7 +61,8 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
             }
             Some(superseded) => bail!("{superseded}"),
             None => bail!(
-                "the daemon of this node does not answer at {addr}: start it (`systemctl start holmd`), then run this again"
+                "the daemon of this node does not respond at {addr}. Start it with `systemctl start holmd`, and then run this \
+                 command again"
             ),
         };
     };
@@ -69,8 +72,8 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
     }
     if args.follow.is_some() {
         bail!(
-            "no other node that answers belongs to a later generation of the cluster: there is nothing to follow. If the cluster was \
-             restored from a backup, name one of its members: `holmd recover --follow HOST:PORT`"
+            "--follow found no reachable node with a later generation of the cluster. If the cluster was restored from a \
+             backup, name one of its nodes with `holmd recover --follow HOST:PORT`"
         );
     }
     if args.confirm_node_off.is_empty() {
@@ -88,7 +91,7 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
     let plan = Plan::open(found.own.generation, *is_complete, off);
     plan.write(data_dir)?;
     print(&format!(
-        "`{}` opens generation {} of the cluster. VMs keep running.",
+        "Node `{}` is starting generation {} of the cluster. VMs keep running.",
         found.own.name, plan.generation.number
     ));
     finish(data_dir, addr, plan.generation).await?;
@@ -98,7 +101,10 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
 
 async fn follow(data_dir: &Path, addr: &str, generation: Generation) -> Result<()> {
     Plan::follow(generation).write(data_dir)?;
-    print(&format!("This node follows the cluster to generation {}. VMs keep running.", generation.number));
+    print(&format!(
+        "This node is rejoining the cluster in generation {}. VMs keep running.",
+        generation.number
+    ));
     finish(data_dir, addr, generation).await
 }
 
@@ -116,9 +122,13 @@ async fn finish(data_dir: &Path, addr: &str, generation: Generation) -> Result<(
     }
     match plan::Plan::read(data_dir)? {
         Some(_) => {
-            bail!("the daemon does not run: the recovery goes on when it starts (`systemctl start holmd`)")
+            bail!(
+                "the daemon is not running. The recovery continues when you start it with `systemctl start holmd`"
+            )
         }
-        None => bail!("the daemon does not answer at {addr} yet; its log says why (`journalctl -u holmd`)"),
+        None => {
+            bail!("the daemon does not respond at {addr} yet. To find the reason, run `journalctl -u holmd`")
+        }
     }
 }
 
@@ -142,17 +152,22 @@ fn check_confirmations(
     for name in stated {
         let is_it = |member: &&Member| member.name == *name || member.node.to_string() == *name;
         let member = found.own.members.iter().find(is_it);
-        let member = member.with_context(|| format!("there is no node `{name}` in the cluster"))?;
+        let member = member.with_context(|| format!("--confirm-node-off {name}: there is no node `{name}` in the cluster. Run `holmd recover` without options to \
+         list the nodes"))?;
         let answers =
             |(other, survey): &(Member, Option<Survey>)| other.node == member.node && survey.is_some();
         if member.node == found.own.node || found.others.iter().any(answers) {
-            bail!("`{}` answers, so it is not off. Nothing was changed", member.name);
+            bail!(
+                "node `{}` responds, so it is not off. No data was changed. Do not name it in --confirm-node-off",
+                member.name
+            );
         }
     }
     let open: Vec<_> = missing.iter().filter(|node| !is_confirmed(node, stated)).cloned().collect();
     if !open.is_empty() {
         bail!(
-            "{} does not answer either, and must be off too. Nothing was changed. If it is off:\n\n  {}",
+            "every unreachable voter must be confirmed as off, and the confirmation is missing for {}. No data was \
+             changed. After you have powered off all of them, run:\n\n  {}",
             names(&open),
             command.confirming(missing)
         );

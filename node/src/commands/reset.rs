@@ -32,27 +32,31 @@ pub fn run(args: &Reset) -> Result<()> {
     let guests = count(&disks);
     let kept = free_name(data_dir, &format!("disks-of-{name}"));
     let fate = match (guests, args.delete_disks) {
-        (0, _) => "It has no guests\u{2019} disks.".to_owned(),
-        (n, true) => format!("The disks of {n} guests in {} are deleted for good.", disks.display()),
+        (0, _) => "The node has no guest disks.".to_owned(),
+        (n, true) => format!("The disks of {n} guests in {} are deleted permanently.", disks.display()),
         (n, false) => {
-            format!("The disks of {n} guests are kept in {}; --delete-disks deletes them.", kept.display())
+            format!(
+                "The disks of {n} guests are kept in {}. The option --delete-disks deletes them instead.",
+                kept.display()
+            )
         }
     };
     let loss = format!(
-        "Node `{name}` in {}: its part of the cluster's log, its key and its copies of images are deleted, and its settings \
-         kept in {FILE}.before-reset. {fate}",
+        "Resetting node `{name}` in {} deletes its copy of the cluster state, its key and its copies of images. Its \
+         settings are kept in {FILE}.before-reset. {fate}",
         data_dir.display()
     );
     if args.confirm.as_ref() != Some(&name) {
         bail!(
-            "nothing is changed yet. {loss} The cluster must have removed the node before: `holm node list` on another node \
-             does not show it then. To go on, add `--confirm {name}`"
+            "the reset needs a confirmation, and no data was changed. {loss} First make sure that the node was removed \
+             from the cluster, so that `holm node list` on another node does not show it. To continue, add `--confirm \
+             {name}`"
         );
     }
     if guests > 0 && !args.delete_disks && is_mount_point(&disks) {
         bail!(
-            "{} is a file system of its own, which cannot be set aside: unmount it, which keeps the disks of its {guests} guests, and \
-             run this again; or add --delete-disks. Nothing was changed",
+            "{} is a separate file system and cannot be renamed. No data was changed. To keep the disks of its {guests} \
+             guests, unmount it and run this command again. To delete them, add --delete-disks",
             disks.display()
         );
     }
@@ -69,8 +73,8 @@ pub fn run(args: &Reset) -> Result<()> {
     // The node is gone by now, so a closed output is no error.
     let _ = writeln!(
         std::io::stdout(),
-        "{loss}\nDone. Next: `holm node token create` on a member prints a token for `holmd join TOKEN` here; in an open cluster, \
-         `holmd join --seed HOST:PORT`"
+        "{loss}\nDone. Next: run `holm node token create` on another node, and then `holmd join TOKEN` here. In an \
+         open cluster, run `holmd join --seed HOST:PORT` instead."
     );
     Ok(())
 }
@@ -80,8 +84,8 @@ fn check_is_idle(config: Option<&Config>, args: &Reset, data_dir: &Path) -> Resu
     let Some(config) = config else {
         if count(&vm_dir(data_dir)) > 0 {
             bail!(
-                "there is no {FILE} in {}, so holmd cannot check whether guests run: put the file back, or, if this host has \
-                 rebooted since holmd last ran, move `vms` out of that directory",
+                "there is no {FILE} in {}, so holmd cannot check whether guests are running. Restore the file. If this host \
+                 has rebooted since holmd last ran, you can move `vms` out of that directory instead",
                 data_dir.display()
             );
         }
@@ -90,7 +94,7 @@ fn check_is_idle(config: Option<&Config>, args: &Reset, data_dir: &Path) -> Resu
     let config =
         &Config { run_dir: args.run_dir.clone().unwrap_or(config.run_dir.clone()), ..config.clone() };
     if UnixStream::connect(config.run_dir.join("api.sock")).is_ok() {
-        bail!("holmd runs here: stop it first, with `systemctl stop holmd`");
+        bail!("holmd is running on this host. Stop it first with `systemctl stop holmd`");
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let running = runtime.block_on(async {
@@ -99,7 +103,8 @@ fn check_is_idle(config: Option<&Config>, args: &Reset, data_dir: &Path) -> Resu
     })?;
     if running > 0 {
         bail!(
-            "{running} guests of this node run, or cannot be asked: `holmd stop-guests` ends them, and so does a restart of the host"
+            "{running} guests of this node are running or have an unknown state. Stop them with `holmd stop-guests`, or \
+             reboot the host"
         );
     }
     Ok(())

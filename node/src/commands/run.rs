@@ -45,7 +45,9 @@ pub fn run(mut args: Run) -> Result<()> {
     raft.end();
     match result? {
         End::Stopped => Ok(()),
-        End::Restart => Err(restart()).context("holmd cannot restart itself; start it by hand"),
+        End::Restart => {
+            Err(restart()).context("holmd cannot restart itself. Run `systemctl start holmd` or `holmd run`")
+        }
     }
 }
 
@@ -60,6 +62,7 @@ fn restart() -> std::io::Error {
 fn configuration(args: Run) -> Result<Config> {
     let mut config = Config::read(&args.data_dir)?;
     config.insecure |= args.insecure;
+    let options: &[_] = if args.run_dir.is_some() { &[("run_dir", "--run-dir")] } else { &[] };
     if let Some(run_dir) = args.run_dir {
         config.run_dir = run_dir;
     }
@@ -73,6 +76,6 @@ fn configuration(args: Run) -> Result<Config> {
         config.log.level = level;
     }
     // Also while the cluster is being closed, and after it was opened again: no node may fail to start for that.
-    config.check(holm_raft::encrypts(&args.data_dir)?)?;
+    config.check(holm_raft::encrypts(&args.data_dir)?).map_err(|error| error.naming(options))?;
     Ok(config)
 }

@@ -18,23 +18,33 @@ pub fn run(args: SetAddress) -> Result<()> {
     let data_dir = &args.data_dir;
     let identity = Identity::load(data_dir)?;
     let mut config = Config::read(data_dir)?;
+    let given = [
+        ("peer.listen", "--peer-listen", args.peer_listen.is_some()),
+        ("peer.advertise", "--peer-advertise", args.peer_advertise.is_some()),
+        ("api.listen", "--api-listen", args.api_listen.is_some()),
+        ("api.advertise", "--api-advertise", args.api_advertise.is_some()),
+    ];
+    let options: Vec<_> = given
+        .into_iter()
+        .filter_map(|(setting, option, is_given)| is_given.then_some((setting, option)))
+        .collect();
     let changes = [
         move_to(&mut config.peer, args.peer_listen, args.peer_advertise),
         move_to(&mut config.api, args.api_listen, args.api_advertise),
     ];
     if changes == [false, false] && args.member.is_empty() {
         bail!(
-            "nothing to change: node `{}` listens on {} for other nodes and on {} for clients. Give --peer-listen and \
-             --api-listen, and --member NAME=HOST:PORT for a member that moved too",
+            "no new address was given. Node `{}` listens on {} for other nodes and on {} for clients. Use --peer-listen \
+             and --api-listen to change these, and --member NAME=HOST:PORT for another node that has moved",
             config.name,
             config.peer.listen,
             config.api.listen
         );
     }
     if let Some((name, _)) = args.member.iter().find(|(name, _)| *name == identity.name) {
-        bail!("--member {name}: that is this node; its own address is --peer-listen");
+        bail!("--member {name} refers to this node. Use --peer-listen to change its address");
     }
-    config.check(holm_raft::encrypts(data_dir)?)?;
+    config.check(holm_raft::encrypts(data_dir)?).map_err(|error| error.naming(&options))?;
     if !args.member.is_empty() {
         holm_raft::tell_addresses(data_dir, &args.member.iter().cloned().collect::<BTreeMap<_, _>>())?;
     }
@@ -42,8 +52,8 @@ pub fn run(args: SetAddress) -> Result<()> {
     // The addresses are written by now, so a closed output is no error.
     let _ = writeln!(
         std::io::stdout(),
-        "Node `{}` listens on {} for other nodes and on {} for clients from its next start on. VMs keep running.\n\
-         Next: systemctl restart holmd",
+        "After its next start, node `{}` listens on {} for other nodes and on {} for clients. VMs keep running.\nNext: \
+         systemctl restart holmd",
         config.name,
         config.peer.listen,
         config.api.listen

@@ -68,17 +68,17 @@ impl PciConfig {
             text.as_ref().is_none_or(|text| text.len() == 4 && text.bytes().all(|b| b.is_ascii_hexdigit()))
         };
         if self.alias.is_empty() || self.alias.contains([',', ':', ' ']) {
-            return Err(format!("alias {:?}: use letters, digits, `-` and `_`", self.alias));
+            return Err(format!("has the invalid alias {:?}. Use letters, digits, `-` and `_`", self.alias));
         }
         if !hex(&self.vendor) || !hex(&self.product) {
             return Err(format!(
-                "{}: vendor and product are four hexadecimal digits, such as 10de",
+                "has an invalid `vendor` or `product` for the alias `{}`. Use four hexadecimal digits, for example 10de",
                 self.alias
             ));
         }
         if self.vendor.is_none() && self.product.is_none() && self.address.is_none() {
             return Err(format!(
-                "{}: give a vendor, a product or an address, or it would mean every device",
+                "matches every device for the alias `{}`. Set `vendor`, `product` or `address`",
                 self.alias
             ));
         }

@@ -57,12 +57,12 @@ pub struct HypervisorConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum HypervisorChoice {
-    /// Cloud Hypervisor if it can run here, else the simulated one, with the reason shown.
+    /// Use Cloud Hypervisor if it works on this host. Otherwise simulate VMs and report the reason.
     #[default]
     Auto,
-    /// Cloud Hypervisor only: if it cannot run here, the node reports that and takes no VMs.
+    /// Use only Cloud Hypervisor. If it does not work on this host, the node reports that and accepts no VMs.
     CloudHypervisor,
-    /// Simulates VMs in memory; no guest runs.
+    /// Simulate VMs in memory, without running guests.
     Simulated,
 }
 

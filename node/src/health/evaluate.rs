@@ -49,7 +49,8 @@ pub fn evaluate(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str
         found.disk(disk);
     }
     if let Some(problem) = &facts.snapshot_problem {
-        let message = format!("no snapshot can be written, and the log grows meanwhile: {problem}");
+        let message =
+            format!("cannot write a snapshot of the cluster state, so the Raft log keeps growing: {problem}");
         found.add(SNAPSHOT_FAILING, message);
     }
     match &facts.memory {
@@ -63,18 +64,17 @@ pub fn evaluate(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str
     found.links(&facts.links);
     let (vms, silent) = (facts.vmms.vms, facts.vmms.silent);
     if silent >= VMMS_SILENT || silent * 2 > vms {
-        let message = "many VMs of this node do not report their state; `holm vm list --node` shows them. Its disks \
-                       or CPUs are overloaded, or hang";
+        let message = "many VMs on this node do not report their state. The host's disks or CPUs may be overloaded or hanging. Run \
+         `holm vm list --node NODE` to see the VMs";
         found.add(VMM_SLOW, message.to_owned());
     }
     if facts.binaries.holmd {
         let message =
-            "holmd on disk is not the one that runs: restart the daemon to use it; VMs keep running";
+            "holmd was replaced on disk. Restart the daemon to use the new version. VMs keep running";
         found.add(BINARY_REPLACED, message.to_owned());
     }
     if facts.binaries.vmm {
-        let message = "VMs here run with an earlier cloud-hypervisor than the one on disk: each uses the new one \
-                       from its next start";
+        let message = "cloud-hypervisor was replaced on disk. Each running VM uses the new version after its next start";
         found.add(BINARY_REPLACED, message.to_owned());
     }
     if let Some(watchdog) = facts.watchdog {
@@ -85,9 +85,9 @@ pub fn evaluate(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str
     }
     if !facts.missing_parts.is_empty() {
         let message = format!(
-            "the configuration lists CPUs or devices that this host lacks: {}; repair the host, or remove them from \
+            "the configuration lists CPUs or devices that this host lacks: {}. Repair the host, or remove them from \
              holmd.toml and restart holmd",
-            facts.missing_parts.join("; ")
+            facts.missing_parts.join(", ")
         );
         found.add(PARTS_MISSING, message);
     }
@@ -115,11 +115,11 @@ struct ConditionSet<'a> {
 impl ConditionSet<'_> {
     /// Adds a condition. Two problems under one name are both described.
     fn add(&mut self, name: &'static str, message: String) {
-        let said = self.conditions.entry(name).or_default();
-        if !said.is_empty() {
-            said.push_str("; ");
+        let text = self.conditions.entry(name).or_default();
+        if !text.is_empty() {
+            text.push_str(". Also, ");
         }
-        said.push_str(&message);
+        text.push_str(&message);
     }
 
     fn was(&self, name: &str) -> bool {
@@ -130,8 +130,8 @@ impl ConditionSet<'_> {
         let dir = disk.dir.display();
         if disk.is_hung {
             let message = format!(
-                "the disk under {dir} does not answer: nothing is written there. Mend the disk, thaw the file \
-                 system, or switch the machine off"
+                "the disk under {dir} does not respond, so writes to it hang. Repair the disk, unfreeze the file system, or \
+                 power off the host"
             );
             self.add(DISK_HUNG, message);
         }
@@ -141,16 +141,16 @@ impl ConditionSet<'_> {
         };
         if space.is_read_only {
             let message = format!(
-                "the file system under {dir} is read-only; the kernel's log says why. Mend it, mount it again and \
-                 start the daemon"
+                "the file system under {dir} is read-only. Check the kernel log for the reason. Then repair the file system, \
+                 mount it again and start the daemon"
             );
             self.add(DISK_READ_ONLY, message);
         }
         if let Some(what) = full(space, self.was(DISK_FULL)) {
-            self.add(DISK_FULL, format!("there are no {what} left under {dir}; {}", advice_to_free(what)));
+            self.add(DISK_FULL, format!("there are no {what} left under {dir}. {}", advice_to_free(what)));
         } else if let Some(what) = low(space, self.was(DISK_LOW)) {
             let message = format!(
-                "less than {LOW_PERCENT} % of the {what} under {dir} are free; {}",
+                "less than {LOW_PERCENT} % of the {what} under {dir} are free. {}",
                 advice_to_free(what)
             );
             self.add(DISK_LOW, message);
@@ -165,13 +165,13 @@ impl ConditionSet<'_> {
             || memory.stalled_thousandths.is_some_and(|share| share >= stalled)
         {
             let message = format!(
-                "the memory kept for the host itself, {reserve_mib} MiB, is nearly used up; see what runs beside \
-                 the VMs, or give VMs less"
+                "the {reserve_mib} MiB of memory reserved for the host are almost used up. Check for other programs on the \
+                 host, or give the VMs less memory"
             );
             self.add(MEMORY_LOW, message);
         }
         if memory.killed_lately {
-            let message = "the kernel killed a process for lack of memory; its log says which";
+            let message = "the kernel killed a process because the host ran out of memory. Check the kernel log to see which one";
             self.add(OUT_OF_MEMORY, message.to_owned());
         }
     }
@@ -181,14 +181,14 @@ impl ConditionSet<'_> {
             let (seconds, way) =
                 (jump_ms.unsigned_abs() / 1000, if jump_ms < 0 { "back" } else { "forward" });
             let message = format!(
-                "the wall clock was set {way} by {seconds} s; timestamps from before and after the change \
-                 cannot be compared. No lease and no time-out depends on it"
+                "the wall clock was set {way} by {seconds} s. Timestamps from before and after the change cannot be compared. \
+                 Leases and timeouts are not affected"
             );
             self.add(CLOCK_JUMP, message);
         }
         if facts.clock.is_before_build {
-            let message = "the wall clock shows a time before this program was built: set up time synchronisation, \
-                           or replace the clock's battery";
+            let message = "the wall clock shows a time before this program was built. Set up time synchronisation, or replace the \
+             clock's battery";
             self.add(CLOCK_WRONG, message.to_owned());
         }
     }
@@ -197,16 +197,16 @@ impl ConditionSet<'_> {
     fn watchdog(&mut self, watchdog: Watchdog) {
         let Watchdog { timeout_s, resets, margin_ms } = watchdog;
         if !resets {
-            let message = "the device that `holmd watchdog` feeds is not a watchdog, and resets nothing: name the right \
-                           one with --device";
+            let message = "the device that `holmd watchdog` uses is not a watchdog and cannot reset the host. Select the correct device \
+             with --device";
             self.add(WATCHDOG_UNFIT, message.to_owned());
         }
         if !watchdog.is_in_time() {
             let fits_s = timeout_s + 1;
             let message = format!(
-                "the watchdog resets this host up to {timeout_s} s after a VM has outlived its lease, and the VM starts \
-                 elsewhere {margin_ms} ms after: raise that with `holm cluster policy set --margin {fits_s}s`, or give \
-                 `holmd watchdog` a shorter --timeout where the device takes one"
+                "the watchdog needs up to {timeout_s} s to reset this host after a lease expires, but its VMs can start on \
+                 another node after {margin_ms} ms. Raise the margin with `holm cluster policy set --margin {fits_s}s`, or \
+                 give `holmd watchdog` a shorter --timeout if the device supports that"
             );
             self.add(WATCHDOG_UNFIT, message);
         }
@@ -216,13 +216,17 @@ impl ConditionSet<'_> {
         for Link { address, state } in links {
             let message = match state {
                 LinkState::Running => continue,
-                LinkState::Down { interface } => format!("{interface}, which has {address}, is down"),
+                LinkState::Down { interface } => {
+                    format!("interface {interface} with the address {address} is down")
+                }
                 LinkState::NoCarrier { interface } => {
                     format!(
-                        "{interface}, which has {address}, has no carrier: check the cable and the switch"
+                        "interface {interface} with the address {address} has no carrier. Check the cable and the switch"
                     )
                 }
-                LinkState::Missing => format!("no interface has {address}, by which others reach this node"),
+                LinkState::Missing => format!(
+                    "no interface has the address {address}, which other nodes use to reach this node"
+                ),
             };
             self.add(NIC_DOWN, message);
         }
@@ -250,7 +254,7 @@ fn low(space: Space, was: bool) -> Option<&'static str> {
 }
 
 fn advice_to_free(what: &str) -> &'static str {
-    if what == "inodes" { "delete small files" } else { "delete images or VMs, or enlarge the disk" }
+    if what == "inodes" { "Delete small files" } else { "Delete images or VMs, or enlarge the disk" }
 }
 
 #[cfg(test)]

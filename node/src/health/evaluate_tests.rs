@@ -197,7 +197,7 @@ fn watchdog_slower_than_the_fencing_margin_is_a_condition() {
     let late = evaluate(&of(8, 5_000, true), &BTreeSet::new());
     assert!(late[WATCHDOG_UNFIT].contains("`holm cluster policy set --margin 9s`"), "{late:?}");
     let idle = evaluate(&of(4, 5_000, false), &BTreeSet::new());
-    assert!(idle[WATCHDOG_UNFIT].contains("resets nothing"), "{idle:?}");
+    assert!(idle[WATCHDOG_UNFIT].contains("cannot reset the host"), "{idle:?}");
     assert!(!REFUSING.contains(&WATCHDOG_UNFIT), "leases hold without it");
 }
 
@@ -209,8 +209,8 @@ fn missing_host_devices_are_a_condition_that_names_the_fix() {
     assert_eq!(
         found.get(PARTS_MISSING).map(String::as_str),
         Some(
-            "the configuration lists CPUs or devices that this host lacks: CPU 7 of `[cpu] dedicated`; a device \
-             for `gpu`; repair the host, or remove them from holmd.toml and restart holmd"
+            "the configuration lists CPUs or devices that this host lacks: CPU 7 of `[cpu] dedicated`, a device \
+             for `gpu`. Repair the host, or remove them from holmd.toml and restart holmd"
         )
     );
     assert!(!REFUSING.contains(&PARTS_MISSING), "VMs that ask for none of it are welcome");

@@ -68,7 +68,9 @@ impl HostProbe {
     pub fn new(places: ProbePaths) -> Self {
         let apart = !disk::is_same(&places.data_dir, &places.vm_dir);
         let prober = apart.then(|| Prober::start(places.vm_dir.clone())).and_then(|prober| {
-            prober.inspect_err(|error| tracing::warn!(%error, "the disk of the VMs is not watched")).ok()
+            prober
+                .inspect_err(|error| tracing::warn!(%error, "cannot monitor the disk that stores the VMs"))
+                .ok()
         });
         Self {
             places: Arc::new(places),
@@ -95,7 +97,7 @@ impl HostProbe {
             disk.is_hung |= !of_log && self.prober.as_ref().is_some_and(Prober::is_hung);
         }
         let carriers = links::host_addresses().unwrap_or_else(|error| {
-            tracing::debug!(%error, "the interfaces cannot be listed");
+            tracing::debug!(%error, "cannot list the network interfaces");
             Vec::<HostAddress>::new()
         });
         Facts {
@@ -132,7 +134,7 @@ impl HostProbe {
                 self.looking = Some(look);
             }
         }
-        let hung = |dir| Disk { dir, space: Err("it does not answer".to_owned()), is_hung: true };
+        let hung = |dir| Disk { dir, space: Err("the disk does not respond".to_owned()), is_hung: true };
         OnDisk { disks: dirs.into_iter().map(hung).collect(), binaries: Binaries::default(), amount: None }
     }
 }

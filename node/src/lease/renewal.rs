@@ -74,7 +74,7 @@ async fn open(current: &Current, stop: &CancellationToken) -> Option<LeaseFile> 
                 if !file.is_in_memory() {
                     tracing::warn!(
                         path = %path.display(),
-                        "the lease file is not on tmpfs: a disk that hangs can cost this node its lease"
+                        "the lease file is not on tmpfs, so a hanging disk can make this node lose its lease"
                     );
                 }
                 return Some(file);
@@ -82,7 +82,7 @@ async fn open(current: &Current, stop: &CancellationToken) -> Option<LeaseFile> 
             Err(error) if !logged => {
                 tracing::error!(
                     error = %chain(&error),
-                    "no lease file, so this node starts no VM with availability failover"
+                    "cannot open the lease file, so this node cannot start failover VMs"
                 );
                 logged = true;
             }
@@ -133,7 +133,7 @@ impl Renewer {
             match raft.heartbeat(Heartbeat { boot_id, holds }, TIMEOUT).await {
                 Ok(answer) => (sent_ns, Some(answer)),
                 Err(error) => {
-                    tracing::debug!(%error, "heartbeat");
+                    tracing::debug!(%error, "a heartbeat failed");
                     (sent_ns, None)
                 }
             }
@@ -147,7 +147,7 @@ impl Renewer {
                 self.granted(Granted { sent_ns, ttl_ms, read_index: grant.read_index });
             }
             HeartbeatReply::Refused(why) if self.logged.as_ref() != Some(&why) => {
-                tracing::warn!(why, "the leader grants this node no lease");
+                tracing::warn!(why, "the leader refused to grant this node a lease");
                 self.logged = Some(why);
             }
             HeartbeatReply::Refused(_) => {}
@@ -183,7 +183,7 @@ impl Renewer {
         let (raft, freeze) = (self.raft.clone(), freeze.revision);
         self.reporting = Some(tokio::spawn(async move {
             let reply = propose(&raft, Command::ShortenLease(ShortenLease { node: me, freeze })).await;
-            tracing::debug!(?reply, "the lease is short again");
+            tracing::debug!(?reply, "reported that the lease has its normal length again");
         }));
     }
 
@@ -194,7 +194,7 @@ impl Renewer {
             match self.file.grant(lease.id, lease.deadline_ns) {
                 Ok(()) => {
                     if self.holder.lease().map(|before| before.id) != Some(lease.id) {
-                        tracing::info!(lease = %lease.id, ttl_ms = granted.ttl_ms, "lease begun");
+                        tracing::info!(lease = %lease.id, ttl_ms = granted.ttl_ms, "acquired a new lease");
                     }
                     self.logged = None;
                     self.holder.put(lease);
@@ -203,7 +203,7 @@ impl Renewer {
                 }
                 Err(lease::Error::Lapsed { .. }) => {}
                 Err(error) => {
-                    tracing::error!(error = %chain(&error), "the lease cannot be written");
+                    tracing::error!(error = %chain(&error), "cannot write the lease file");
                     return;
                 }
             }
@@ -216,7 +216,7 @@ impl Renewer {
         if self.logged.is_none() {
             tracing::warn!(
                 lease = %lease.id,
-                "the lease has ended: VMs with availability failover stop here until there is another"
+                "the lease has expired. Failover VMs stay off on this node until it gets a new lease"
             );
             self.logged = Some(text);
         }

@@ -40,13 +40,15 @@ fn explain(
                 here.iter().map(|carrier| format!("{} ({})", carrier.address, carrier.interface)).collect();
             let here = here.join(", ");
             anyhow!(
-                "{line} is {address}, an address that this host does not have. It has {here}. `holmd set-address \
-                 --{service}-listen IP:PORT` changes it, and the other nodes learn of it; if they moved too, add `--member \
-                 NAME=HOST:PORT` for one of them"
+                "{line} is {address}, but this host does not have that address. Its addresses are {here}. To change the \
+                 setting, run `holmd set-address --{service}-listen IP:PORT`. The other nodes are updated automatically. If \
+                 they have also moved, add `--member NAME=HOST:PORT` for one of them"
             )
         }
         io::ErrorKind::AddrInUse => {
-            anyhow!("{line} is {address}, where another process listens: end that, or choose another port")
+            anyhow!(
+                "{line} is {address}, but another process already listens there. Stop that process, or choose another port"
+            )
         }
         _ => anyhow::Error::from(error).context(format!("cannot listen on {address}, which is {line}")),
     }
@@ -75,11 +77,11 @@ mod tests {
         };
         assert_eq!(
             refusal(io::ErrorKind::AddrNotAvailable),
-            "`peer.listen` in /var/lib/holm/holmd.toml is 192.0.2.1:7461, an address that this host does not have. It has \
-             127.0.0.1 (lo), 192.0.2.7 (eth0). `holmd set-address --peer-listen IP:PORT` changes it, and the other nodes learn \
-             of it; if they moved too, add `--member NAME=HOST:PORT` for one of them"
+            "`peer.listen` in /var/lib/holm/holmd.toml is 192.0.2.1:7461, but this host does not have that address. Its addresses \
+             are 127.0.0.1 (lo), 192.0.2.7 (eth0). To change the setting, run `holmd set-address --peer-listen IP:PORT`. The other \
+             nodes are updated automatically. If they have also moved, add `--member NAME=HOST:PORT` for one of them"
         );
-        assert!(refusal(io::ErrorKind::AddrInUse).ends_with("end that, or choose another port"));
+        assert!(refusal(io::ErrorKind::AddrInUse).ends_with("Stop that process, or choose another port"));
     }
 
     #[tokio::test]

@@ -32,7 +32,7 @@ use crate::audit::{Audit, Record};
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Audit records of clients that never made a request.
 const CONNECT: &str = "connect";
-const LOST: &str = "it made no request, and another connection needed its place";
+const LOST: &str = "the client sent no request, and its connection was closed to accept another one";
 
 /// A connection that was accepted.
 pub struct Connection {
@@ -58,10 +58,10 @@ impl Connection {
         match opened {
             Ok(Ok((stream, client))) => self.serve_requests(stream, client, silence, &stop).await,
             Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
-                self.refuse(400, &format!("no TLS handshake: {error}"));
+                self.refuse(400, &format!("the TLS handshake failed: {error}"));
             }
             // Load balancers and port scanners connect and leave without a word.
-            Ok(Err(error)) => tracing::debug!(%error, "a connection closed at once"),
+            Ok(Err(error)) => tracing::debug!(%error, "a client closed its connection without sending data"),
             Err(_) => self.refuse(408, &silent(silence)),
         }
     }
@@ -109,7 +109,7 @@ impl Connection {
         };
         let Err(error) = ended else { return };
         if error.is_parse_too_large() {
-            self.refuse(431, &format!("the head of the request is larger than {HEAD_BYTES} bytes"));
+            self.refuse(431, &format!("the request line and headers are larger than {HEAD_BYTES} bytes"));
         } else if error.is_parse() {
             self.refuse(400, "this is not an HTTP request");
         } else if error.is_timeout() && !has_asked.load(Ordering::Relaxed) {
@@ -132,7 +132,7 @@ impl Connection {
             method: request.method().to_string(),
             path: request.uri().path().to_owned(),
             status: Some(refusal.status().as_u16()),
-            reason: Some("the request came in plain text".to_owned()),
+            reason: Some("the request was sent without TLS".to_owned()),
             ..Record::default()
         });
         refusal
@@ -140,5 +140,5 @@ impl Connection {
 }
 
 fn silent(silence: Duration) -> String {
-    format!("it made no request within {} s", silence.as_secs())
+    format!("the client sent no request within {} s", silence.as_secs())
 }

@@ -32,10 +32,10 @@ pub struct Links {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Nothing was sent.
-    #[error("it has no connection to this node")]
+    #[error("the cell has no connection to this node")]
     Away,
     /// The request may have had its effect.
-    #[error("the connection ended before its answer: {0}")]
+    #[error("the connection ended before the cell responded: {0}")]
     Lost(hyper::Error),
 }
 

@@ -150,7 +150,7 @@ async fn vm_runs_again_in_its_cell_if_its_disk_cannot_be_read() {
     let web = move_to_hamburg(&top, &cells).await;
     assert_eq!((&web["cell"], &web["status"]), (&json!("berlin"), &json!("ACTIVE")), "{web}");
     let message = web["cell_move"]["message"].as_str().expect("a reason");
-    assert!(message.starts_with("its disk cannot be copied: "), "{message}");
+    assert!(message.starts_with("the VM's disk cannot be copied: "), "{message}");
     cells[1].get("/v1/vms/web").await.expect(404);
 }
 

@@ -196,7 +196,7 @@ async fn condition_of_a_host_shows_since_when_and_ends_with_its_cause() {
         ("NicDown", "uplink, which has 10.178.0.1, has no carrier"),
         ("KvmMissing", "/dev/kvm"),
         ("InventoryBelowAllocations", "claimed, 176 there"),
-        ("WatchdogUnfit", "resets nothing"),
+        ("WatchdogUnfit", "cannot reset the host"),
         ("WatchdogUnfit", "60 s after"),
     ] {
         let message = told[name]["message"].as_str().unwrap_or_default();

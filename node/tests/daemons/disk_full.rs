@@ -73,7 +73,7 @@ async fn full_disk_refuses_vms_then_ends_the_daemon_until_there_is_room() {
     fill(&data_dir, 40);
     let full = async |daemon: &Daemon| condition(daemon, "n2", "DiskFull").await;
     let words = first.until("the full disk is shown", full).await;
-    assert!(words.contains("delete images or VMs"), "{words}");
+    assert!(words.contains("Delete images or VMs"), "{words}");
     write(&first, "there", 0).await;
     let kernel = test_guest::elf(test_guest::Variant::Banner);
     first.send(Method::POST, "/v1/images?name=guest&kind=kernel", &[], kernel.into()).await.expect(201);

@@ -103,7 +103,7 @@ async fn vm_is_created_stopped_started_and_deleted() {
     let active = daemon.until_status("web", "ACTIVE").await;
     assert_eq!((&active["node"], &active["node_up"]), (&json!("n1"), &json!(true)));
     assert_eq!(active["hypervisor"]["kind"], "simulated");
-    assert_eq!(active["hypervisor"]["reason"], "asked for by configuration");
+    assert_eq!(active["hypervisor"]["reason"], "selected in the configuration");
 
     let etag = daemon.get("/v1/vms/web").await.header("etag").to_owned();
     let stop = async |path: &str, etag: &str| {

@@ -42,7 +42,7 @@ async fn two_hosts_with_one_identity_are_detected_when_the_first_returns() {
     assert!(words.contains("two hosts report as this node"), "{words}");
     let said = async |daemon: &Daemon| {
         let log = std::fs::read_to_string(daemon.path().join("log")).ok()?;
-        log.contains("another machine uses this node's identity").then_some(())
+        log.contains("another host uses this node's identity").then_some(())
     };
     second.until("the one whose turn is over says so", said).await;
 }

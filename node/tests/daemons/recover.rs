@@ -83,12 +83,14 @@ async fn lose_majority_of(count: usize) {
     lost.iter_mut().for_each(Daemon::kill);
     let names: Vec<_> = lost.iter().map(|node| node.name.clone()).collect();
 
-    let loss = "at most, changes are lost that the cluster acknowledged since";
+    let loss = "you can lose changes that the cluster acknowledged since";
     recover_until(&mut nodes, &[], loss).await;
-    let (done, _) = recover_until(&mut nodes, &["--confirm-node-off", &names[0]], "must be off too").await;
+    let (done, _) =
+        recover_until(&mut nodes, &["--confirm-node-off", &names[0]], "the confirmation is missing for")
+            .await;
     assert!(!done);
     let stated: Vec<&str> = names.iter().flat_map(|name| ["--confirm-node-off", name.as_str()]).collect();
-    let (done, said) = recover_until(&mut nodes, &stated, "opens generation 2").await;
+    let (done, said) = recover_until(&mut nodes, &stated, "is starting generation 2").await;
     assert!(done, "{said}");
 
     // A survivor that was not told ends by itself, and does not give the old majority its vote.
@@ -128,15 +130,15 @@ async fn one_of_two_nodes_goes_on_alone_and_the_other_follows_when_it_returns() 
     let before = run_of(&first, "here").await;
 
     let alone = std::slice::from_mut(&mut first);
-    recover_until(alone, &[], "A majority of the voters answers").await;
+    recover_until(alone, &[], "A majority of the voters is reachable").await;
     second.kill();
-    let (_, said) = recover_until(alone, &[], "no change that the cluster has acknowledged is lost").await;
+    let (_, said) = recover_until(alone, &[], "no acknowledged change is lost").await;
     assert!(said.contains(" --confirm-node-off n2"), "{said}");
     let (done, _) =
-        recover_until(alone, &["--confirm-node-off", "n1"], "`n1` answers, so it is not off").await;
+        recover_until(alone, &["--confirm-node-off", "n1"], "`n1` responds, so it is not off").await;
     assert!(!done);
 
-    let (done, said) = recover_until(alone, &["--confirm-node-off", "n2"], "opens generation 2").await;
+    let (done, said) = recover_until(alone, &["--confirm-node-off", "n2"], "is starting generation 2").await;
     assert!(done, "{said}");
     make_vm(&first, "after", "n1").await;
     assert_eq!(run_of(&first, "here").await, before, "the VM was not touched");
@@ -164,7 +166,8 @@ async fn vms_of_dead_nodes_start_on_a_survivor_whose_report_is_unchanged() {
     survivor.until_status("started", "ACTIVE").await;
     nodes.iter_mut().for_each(Daemon::kill);
     let off = ["--confirm-node-off", "n1", "--confirm-node-off", "n2"];
-    let (done, said) = recover_until(std::slice::from_mut(&mut survivor), &off, "opens generation 2").await;
+    let (done, said) =
+        recover_until(std::slice::from_mut(&mut survivor), &off, "is starting generation 2").await;
     assert!(done, "{said}");
     assert_eq!(survivor.get("/v1/nodes/n1").await.json["up"], false);
 

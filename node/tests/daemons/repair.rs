@@ -56,11 +56,11 @@ async fn dead_node_is_replaced_under_its_name_and_comes_back_after_a_reset() {
     assert!(refused.status == 503 && hint.contains("`holmd reset` and `holmd join`"), "{}", refused.json);
     let run_dir = old.run_dir().display().to_string();
     let reset = ["reset", "--confirm", "n3", "--run-dir", &run_dir];
-    assert!(old.say(&reset).expect_err("the daemon runs").contains("stop it first"));
+    assert!(old.say(&reset).expect_err("the daemon runs").contains("Stop it first"));
     old.stop();
     old.say(&["stop-guests", "--run-dir", &run_dir]).expect("its guests can be stopped");
     let preview = old.say(&["reset"]).expect_err("it is not confirmed");
-    assert!(preview.contains("nothing is changed yet") && preview.contains("--confirm n3"), "{preview}");
+    assert!(preview.contains("no data was changed") && preview.contains("--confirm n3"), "{preview}");
     old.say(&reset).expect("it can be reset");
     old.say(&["join", "--seed", &seed, "--name", "n4", "--peer-listen", &old.peer, "--api-listen", &old.api])
         .expect("it joins anew");

@@ -13,8 +13,8 @@ use super::context::{PlanContext, alive};
 use super::step::{Report, Step};
 
 /// Note for a run that began before Holm had leases.
-const TOO_OLD: &str = "it was started by an earlier version of Holm, which knows no leases: it stays pinned \
-    until it is stopped and started once";
+const TOO_OLD: &str = "the VM was started by an earlier version of Holm, which does not support leases. It stays pinned until you \
+ stop it and start it again";
 
 /// The step that binds or releases the run. If none is needed, `next`, with a note for its report.
 pub fn bound(

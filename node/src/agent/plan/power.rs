@@ -14,7 +14,7 @@ pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> St
     let run = vm.power.run;
     let Some(instance) = here else { return start(on, vm, epoch, None) };
     if lags(instance.run > run) {
-        return Step::Wait("the replica lags");
+        return Step::Wait("this node's copy of the cluster state is out of date");
     }
     let begin = || start(on, vm, epoch, Some(instance));
     let report = |state| report(on, vm, epoch, instance.run, state);
@@ -37,7 +37,7 @@ pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> St
         InstanceState::Ended(ExitCause::HostLost | ExitCause::LeaseEnded) => begin(),
         // The run was powered off with the host, which is up again.
         InstanceState::Ended(ExitCause::Requested) if instance.boot_id != Some(on.boot) => begin(),
-        InstanceState::Ended(ExitCause::Requested) if on.held => Step::Wait("the host is going down"),
+        InstanceState::Ended(ExitCause::Requested) if on.held => Step::Wait("the host is shutting down"),
         InstanceState::Ended(ExitCause::Requested) if on.allowed_again => begin(),
         // The run ended by a stop that this replica has not seen, or by hand; the record knows which.
         InstanceState::Ended(ExitCause::Requested) => report(ObservedState::Stopped),
@@ -60,15 +60,15 @@ fn start(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Ste
         return Step::Wait("this node was removed from the cluster");
     }
     if on.held {
-        return Step::Wait("the guests of this host are held off for its shutdown");
+        return Step::Wait("the guests of this host stay off, because the host is shutting down");
     }
     if needs_lease(vm) {
         if on.fenced {
-            return Step::Wait("this node is fenced and starts no failover VM");
+            return Step::Wait("this node is fenced and cannot start failover VMs");
         }
         if !on.lease.is_ready() {
             return Step::Wait(
-                "a failover VM starts only under a lease, after the replica has caught up with that lease",
+                "waiting for a lease and the current cluster state, which a failover VM needs",
             );
         }
     }
@@ -79,7 +79,7 @@ fn start(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Ste
         }
         if here.bound && !needs_lease(vm) {
             // The record is older than this node's last knowledge: the VM may run elsewhere by now.
-            return Step::Wait("waiting for a quorum: the VM may have been failed over");
+            return Step::Wait("waiting for a quorum, because the VM may have failed over to another node");
         }
     }
     let host_was_down = here.run == run && (here.boot_id != Some(on.boot) || on.allowed_again);
@@ -93,7 +93,9 @@ fn start(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Ste
 pub fn off(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
     match here.map(|instance| &instance.state) {
         // The instance has a later run than the record: an entry that this replica has not seen started it.
-        _ if lags(here.is_some_and(|instance| instance.run > vm.power.run)) => Step::Wait("the replica lags"),
+        _ if lags(here.is_some_and(|instance| instance.run > vm.power.run)) => {
+            Step::Wait("this node's copy of the cluster state is out of date")
+        }
         Some(state) if alive(state) => Step::Stop(vm.power.stop),
         // The record already has the end of this run.
         _ if vm.task_state.is_none() && vm.observed.as_ref().is_some_and(|seen| is_over(&seen.state)) => {
@@ -102,7 +104,7 @@ pub fn off(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> S
         _ => match report(on, vm, epoch, vm.power.run, ObservedState::Stopped) {
             // The record would keep the reason of the pause, which promises a resume.
             Step::Report(report) if vm.status == VmStatus::Paused && vm.fault.is_some() => {
-                let note = Some("the guest was frozen by a pause when it was stopped".to_owned());
+                let note = Some("the guest was still paused when it was stopped".to_owned());
                 Step::Report(Report { note, ..report })
             }
             step => step,

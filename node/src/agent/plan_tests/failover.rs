@@ -57,14 +57,14 @@ fn bind(bound: bool) -> Step {
 }
 
 const NO_LEASE: Step =
-    Step::Wait("a failover VM starts only under a lease, after the replica has caught up with that lease");
+    Step::Wait("waiting for a lease and the current cluster state, which a failover VM needs");
 
 #[test]
 fn failover_vm_starts_only_when_the_replica_caught_up_with_its_lease() {
     let ended_with_it = || here(10, 1, ended(ExitCause::LeaseEnded));
     let behind = PlanContext { lease: lease::Status::Behind(LEASE), ..on() };
     let fenced = PlanContext { fenced: true, ..leased() };
-    let wait_fenced = Step::Wait("this node is fenced and starts no failover VM");
+    let wait_fenced = Step::Wait("this node is fenced and cannot start failover VMs");
     let table = [
         ("no lease", on(), failover(record(ME)), Observation::Absent, NO_LEASE),
         ("the replica lags behind it", behind, failover(record(ME)), Observation::Absent, NO_LEASE),
@@ -159,8 +159,8 @@ fn running_vm_is_bound_to_the_lease_before_the_cluster_hears_of_it() {
     }
 }
 
-const TOO_OLD: &str = "it was started by an earlier version of Holm, which knows no leases: it stays pinned until it \
-    is stopped and started once";
+const TOO_OLD: &str = "the VM was started by an earlier version of Holm, which does not support leases. It stays \
+    pinned until you stop it and start it again";
 
 fn noted() -> Vm {
     let fault = Fault { message: TOO_OLD.to_owned(), node: Some(ME), at: Timestamp(0) };
@@ -178,7 +178,7 @@ fn failed_and_told() -> Vm {
 fn a_vm_is_freed_only_by_a_replica_that_has_caught_up() {
     let cold = PlanContext { caught_up: false, waited: true, ..leased() };
     let ended_here = || bound(here(10, 1, ended(ExitCause::HostLost)));
-    let unsure = Step::Wait("waiting for a quorum: the VM may have been failed over");
+    let unsure = Step::Wait("waiting for a quorum, because the VM may have failed over to another node");
     let table = [
         ("freed", leased(), armed(LEASE), Step::Disarm),
         ("the replica may be old", cold, armed(LEASE), Step::Nothing),

@@ -32,7 +32,11 @@ impl Source {
                 Ok(Some(part)) => return Ok(part),
                 Ok(None) => {}
             }
-            let frame = self.body.frame().await.ok_or_else(|| io::Error::other("the disk ended early"))?;
+            let frame = self
+                .body
+                .frame()
+                .await
+                .ok_or_else(|| io::Error::other("the transfer of the disk ended early"))?;
             if let Ok(bytes) = frame.map_err(io::Error::other)?.into_data() {
                 self.parts.push(&bytes);
             }
@@ -49,7 +53,9 @@ impl Source {
             match self.next().await? {
                 BackupPart::News(BackupProgress::Vm(record)) => return Ok(*record),
                 BackupPart::News(_) => {}
-                BackupPart::Disk(_) => return Err(self.fail("the disk came before the record".to_owned())),
+                BackupPart::Disk(_) => {
+                    return Err(self.fail("the cell sent the disk before the VM's record".to_owned()));
+                }
             }
         }
     }

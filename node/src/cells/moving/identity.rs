@@ -49,10 +49,10 @@ impl Arrival<'_> {
     pub fn change(&self, copy: &Vm) -> Option<String> {
         let needs_new_network = self.needs_new_network(copy);
         let change = if self.loses_instance_id() || self.is_tracked && needs_new_network {
-            "cloud-init treats the guest as a new machine: it configures the network, makes new SSH host keys and locks the password \
-             of the default user. The old user data is not run again"
+            "cloud-init treats the guest as a new machine. It configures the network, creates new SSH host keys and locks \
+             the password of the default user. The old user data is not run again"
         } else if needs_new_network {
-            "the guest's network configuration names its former MAC address. Correct it with `holm vm console`"
+            "the guest's network configuration still uses its former MAC address. Correct it with `holm vm console`"
         } else {
             return None;
         };

@@ -41,7 +41,8 @@ impl CellClient {
         }
         let is_free = |name: &String| present.iter().all(|other| other.name != *name);
         let name = [image.name.clone(), second_name(image)].into_iter().find(is_free);
-        let name = name.ok_or_else(|| MoveError::abandon("that cell has a different image of this name"))?;
+        let name =
+            name.ok_or_else(|| MoveError::abandon("the target cell has a different image with this name"))?;
         self.copied.total.store(image.size_bytes, Ordering::Relaxed);
         let image = BackupImage { name, ..image.clone() };
         match self.fetch_from_top(there, state, project, &image).await? {
@@ -167,7 +168,10 @@ impl CellClient {
             match self.open(Method::GET, &format!("/v1/images/{id}/data"), &range, Body::empty()).await {
                 Ok(response) if response.status() == StatusCode::PARTIAL_CONTENT => response,
                 Ok(response) => {
-                    return Err(MoveError::abandon(format!("its cell responded with {}", response.status())));
+                    return Err(MoveError::abandon(format!(
+                        "the VM's cell responded with {}",
+                        response.status()
+                    )));
                 }
                 // This includes an image whose bytes no node of the cell has any more.
                 Err(RequestError::Refused(problem)) => {

@@ -96,7 +96,7 @@ fn other_changes(record: &Vm, copy: &Vm) -> Vec<String> {
     }
     if record.flavor.name != copy.flavor.name {
         changes.push(format!(
-            "flavor `{}` is not shared with the new cell: the VM keeps its sizes, but not the flavor's extra specs",
+            "flavor `{}` is not shared with the new cell. The VM keeps its sizes, but not the flavor's extra specs",
             record.flavor.name
         ));
     }
@@ -123,7 +123,7 @@ impl CellClient {
         match there.find::<Vm>(&path).await? {
             // The VM has left that cell a moment ago.
             Some(former) if former.status == VmStatus::Deleting && former.node_up != Some(false) => {
-                return Err(MoveError::retry("the other cell is still deleting an earlier copy"));
+                return Err(MoveError::retry("the target cell is still deleting an earlier copy"));
             }
             Some(_) => {}
             None => {
@@ -243,7 +243,9 @@ impl CellClient {
         mut present: Vec<Port>,
     ) -> Result<Vec<String>, MoveError> {
         if !wanted.iter().map(|port| &port.network).eq(present.iter().map(|port| &port.network)) {
-            return Err(MoveError::abandon("its networks were changed during the move. Repeat the move"));
+            return Err(MoveError::abandon(
+                "the VM's networks were changed during the move. Repeat the move",
+            ));
         }
         let (path, headers) = (format!("{path}/networks"), [(holm::CALLER, self.caller())]);
         let mut losses = Vec::new();

@@ -59,7 +59,7 @@ pub fn node_table(found: &SurveyResults, now: SystemTime) -> String {
     let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
     let widths: [usize; 5] = std::array::from_fn(width);
     let mut text = format!(
-        "Cluster `{}`, generation {}, as `{}` sees it:\n\n",
+        "Cluster `{}`, generation {}, as seen from node `{}`:\n\n",
         own.cluster_name, own.generation.number, own.name
     );
     for line in &lines {
@@ -69,7 +69,8 @@ pub fn node_table(found: &SurveyResults, now: SystemTime) -> String {
     if let Some((at, what)) = &own.last_change {
         let at = SystemTime::UNIX_EPOCH + Duration::from_millis(at.0);
         let ago = now.duration_since(at).unwrap_or_default();
-        let _ = write!(text, "\nThe last change that `{}` knows is {}: {what}.", own.name, time_ago(ago));
+        let _ =
+            write!(text, "\nThe last change stored on `{}` was made {}: {what}.", own.name, time_ago(ago));
     }
     text
 }
@@ -87,33 +88,34 @@ fn time_ago(ago: Duration) -> String {
 pub fn advice(found: &SurveyResults, verdict: &Verdict, command: CommandLine<'_>) -> String {
     let own = &found.own;
     match verdict {
-        Verdict::Whole => "A majority of the voters answers, so there is nothing to recover. If the cluster accepts no change all \
-                           the same, `holm check` says why."
+        Verdict::Whole => "A majority of the voters is reachable, so no recovery is needed. If the cluster still refuses changes, run \
+         `holm check` to find the reason."
             .to_owned(),
         Verdict::Follow { generation, member } => format!(
-            "`{}` belongs to generation {} of this cluster: it was recovered without this node. To bring this node back with its \
-             node id and its VMs:\n\n  {}\n\nIt loses only what that generation does not know.",
+            "Node `{}` belongs to generation {} of this cluster, which was recovered without this node. To bring this node \
+             back with its node id and its VMs, run:\n\n  {}\n\nThis node loses only the changes that are missing from \
+             that generation.",
             member.name,
             generation.number,
             command.with(" --follow")
         ),
         Verdict::Behind(member) => format!(
-            "`{}` has all of the cluster's changes that `{}` has, or more, and only one of them may go on. Run `holmd recover` there.",
+            "Node `{}` has at least all the changes that `{}` has, and only one node can start the recovery. Run `holmd \
+             recover` on that node.",
             member.name, own.name
         ),
         Verdict::Empty => format!(
-            "`{}` has got nothing of generation {} of the cluster yet, and does not know its other nodes. Start them, or run \
-             `holmd recover` on one of them.",
+            "Node `{}` has not received the state of generation {} yet, so it has no list of the other nodes. Start them, \
+             or run `holmd recover` on one of them.",
             own.name, own.generation.number
         ),
         Verdict::Lost { missing, is_complete } => {
             let names = names(missing);
             format!(
-                "Too few voters answer, so the cluster accepts no change. If you can start {names}, do that: nothing is lost then, \
-                 and nothing has to be typed.\n\n\
-                 To go on without {names}: {}\n\n\
-                 First switch off {names}, or pull the plug: a machine that still runs would run its VMs a second time. Then \
-                 state that it is off by typing\n\n  {}",
+                "Too few voters are reachable, so the cluster cannot accept changes. If you can start {names}, do that. The \
+                 cluster then continues automatically and loses no data.\n\nIf you continue without {names}, {}\n\nFirst power \
+                 off {names}. A host that is still running would run its VMs a second time. Then confirm that with this \
+                 command:\n\n  {}",
                 loss(own, *is_complete),
                 command.confirming(missing)
             )
@@ -124,17 +126,21 @@ pub fn advice(found: &SurveyResults, verdict: &Verdict, command: CommandLine<'_>
 /// What going on costs, at most.
 fn loss(own: &Survey, is_complete: bool) -> String {
     if is_complete {
-        return "no change that the cluster has acknowledged is lost.".to_owned();
+        return "no acknowledged change is lost.".to_owned();
     }
     let since = match own.heard_ms {
         Some(ms) => {
-            format!("since `{}` last heard a leader, {}", own.name, time_ago(Duration::from_millis(ms)))
+            format!(
+                "since `{}` last had contact with a leader, {}",
+                own.name,
+                time_ago(Duration::from_millis(ms))
+            )
         }
-        None => format!("after the last one that `{}` knows", own.name),
+        None => format!("after the last change stored on `{}`", own.name),
     };
     format!(
-        "at most, changes are lost that the cluster acknowledged {since}. VMs that this leaves in doubt are stopped and deleted \
-         nowhere: `holm node orphans` lists them."
+        "you can lose changes that the cluster acknowledged {since}. Holm will not stop or delete any VM because of \
+         this. `holm node orphans` lists the VMs that are missing from the recovered state."
     )
 }
 
@@ -155,9 +161,9 @@ pub fn next_steps(found: &SurveyResults, missing: &[Member]) -> String {
     let lost = names(missing);
     let _ = writeln!(
         text,
-        "The records of {lost} stay, with their VMs. On a machine that comes back, run `holmd recover --follow`. For each \
-         that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then `holm vm start VM` starts each of its VMs \
-         on another node, with a new disk. `holm check` lists the remaining steps."
+        "The cluster keeps the records of {lost}, including the VMs. On a host that returns, run `holmd recover \
+         --follow`. For each node that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then `holm \
+         vm start VM` starts each of its VMs on another node, with a new disk. `holm check` lists the remaining steps."
     );
     text.trim_end().to_owned()
 }

@@ -57,12 +57,16 @@ pub async fn forward_upload(app: &App, node: &Node, request: Request) -> Result<
 async fn pass_on(app: &App, node: &Node, mut request: Request, timeout: Duration) -> Result<Response> {
     let unreachable = |why: String| {
         let failure =
-            Failure::new(Code::NodeUnreachable, format!("node `{}` does not answer: {why}", node.name));
+            Failure::new(Code::NodeUnreachable, format!("node `{}` does not respond: {why}", node.name));
         failure.hint(format!("`holm node show {}` shows the node's last known state", node.name))
     };
     if was_forwarded(request.headers()) {
-        let detail = format!("node `{}` holds it, not this one", node.name);
-        return Err(Failure::new(Code::Unavailable, detail).hint("it may be moving; try again"));
+        let detail = format!(
+            "the request was forwarded to the wrong node, and only node `{}` can serve it",
+            node.name
+        );
+        return Err(Failure::new(Code::Unavailable, detail)
+            .hint("the VM or image may be moving to another node. Try again"));
     }
     let ours = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
@@ -111,7 +115,9 @@ fn rewritten(app: &App, node: &Node, request: Request) -> Result<Request> {
 /// # Errors
 /// When it cannot be passed on.
 pub fn readdressed(request: Request, target: &str, host: &str) -> Result<Request> {
-    let bad = |what: &str| Failure::new(Code::Internal, format!("cannot pass the request on: {what}"));
+    let bad = |what: &str| {
+        Failure::new(Code::Internal, format!("cannot forward the request, because {what} is not valid"))
+    };
     let (mut parts, body) = request.into_parts();
     parts.uri = target.parse::<Uri>().map_err(|_| bad("its path"))?;
     parts.version = axum::http::Version::HTTP_11;
@@ -123,7 +129,7 @@ pub fn readdressed(request: Request, target: &str, host: &str) -> Result<Request
         parts.headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
         parts.headers.insert(header::UPGRADE, protocol);
     }
-    let host = host.parse::<HeaderValue>().map_err(|_| bad("the other's address"))?;
+    let host = host.parse::<HeaderValue>().map_err(|_| bad("the target address"))?;
     parts.headers.insert(header::HOST, host);
     // The other one needs no secret.
     parts.headers.remove(header::AUTHORIZATION);
