@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 
 pub use self::guests::{AllowGuests, Shim, StopGuests, TestGuest, Variant, Watchdog};
-pub use self::install::{Init, Join, Node};
+pub use self::install::{Init, InstallHypervisor, Join, Node};
 pub use self::repair::{Recover, Reset, SetAddress};
 pub use self::run::Run;
 
@@ -30,6 +30,11 @@ pub enum Command {
     Init(Init),
     /// Add this host to an existing cluster as a new node.
     Join(Join),
+    /// Install Cloud Hypervisor and its UEFI firmware in /usr/local, if they are missing.
+    ///
+    /// Downloads the latest releases from github.com/cloud-hypervisor with curl. A Cloud Hypervisor in /usr/local/bin is replaced
+    /// only if Holm cannot use it.
+    InstallHypervisor(InstallHypervisor),
     /// Run the daemon.
     Run(Run),
     /// Recover the cluster after the permanent loss of most voters.

@@ -2,6 +2,7 @@
 
 mod guests;
 mod init;
+mod install_hypervisor;
 mod join;
 mod new_node;
 mod output;
@@ -10,6 +11,7 @@ mod reset;
 mod run;
 mod set_address;
 mod test_guest;
+mod units;
 mod watchdog;
 
 use std::io::Write;
@@ -25,6 +27,7 @@ pub fn main() -> ExitCode {
     let result = match Cli::parse().command {
         Command::Init(args) => init::run(args),
         Command::Join(args) => join::run(args),
+        Command::InstallHypervisor(args) => install_hypervisor::run(&args),
         Command::Run(args) => run::run(args),
         Command::Recover(args) => recover::run(&args),
         Command::SetAddress(args) => set_address::run(args),

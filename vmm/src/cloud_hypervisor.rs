@@ -35,6 +35,7 @@ use crate::hypervisor::{Error, Hypervisor, Lease, Observation, Pause, StartSpec}
 use crate::shim::{CONSOLE_SOCKET, cgroup};
 use crate::vm_dir::VmDir;
 use crate::vm_files;
+pub use crate::vmm_process::program::find as find_program;
 use crate::vmm_process::{config, program};
 use crate::volume;
 

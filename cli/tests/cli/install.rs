@@ -14,7 +14,7 @@ use holm_harness::wire::{Recording, Traffic};
 use holm_harness::{Scratch, binary, leftovers};
 use serde_json::Value;
 
-use self::manual::Place;
+use self::manual::{Line, Place};
 
 /// The network of the manual's hosts. The fourth machine has neither a daemon nor a part in the cluster.
 const SUBNET: [u8; 3] = [10, 0, 0];
@@ -73,37 +73,35 @@ impl Site {
         self.machines.iter().map(|machine| machine.log("holmd")).collect()
     }
 
-    /// Puts programs and units on all machines.
-    fn install(&self, block: &[Place]) {
-        for line in block.iter().flat_map(|place| &place.lines) {
-            // They are built already, by `cargo test`.
-            for at in (0..=OWN_MACHINE).filter(|_| !line.command.starts_with("cargo ")) {
-                self.type_in(at, &line.command, "");
-            }
+    /// Puts programs and units on a machine. The package would be installed in `/usr`, which the machines share with the host.
+    fn install(&self, at: usize) {
+        let blocks = manual::read("installation.md", "Install without the package");
+        // The programs are built already, by `cargo test`.
+        for line in
+            blocks[0].iter().flat_map(|place| &place.lines).filter(|line| !line.command.starts_with("cargo "))
+        {
+            self.type_in(at, &line.command, "");
         }
+        self.type_in(at, "install -m 755 curl.sh /usr/local/bin/curl", "");
     }
 
     /// Types each command where the manual says. Returns the tokens that were printed.
-    fn make_cluster(&self, block: &[Place]) -> Vec<String> {
+    fn follow(&self, block: &[Place]) -> Vec<String> {
         let mut printed: Vec<String> = Vec::new();
-        for place in block {
-            let hosts = match place.name.split([',', ';', ' ']).next() {
-                Some("first") => vec![0],
-                Some("second") => vec![1, 2],
-                Some("any") => vec![1],
-                Some("your") => vec![OWN_MACHINE],
-                _ => panic!("nobody knows where {:?} is", place.name),
-            };
-            for at in hosts {
-                for line in &place.lines {
-                    // What the second host types, "the third likewise".
-                    let command =
-                        if at == 2 { line.command.replace("node2", "node3") } else { line.command.clone() };
-                    let pasted = printed.last().filter(|_| line.asks).cloned().unwrap_or_default();
-                    let output = self.type_in(at, &command, &pasted);
-                    printed.extend(Some(output).filter(|output| output.starts_with("holm-")));
-                }
+        for (at, line) in typed(block) {
+            if line.command.starts_with("apt install ./holm_") {
+                self.install(at);
+                continue;
             }
+            let word = |word| match word {
+                "node2" if at == 2 => "node3",
+                url if str::starts_with(url, "https://") => "debian.img",
+                word => word,
+            };
+            let command = line.command.split(' ').map(word).collect::<Vec<_>>().join(" ");
+            let pasted = printed.last().filter(|_| line.asks).cloned().unwrap_or_default();
+            let output = self.type_in(at, &command, &pasted);
+            printed.extend(Some(output).filter(|output| output.starts_with("holm-")));
         }
         printed
     }
@@ -144,6 +142,23 @@ impl Site {
     }
 }
 
+/// Each command of a block with its machine, once for every machine on which it is typed.
+fn typed(block: &[Place]) -> Vec<(usize, &Line)> {
+    let mut typed = Vec::new();
+    for place in block {
+        let machines: &[usize] = match place.name.split([',', ';', ' ']).next() {
+            Some("every") => &[0, 1, 2],
+            Some("first") => &[0],
+            Some("second") => &[1, 2],
+            Some("any") => &[1],
+            Some("your") => &[OWN_MACHINE],
+            _ => panic!("unknown place {:?}", place.name),
+        };
+        typed.extend(machines.iter().flat_map(|at| place.lines.iter().map(|line| (*at, line))));
+    }
+    typed
+}
+
 /// What `cargo build --release` leaves in a checkout, from the programs under test.
 fn build(source: &Path) {
     let release = source.join("target/release");
@@ -159,6 +174,9 @@ fn build(source: &Path) {
     }
     let node = Path::new(env!("CARGO_MANIFEST_DIR")).join("../node");
     std::os::unix::fs::symlink(node, source.join("node")).expect("a link can be made");
+    for (name, text) in [("curl.sh", include_str!("install/curl.sh")), ("debian.img", &"disk".repeat(1024))] {
+        std::fs::write(source.join(name), text).expect("it can be written");
+    }
 }
 
 /// The secret in a token or login: both are JSON in base64 behind a prefix.
@@ -171,12 +189,55 @@ fn secret(token: &str) -> String {
 }
 
 #[test]
+fn manual_reaches_a_vm_on_three_hosts_in_nine_commands() {
+    let blocks = manual::read("installation.md", "Install on three hosts");
+    let commands: Vec<&str> = typed(&blocks[0]).into_iter().map(|(_, line)| line.command.as_str()).collect();
+    assert_eq!(commands.len(), 9, "the README and the manual state this number: {commands:#?}");
+    assert!(
+        commands[0].starts_with("apt install ") && commands[8].starts_with("holm vm create "),
+        "{commands:#?}"
+    );
+    assert!(!commands.iter().any(|command| command.contains([';', '&', '|'])), "each line is one command");
+}
+
+#[test]
+fn failed_installation_step_creates_no_node_and_names_the_fix() {
+    let Some(site) = Site::new("failed_installation_step_creates_no_node_and_names_the_fix") else { return };
+    site.install(0);
+    let fails = |line: &str, expected: &str| {
+        let error = site.machines[0].type_in(&site.source(), line, "").expect_err(line).to_string();
+        assert!(error.contains(expected), "{error}");
+        assert_eq!(site.type_in(0, "find /var/lib/holm /usr/local/share -type f", ""), "");
+    };
+    fails("holmd init --start --data-dir /var/lib/holm/other", "--start cannot be combined with --data-dir");
+    fails("holmd init --address 0.0.0.0", "--address results in the address 0.0.0.0:7461");
+    fails("holmd init --name a/b", "--name is \"a/b\", which is not a valid name");
+    fails("rm /etc/systemd/system/holmd.service; holmd init --start", "which are not installed");
+    fails("rmdir /run/systemd/system; holmd init --start", "--start needs systemd");
+    // Hides a firmware that the host's distribution has installed.
+    site.type_in(0, "mount -t tmpfs share /usr/share", "");
+    fails(
+        "printf '#!/bin/sh\\nexit 6' >/usr/local/bin/curl; holmd init --install-hypervisor",
+        "install-hypervisor --from DIR",
+    );
+    fails("echo text >CLOUDHV.fd; holmd install-hypervisor --from .", "not a UEFI firmware");
+}
+
+#[test]
 fn packets_between_hosts_that_the_manual_installed_show_no_name_image_or_token() {
     let name = "packets_between_hosts_that_the_manual_installed_show_no_name_image_or_token";
     let Some(mut site) = Site::new(name) else { return };
     let blocks = manual::read("installation.md", "Install on three hosts");
-    site.install(&blocks[0]);
-    let tokens = site.make_cluster(&blocks[1]);
+    let mut tokens = site.follow(&blocks[0]);
+    for at in 0..OWN_MACHINE {
+        assert_eq!(
+            site.type_in(at, "holmd install-hypervisor", "").matches("is already installed").count(),
+            2
+        );
+    }
+    site.install(OWN_MACHINE);
+    tokens.extend(site.follow(&blocks[1]));
+    site.wait("the manual's VM to run", "holm vm show web -o json", |vm| vm["status"] == "ACTIVE");
     assert_eq!(tokens.len(), 2, "a join token and a login");
     site.use_cluster("holm");
     site.machines[2].power_off();
@@ -203,7 +264,7 @@ fn packets_between_hosts_that_the_manual_installed_show_no_name_image_or_token()
 #[test]
 fn packets_of_an_open_cluster_show_names_and_images() {
     let Some(mut site) = Site::new("packets_of_an_open_cluster_show_names_and_images") else { return };
-    site.install(&manual::read("installation.md", "Install on three hosts")[0]);
+    (0..=OWN_MACHINE).for_each(|at| site.install(at));
     let first = site.network.address(0);
     for at in 0..OWN_MACHINE {
         let words = if at == 0 { "init".to_owned() } else { format!("join --seed {first}:7461") };

@@ -10,13 +10,17 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use anyhow::{Context, Result, ensure};
 
 /// Folders of the machine, and where a user sees them.
-const FOLDERS: [(&str, &str); 3] =
-    [("bin", "/usr/local/bin"), ("units", "/etc/systemd/system"), ("lib", "/var/lib")];
+const FOLDERS: [(&str, &str); 4] = [
+    ("bin", "/usr/local/bin"),
+    ("share", "/usr/local/share"),
+    ("units", "/etc/systemd/system"),
+    ("lib", "/var/lib"),
+];
 
 /// Script of the machine's first process, with which all others end. It lives until its standard input is closed. The data of Holm
 /// is on a disk of the machine's own, since that of the host may be full.
 const BOOT: &str = r#"
-mount -t tmpfs run /run || exit
+mount -t tmpfs run /run && mkdir -p /run/systemd/system || exit
 while [ $# -gt 0 ]; do mount --bind "$1" "$2" || exit; shift 2; done
 mkdir -p /var/lib/holm && mount -t tmpfs -o size=64g disk /var/lib/holm || exit
 echo up; exec cat
@@ -43,7 +47,7 @@ impl Machine {
     /// # Errors
     /// When a step fails.
     pub fn start(network: &Path, dir: &Path) -> Result<Self> {
-        for folder in ["bin", "units", "lib", "home", "tools"] {
+        for folder in ["bin", "share", "units", "lib", "home", "tools"] {
             std::fs::create_dir_all(dir.join(folder))?;
         }
         let systemctl = dir.join("tools/systemctl");

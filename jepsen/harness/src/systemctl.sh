@@ -1,6 +1,11 @@
 #!/bin/sh
 # Stands in for systemd in a `Machine`: starts the programs of units, and returns once they are ready.
 set -e
+if [ "$1" = cat ]; then
+    shift
+    for name; do cat "/etc/systemd/system/$name.service"; done
+    exit
+fi
 if [ "$1 $2" != "enable --now" ]; then
     echo "systemctl $*: this machine can only \`enable --now\`" >&2
     exit 1

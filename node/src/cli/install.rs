@@ -40,6 +40,12 @@ pub struct Node {
     /// controls the cluster. Use this only on a trusted network.
     #[arg(long, env = "HOLMD_INSECURE")]
     pub insecure: bool,
+    /// First download and install Cloud Hypervisor and its firmware if they are missing, as `holmd install-hypervisor` does.
+    #[arg(long)]
+    pub install_hypervisor: bool,
+    /// Also enable and start the systemd units. Omit this option if you want to edit holmd.toml before the first start.
+    #[arg(long)]
+    pub start: bool,
 }
 
 impl Node {
@@ -80,7 +86,7 @@ pub struct Join {
     pub seed: Vec<String>,
     /// Join as a witness, which votes but runs no VMs and needs no hypervisor. Use a witness as the third node of a
     /// cluster with two hosts.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "install_hypervisor")]
     pub witness: bool,
     /// Replace this permanently lost node of an open cluster, and use its name. `holm node replace` prints the complete
     /// command.
@@ -94,4 +100,12 @@ pub struct Join {
     pub timeout: u32,
     #[command(flatten)]
     pub node: Node,
+}
+
+/// `holmd install-hypervisor`
+#[derive(Debug, Args)]
+pub struct InstallHypervisor {
+    /// Copy `cloud-hypervisor-static` and `CLOUDHV.fd` from this directory instead of downloading them.
+    #[arg(long, value_name = "DIR")]
+    pub from: Option<PathBuf>,
 }

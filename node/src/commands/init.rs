@@ -7,8 +7,7 @@ use holm_backup::{Backup, passphrase};
 use holm_model::access::AccessMode;
 use holm_raft::NewNode;
 
-use super::new_node::{config, prepare, run_command};
-use super::output::print;
+use super::new_node::{config, finish, prepare};
 use crate::cli::{Init, Node};
 use crate::config::{Config, invalid_name};
 
@@ -39,19 +38,18 @@ pub fn run(mut args: Init) -> Result<()> {
     } else {
         holm_raft::init_cluster(data_dir, &args.cluster, &config.name, &peer_addr, &api_addr)?
     };
-    print(&format!(
-        "Cluster `{}` ({}) with node `{}` is prepared.\nNext: {}",
-        args.cluster,
-        identity.cluster,
-        config.name,
-        run_command(data_dir)
-    ));
-    if is_closed {
-        print(
-            "To add a node, run `holm node token create`. To give a user or program access, run `holm access token create`.",
-        );
-    }
-    Ok(())
+    let admit = match is_closed {
+        true => {
+            "\nTo add a node, run `holm node token create`. To give a user or program access, run `holm access token create`."
+        }
+        false => "",
+    };
+    finish(&args.node, &|next| {
+        format!(
+            "Cluster `{}` ({}) with node `{}` is prepared.\nNext: {next}{admit}",
+            args.cluster, identity.cluster, config.name
+        )
+    })
 }
 
 /// `holmd init --restore`
@@ -66,7 +64,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
     prepare(node, config, state.access.mode != AccessMode::Open || state.access.authority.is_some())?;
     config.write(data_dir)?;
     let (peer_addr, api_addr) = (config.peer.advertised(), config.api.advertised());
-    let node = NewNode { data_dir, name: &config.name, peer_addr: &peer_addr, api_addr: &api_addr };
+    let first = NewNode { data_dir, name: &config.name, peer_addr: &peer_addr, api_addr: &api_addr };
     let taken_at = humantime::format_rfc3339_seconds(taken_at);
     let name = state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default();
     let before: Vec<_> = state.nodes.values().map(|node| node.name.clone()).collect();
@@ -81,18 +79,19 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
             "\nThe backup does not contain images. Import the same files under the same names with `holm image import`."
         }
     };
-    holm_raft::restore_cluster(node, state, &format!("the backup of {taken_at}"))?;
-    print(&format!(
-        "Cluster `{name}` is restored as of {taken_at} (revision {revision}), with node `{}`.\nNext: {}\nTo add other \
+    holm_raft::restore_cluster(first, state, &format!("the backup of {taken_at}"))?;
+    finish(node, &|next| {
+        format!(
+            "Cluster `{name}` is restored as of {taken_at} (revision {revision}), with node `{}`.\nNext: {}\nTo add other \
          hosts as new nodes, {admit}.{images}\nThe previous nodes ({}) and their VMs stay in the cluster state. Holm \
          does not start these VMs on other nodes automatically. For each previous node:\n  If it still runs, run \
          `holmd recover --follow {peer_addr}` on it. It then returns with its VMs.\n  If it is permanently off, run \
          `holm node remove NODE --confirm-node-off`. Then `holm vm start VM` rebuilds each VM from its image.\n  If it \
          was stolen, remove it. Then run `holm access rotate` to revoke its keys.\nNo VM starts on another node until \
          all previous nodes have returned or were removed. `holm check` lists the remaining steps.",
-        config.name,
-        run_command(data_dir),
-        before.join(", ")
-    ));
-    Ok(())
+            config.name,
+            next,
+            before.join(", ")
+        )
+    })
 }

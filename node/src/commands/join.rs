@@ -10,8 +10,7 @@ use holm_raft::join::Members;
 use holm_raft::{JoinOptions, NewNode};
 use holm_trust::token::Invitation;
 
-use super::new_node::{config, prepare, run_command};
-use super::output::print;
+use super::new_node::{config, finish, prepare};
 use crate::cli::{Join, Node};
 use crate::health::host_addresses;
 
@@ -53,14 +52,12 @@ pub fn run(mut args: Join) -> Result<()> {
     let node = NewNode { data_dir, name: &config.name, peer_addr: &peer_addr, api_addr: &api_addr };
     let members = invitation.as_ref().map_or(Members::Seeds(&args.seed), Members::Invitation);
     let identity = runtime.block_on(holm_raft::join_wishing(node, &members, wishes, timeout))?;
-    print(&format!(
-        "Node `{}` has joined cluster {} as node {}.\nNext: {}",
-        config.name,
-        identity.cluster,
-        identity.node,
-        run_command(data_dir)
-    ));
-    Ok(())
+    finish(&args.node, &|next| {
+        format!(
+            "Node `{}` has joined cluster {} as node {}.\nNext: {}",
+            config.name, identity.cluster, identity.node, next
+        )
+    })
 }
 
 /// The join token as it was given, or the line on standard input, where no list of processes shows it.

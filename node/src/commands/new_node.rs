@@ -5,18 +5,26 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use holm_raft::Identity;
 
+use super::output::print;
+use super::{install_hypervisor, units};
 use crate::cli::Node;
 use crate::config::{
     Config, CpuConfig, DEFAULT_DATA_DIR, HypervisorConfig, InventoryConfig, Listen, LogConfig,
     NetworksConfig, WebConfig,
 };
 
-/// The command that starts the daemon. The systemd units know the default data directory only.
-pub fn run_command(data_dir: &Path) -> String {
-    if data_dir == Path::new(DEFAULT_DATA_DIR) {
-        return "systemctl enable --now holmd holm-guests   (without systemd: holmd run)".to_owned();
-    }
-    format!("holmd run --data-dir {}", data_dir.display())
+/// Starts the daemon if `--start` was given. Then prints the text that `summary` makes from the next command to run.
+pub fn finish(node: &Node, summary: &dyn Fn(&str) -> String) -> Result<()> {
+    let started = if node.start { units::start() } else { Ok(()) };
+    let next = if node.start && started.is_ok() {
+        "holm check".to_owned()
+    } else if node.data_dir == Path::new(DEFAULT_DATA_DIR) {
+        "systemctl enable --now holmd holm-guests   (without systemd: holmd run)".to_owned()
+    } else {
+        format!("holmd run --data-dir {}", node.data_dir.display())
+    };
+    print(&summary(&next));
+    started
 }
 
 /// The settings of a new node.
@@ -42,7 +50,7 @@ pub fn config(node: &mut Node) -> Result<Config> {
     })
 }
 
-/// Validates the settings and creates the data directory.
+/// Validates the options, installs the hypervisor if requested, and creates the data directory.
 pub fn prepare(node: &Node, config: &Config, is_closed: bool) -> Result<()> {
     let listen = |option| if node.address.is_some() { "--address" } else { option };
     let options = [
@@ -64,6 +72,13 @@ pub fn prepare(node: &Node, config: &Config, is_closed: bool) -> Result<()> {
              the old node from its cluster and then run `holmd reset`",
             data_dir.display()
         );
+    }
+    if node.start {
+        units::check(data_dir)?;
+    }
+    if node.install_hypervisor {
+        install_hypervisor::install_missing(None)
+            .context("--install-hypervisor failed, so the node was not created")?;
     }
     std::fs::create_dir_all(data_dir)
         .with_context(|| format!("cannot create the directory {}", data_dir.display()))?;

@@ -47,8 +47,8 @@ same "where holm is" "$(command -v holm)" /usr/bin/holm
 # Not in a pipe: `grep -q` ends before the list does, which dpkg-deb takes for an error.
 dpkg-deb --contents holm_*.deb >/root/contents
 grep -q man1/holm-vm-create.1.gz /root/contents || fail "there is no manual page of holm vm create"
-run holmd init --cluster lab --name host1
-run systemctl enable --now holmd holm-guests
+run holmd init --cluster lab --name host1 --start
+same "the units after --start" "$(systemctl is-enabled holmd holm-guests | xargs)" "enabled enabled"
 until_so 300 "the cluster answers" holm node list
 import_tiny_guest
 run holm vm create web --image tiny --memory 64M

@@ -1,0 +1,135 @@
+//! `holmd install-hypervisor`: installs Cloud Hypervisor and its firmware, which few distributions package.
+//!
+//! A file gets its final name only after it is complete and validated, so the command can be interrupted and repeated.
+
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use holm_vmm::cloud_hypervisor::{find_program, firmware};
+
+use super::output::print;
+use crate::cli::InstallHypervisor;
+
+/// A file of a release on GitHub, and where it is installed.
+struct ReleaseFile {
+    repository: &'static str,
+    name: &'static str,
+    target: &'static str,
+    mode: u32,
+    validate: fn(&Path) -> Result<()>,
+}
+
+const PROGRAM: ReleaseFile = ReleaseFile {
+    repository: "cloud-hypervisor",
+    name: "cloud-hypervisor-static",
+    target: "/usr/local/bin/cloud-hypervisor",
+    mode: 0o755,
+    validate: |path| version(path).map(drop),
+};
+const FIRMWARE: ReleaseFile = ReleaseFile {
+    repository: "edk2",
+    name: "CLOUDHV.fd",
+    target: "/usr/local/share/cloud-hypervisor/CLOUDHV.fd",
+    mode: 0o644,
+    validate: validate_firmware,
+};
+
+/// Where a distribution's package installs the program. The daemon prefers the one in `/usr/local/bin`.
+const PACKAGED_PROGRAM: &str = "/usr/bin/cloud-hypervisor";
+/// The signature in the header of every UEFI firmware volume.
+const FIRMWARE_VOLUME: &[u8] = b"_FVH";
+
+pub fn run(args: &InstallHypervisor) -> Result<()> {
+    if install_missing(args.from.as_deref())? {
+        print("If holmd is running, run `systemctl restart holmd` so that it uses Cloud Hypervisor.");
+    }
+    Ok(())
+}
+
+/// Installs the files that this host lacks, from the directory `from` or from GitHub. Returns whether the program was one of them.
+pub fn install_missing(from: Option<&Path>) -> Result<bool> {
+    match firmware::find(None) {
+        Ok(path) => print(&format!("The firmware is already installed as {}.", path.display())),
+        Err(_) => FIRMWARE.install(from)?,
+    }
+    if let Some(path) =
+        [PROGRAM.target, PACKAGED_PROGRAM].map(Path::new).into_iter().find(|path| path.is_file())
+    {
+        match version(path) {
+            Ok(version) => {
+                print(&format!("Cloud Hypervisor {version} is already installed as {}.", path.display()));
+                return Ok(false);
+            }
+            Err(error) => print(&format!("Holm cannot use the installed Cloud Hypervisor: {error}")),
+        }
+    }
+    PROGRAM.install(from)?;
+    Ok(true)
+}
+
+impl ReleaseFile {
+    fn install(&self, from: Option<&Path>) -> Result<()> {
+        let target = Path::new(self.target);
+        let (partial, is_replaced) = (target.with_extension("partial"), target.exists());
+        let dir = target.parent().expect("the target is an absolute path");
+        fs::create_dir_all(dir)
+            .and_then(|()| File::create(&partial).map(drop))
+            .with_context(|| format!("cannot write to {}. Run this command as root", dir.display()))?;
+        let installed = self.fetch(from, &partial).and_then(|()| {
+            fs::set_permissions(&partial, Permissions::from_mode(self.mode))?;
+            (self.validate)(&partial)?;
+            File::open(&partial)?.sync_all()?;
+            fs::rename(&partial, target)?;
+            Ok(File::open(dir)?.sync_all()?)
+        });
+        if installed.is_err() {
+            let _ = fs::remove_file(&partial);
+        }
+        installed.with_context(|| format!("cannot install {}", self.target))?;
+        print(&format!("{} {}.", if is_replaced { "Replaced" } else { "Installed" }, self.target));
+        Ok(())
+    }
+
+    fn fetch(&self, from: Option<&Path>, to: &Path) -> Result<()> {
+        if let Some(dir) = from {
+            let source = dir.join(self.name);
+            return fs::copy(&source, to)
+                .map(drop)
+                .with_context(|| format!("--from: cannot copy {}", source.display()));
+        }
+        let url = format!(
+            "https://github.com/cloud-hypervisor/{}/releases/latest/download/{}",
+            self.repository, self.name
+        );
+        let offline = "download the file on another machine and run `holmd install-hypervisor --from DIR`";
+        print(&format!("Downloading {url}"));
+        let status = Command::new("curl")
+            .args(["--fail", "--location", "--proto", "=https", "--progress-bar", "--retry", "3"])
+            // Fails a download that has stalled, but not one that is only slow.
+            .args(["--connect-timeout", "30", "--speed-limit", "1", "--speed-time", "60", "--output"])
+            .arg(to)
+            .arg(&url)
+            .status()
+            .map_err(|error| anyhow!("cannot run curl: {error}. Install curl, or {offline}"))?;
+        ensure!(status.success(), "the download of {url} failed ({status}). Try again, or {offline}");
+        Ok(())
+    }
+}
+
+/// The version of the program at `path`, if Holm can use it.
+fn version(path: &Path) -> Result<String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime
+        .block_on(find_program(Some(path)))
+        .map(|program| program.version)
+        .map_err(|reason| anyhow!(reason))
+}
+
+fn validate_firmware(path: &Path) -> Result<()> {
+    let is_firmware = fs::read(path)?.windows(FIRMWARE_VOLUME.len()).any(|bytes| bytes == FIRMWARE_VOLUME);
+    ensure!(is_firmware, "the file is not a UEFI firmware. Download CLOUDHV.fd again");
+    Ok(())
+}
