@@ -28,10 +28,10 @@ pub mod volume;
 
 use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
-/// Runs virtual machines on a handful of nodes.
+/// Runs virtual machines on a small cluster of nodes.
 ///
-/// Exit codes: 0 done; 1 refused, the message says why; 2 the command line is wrong; 3 no node could be
-/// reached, or the outcome is unknown.
+/// The exit code is 0 on success, 1 if the request was refused or failed, and 2 if the command line is invalid. It is
+/// 3 if no node could be reached or the outcome is unknown.
 #[derive(Debug, Parser)]
 #[command(name = "holm", version, propagate_version = true, subcommand_required = true)]
 pub struct Cli {
@@ -68,13 +68,14 @@ fn brief(command: Command) -> Command {
     };
     let mut notes = String::new();
     if takes("DURATION") {
-        notes +=
-            "A DURATION is written `30s`, `90 min`, `1h30m`, `1.5h` or `1d`; a bare number is seconds.\n";
+        notes += "Write a DURATION as `30s`, `90 min`, `1h30m`, `1.5h` or `1d`. A number without a unit \
+                  means seconds.\n";
     }
     if takes("SIZE") {
-        notes += "A SIZE is written `512M`, `2G` or `1.5 GiB`; all units are binary.\n";
+        notes += "Write a SIZE as `512M`, `2G` or `1.5 GiB`. All units are binary.\n";
     }
-    notes += "Options of every command (--endpoint, --project, --stale, --output): `holm --help`.";
+    notes +=
+        "For the global options (--endpoint, --context, --project, --stale, --output), run `holm --help`.";
     let hidden = |arg: clap::Arg| if arg.is_global_set() { arg.hide(true) } else { arg };
     command.mut_args(hidden).after_help(notes).mut_subcommands(brief)
 }
@@ -82,32 +83,33 @@ fn brief(command: Command) -> Command {
 /// Options of every command.
 #[derive(Clone, Debug, Args)]
 pub struct Global {
-    /// The address of a node's API: `host:port`, `http://host:port`, `https://host:port` or `unix:/path`. Repeat it (or
-    /// separate by commas) to fail over between nodes. Without it: the variable HOLM_ENDPOINTS, else the nodes of the
-    /// login, else the local daemon's socket, else http://127.0.0.1:7460.
+    /// The address of a node's API: `host:port`, `http://host:port`, `https://host:port` or `unix:/path`. To fail
+    /// over between nodes, repeat the option or separate the addresses with commas. The default is the first of these
+    /// that exists: the variable HOLM_ENDPOINTS, the nodes of your login, the local daemon's socket, and
+    /// http://127.0.0.1:7460.
     // The variable is read by the command: through clap, it would show as a required option in every usage.
     #[arg(long = "endpoint", value_name = "ENDPOINT", value_delimiter = ',')]
     #[arg(global = true, help_heading = "Global options")]
     pub endpoints: Vec<String>,
 
-    /// The name of the login to use; `holm context list` shows them. Without it: the variable HOLM_CONTEXT, else the login in
-    /// the variable HOLM_TOKEN, else the current context.
+    /// The stored login to use. `holm context list` shows the names. The default is the first of these that exists:
+    /// the variable HOLM_CONTEXT, the login in the variable HOLM_TOKEN, and the current context.
     // As above.
     #[arg(long, value_name = "NAME", global = true, help_heading = "Global options")]
     pub context: Option<String>,
 
-    /// The project in which names of VMs, server groups, images, networks and volumes are looked up. Without it: the variable
-    /// HOLM_PROJECT, else `default`.
+    /// The project in which to look up VMs, server groups, images, networks, key pairs and volumes. The default is
+    /// the variable HOLM_PROJECT, or `default` if it is not set.
     // As above.
     #[arg(long, value_name = "NAME", global = true, help_heading = "Global options")]
     pub project: Option<String>,
 
-    /// Show the last state that the asked node has, which may be out of date. For `list`, `show`, `explain` and `cluster
-    /// status` while too few nodes are up for a certain answer.
+    /// Read the node's own copy of the cluster state, which may be out of date. Use this with `list`, `show`,
+    /// `explain` and `cluster status` when the cluster has no quorum.
     #[arg(long, global = true, help_heading = "Global options")]
     pub stale: bool,
 
-    /// How to print: `table` for people, the API's records as `json` or `yaml`, or one `name` a line.
+    /// The output format. `json` and `yaml` print the records of the REST API, and `name` prints one name per line.
     #[arg(short, long, value_enum, default_value_t = Format::Table)]
     #[arg(global = true, help_heading = "Global options")]
     pub output: Format,
@@ -124,78 +126,94 @@ pub enum Format {
 
 #[derive(Debug, Subcommand)]
 pub enum Noun {
-    /// Virtual machines.
+    /// Create and manage virtual machines.
     #[command(subcommand)]
     Vm(vm::Verb),
-    /// The hosts that run VMs.
+    /// Manage the nodes of the cluster.
     #[command(subcommand)]
     Node(node::Verb),
-    /// Named sizes of VMs.
+    /// Manage flavors, which are named VM sizes.
     #[command(subcommand)]
     Flavor(flavor::Verb),
-    /// Disks and kernels that VMs boot from.
+    /// Manage the disk images and kernels that VMs boot from.
     #[command(subcommand)]
     Image(image::Verb),
-    /// Networks that VMs are connected to.
+    /// Manage the networks that VMs connect to.
     #[command(subcommand)]
     Network(network::Verb),
-    /// Named public SSH keys that may log in to VMs.
+    /// Manage the public SSH keys for logging in to VMs.
     #[command(subcommand)]
     Keypair(keypair::Verb),
-    /// Shared storage outside the cluster, such as a SAN, for the data of VMs.
+    /// Manage volumes on shared storage outside the cluster, such as a SAN.
     #[command(subcommand)]
     Volume(volume::Verb),
-    /// Groups of nodes, which can be availability zones and carry metadata for the scheduler.
+    /// Manage aggregates, which are groups of nodes with a zone or scheduler metadata.
     #[command(subcommand)]
     Aggregate(aggregate::Verb),
-    /// Server groups: VMs that are placed on the same host, or on different ones.
+    /// Manage server groups, which keep VMs on the same node or on different nodes.
     #[command(subcommand)]
     Group(group::Verb),
-    /// Availability zones, which are aggregates of nodes with a zone name.
+    /// Show availability zones, which are aggregates with a zone name.
     #[command(subcommand)]
     Az(AzVerb),
-    /// The policy by which VMs are placed.
+    /// Show or change the policy for placing VMs.
     #[command(subcommand)]
     Scheduler(scheduler::Verb),
-    /// Limits on what a project may use.
+    /// Limit the resources that a project can use.
     #[command(subcommand)]
     Quota(quota::Verb),
-    /// Projects: each has its own names and quotas. An access token can be limited to one project.
+    /// Manage projects, which have their own names and quotas.
+    ///
+    /// An access token can be limited to one project.
     #[command(subcommand)]
     Project(project::Verb),
-    /// The cluster as a whole.
+    /// Show, upgrade, back up and tune the whole cluster.
     #[command(subcommand)]
     Cluster(ClusterVerb),
-    /// Cells: many clusters as one. Each works by itself; one of them, the top, shows the VMs of all and hands out new ones.
+    /// Manage several clusters from one place.
+    ///
+    /// A cell is a cluster that has joined another cluster, the top. The top lists the VMs of all cells and chooses a
+    /// cell for each new VM. A cell keeps working when it cannot reach the top.
     #[command(subcommand)]
     Cell(cell::Verb),
-    /// Access to the cluster: tokens of people and programs, and whether the cluster requires them.
+    /// Manage access tokens, TLS and the audit log.
     #[command(subcommand)]
     Access(access::Verb),
-    /// Logs in to a cluster with the string that `holm access token create` prints.
+    /// Log in to a cluster with the login that `holm access token create` prints.
     ///
-    /// The login is stored as a context with the name of the cluster, or the name that `--context` gives. Commands use it from
-    /// then on.
+    /// The login is stored as a context, and later commands use it. The context has the name of the cluster, unless
+    /// you choose another name with `--context`.
     Login(login::Login),
-    /// Removes the current login, or the one that `--context` names. Its token stays valid until `holm access token delete`.
+    /// Remove the current context, or the one that `--context` names.
+    ///
+    /// Its token stays valid until you delete it with `holm access token delete`.
     Logout,
-    /// Contexts: the logins of this user, one a cluster.
+    /// Manage your stored logins, one per cluster.
     #[command(subcommand)]
     Context(login::ContextVerb),
-    /// Shows your name and role in the cluster.
+    /// Show your name and role in the cluster.
     Whoami,
-    /// Lists the events of the cluster, oldest first.
+    /// List the events of the cluster, oldest first.
     Events(Events),
-    /// Checks the whole cluster and says how to mend what is wrong; exit code 1 if something is.
-    Check,
-    /// Prints a completion script for a shell; it completes names of VMs, nodes, flavors, images and the like too.
+    /// Check the cluster for problems, and show how to fix them.
     ///
-    /// For bash: `holm completion bash > /etc/bash_completion.d/holm`, again after an upgrade of this program.
-    Completion { shell: clap_complete::Shell },
-    /// Writes the manual pages of this program into a folder.
+    /// The exit code is 1 if a problem is found.
+    Check,
+    /// Print a completion script for a shell.
+    ///
+    /// The script also completes the names of VMs, nodes, flavors, images and other records. To install it for bash,
+    /// run `holm completion bash > /etc/bash_completion.d/holm`. Repeat this after you upgrade `holm`.
+    Completion {
+        /// The shell that will use the script.
+        shell: clap_complete::Shell,
+    },
+    /// Write the man pages of `holm` to a directory.
     #[command(hide = true)]
-    Manual { folder: std::path::PathBuf },
-    /// A local cluster on this machine, for trying things out and for tests.
+    Manual {
+        /// The directory to write to.
+        folder: std::path::PathBuf,
+    },
+    /// Run a local cluster on this machine for experiments and tests.
     #[command(subcommand)]
     Dev(dev::Verb),
 }
@@ -232,85 +250,97 @@ impl Noun {
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterVerb {
-    /// Shows the cluster: its version, members, leader and log.
+    /// Show the cluster's version, members, leader and log.
     #[command(visible_alias = "show")]
     Status,
-    /// Ends an upgrade: allows what the new release brought, once every node runs it. Afterwards older releases cannot be
-    /// started any more. A command that uses something new does this by itself.
+    /// Finish an upgrade by enabling the features of the new release.
+    ///
+    /// Every node must run the new release. Afterwards, you cannot go back to an older release. A command that needs
+    /// a new feature finishes the upgrade automatically.
     Upgrade {
-        /// Only if every node has run the new release for so long without a restart; until then nothing changes. For
-        /// holm-upgrade.timer.
+        /// Upgrade only if every node has run the new release for this long without a restart. holm-upgrade.timer
+        /// uses this option.
         #[arg(long, value_name = "DURATION", value_parser = value::duration)]
         settled: Option<std::time::Duration>,
     },
-    /// Suspends failover during work on the network: no node is fenced, and failover VMs keep running on nodes that have
-    /// lost contact. None of them is restarted elsewhere meanwhile.
+    /// Suspend failover during work on the network.
+    ///
+    /// During the freeze, no node is fenced. Failover VMs keep running on nodes that lose contact, and are not
+    /// restarted on other nodes.
     #[command(group(clap::ArgGroup::new("freeze").required(true).args(["time", "end"])))]
     Freeze {
-        /// How long the freeze lasts, from now on; at most 24h.
+        /// How long the freeze lasts, starting now. The maximum is 24h.
         #[arg(long = "for", id = "time", value_name = "DURATION", value_parser = value::duration)]
         time: Option<std::time::Duration>,
-        /// The reason, shown to other administrators.
+        /// The reason, which other administrators can see.
         #[arg(long, conflicts_with = "end")]
         reason: Option<String>,
-        /// End the freeze now. Nodes can be fenced again once the leases that were granted during it have ended.
+        /// End the freeze now. Nodes can be fenced again when the leases that were granted during the freeze have
+        /// expired.
         #[arg(long)]
         end: bool,
     },
-    /// Saves the whole state of the cluster, with its keys and settings, to one encrypted file.
+    /// Save the cluster state, with its keys and settings, to one encrypted file.
     ///
-    /// It asks for a passphrase, unless the variable HOLM_BACKUP_PASSPHRASE has it. `holmd init --restore FILE` makes the cluster
-    /// anew from the file alone, on other machines too. Images and disks of VMs are not in it.
+    /// The command prompts for a passphrase, unless you use `--passphrase-file` or set the variable
+    /// HOLM_BACKUP_PASSPHRASE. To restore the cluster from the file, on the same machines or on new ones, run `holmd
+    /// init --restore FILE`. The file does not contain images or the disks of VMs.
     Backup(backup::Backup),
-    /// The lease and fencing policy: how soon a silent node counts as lost.
+    /// Show or change how soon failover begins after a node loses contact.
     #[command(subcommand)]
     Policy(policy::Verb),
-    /// Plans moves that spread the VMs more evenly over the nodes, and shows the gain of each. The weighers Cpu, Ram and
-    /// Disk of the scheduler's policy decide what counts. Only VMs that are off or can fail over are moved.
+    /// Plan moves that spread the VMs more evenly over the nodes.
+    ///
+    /// The plan shows the gain of each move, measured by the Cpu, Ram and Disk weighers of the scheduler policy. Only
+    /// VMs that are off or can fail over are moved.
     Rebalance {
-        /// Begin the moves: each VM is stopped and started on its new node.
+        /// Start the moves. Each VM is stopped, and then started on its new node.
         #[arg(long)]
         apply: bool,
-        /// The greatest number of moves.
+        /// The maximum number of moves.
         #[arg(long, value_name = "N", default_value_t = 10)]
         #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
         max_moves: u32,
-        /// Leave out moves that gain less than this, in percentage points.
+        /// Skip moves that gain fewer than this many percentage points.
         #[arg(long, value_name = "POINTS", default_value = "1", value_parser = value::decimal)]
         min_gain: f64,
     },
-    /// Says where each VM would go if nodes were lost or drained. Without nodes: whether every failover VM would find a
-    /// host after the loss of any one node (N+1). Nothing is changed.
+    /// Show where each VM would go if nodes were lost or drained.
+    ///
+    /// Without options, the command checks that every failover VM would fit on another node after the loss of any one
+    /// node (N+1). The command does not change the cluster.
     WhatIf {
-        /// A node to imagine lost; may be repeated.
+        /// Assume that this node is lost. Can be repeated.
         #[arg(long, value_name = "NODE")]
         lose: Vec<String>,
-        /// A node to imagine drained; may be repeated.
+        /// Assume that this node is drained. Can be repeated.
         #[arg(long, value_name = "NODE")]
         drain: Vec<String>,
     },
-    /// Lists the nodes that could take a VM now, how many VMs each, and why the others could not (Placement's
-    /// allocation candidates).
+    /// List the nodes that have capacity for a VM.
+    ///
+    /// The output shows how many such VMs fit on each node, and why the other nodes are refused. OpenStack Placement
+    /// calls these nodes allocation candidates.
     Candidates(candidates::Candidates),
 }
 
 #[derive(Debug, Subcommand)]
 pub enum AzVerb {
-    /// Lists the zones and their nodes.
+    /// List the zones and their nodes.
     List,
-    /// Shows a zone, its nodes and its aggregates.
+    /// Show a zone, its nodes and its aggregates.
     Show {
-        /// Name.
+        /// The name of the zone.
         zone: String,
     },
 }
 
 #[derive(Debug, Args)]
 pub struct Events {
-    /// Keep printing new events until Ctrl-C.
+    /// Keep printing new events until you press Ctrl-C.
     #[arg(short, long)]
     pub follow: bool,
-    /// Only events after this revision [default: all events that the node still has].
+    /// Show only events after this revision [default: all events that the node still stores].
     #[arg(long, value_name = "REVISION")]
     pub since: Option<u64>,
 }

@@ -11,47 +11,49 @@ use super::value::duration;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Shows whether the cluster is open or closed, and which nodes have a key.
+    /// Show whether the cluster is open or closed, and which nodes have a key.
     Show,
-    /// Closes the cluster: afterwards nodes and clients speak TLS, and everybody needs a token.
+    /// Close the cluster, so that it requires TLS and access tokens.
     ///
-    /// VMs keep running. The command waits until every node has created its key, logs you in, and then closes the cluster. It
-    /// can be repeated if it was interrupted. Root on a node needs no token.
+    /// The command waits until every node has created its key, logs you in, and then closes the cluster. VMs keep
+    /// running. If the command is interrupted, run it again. The root user on a node does not need a token.
     Close(Close),
-    /// Replaces the cluster's certificate authority and the keys of all nodes, as after a machine was stolen.
+    /// Replace the cluster's certificate authority and the keys of all nodes.
     ///
-    /// Remove the node of that machine first: `holm node remove`. VMs keep running, and logins and access tokens go on. Join
-    /// tokens end. A node that is down replaces its key when it is back.
+    /// Use this after a machine is stolen. First remove its node with `holm node remove`. VMs keep running, and
+    /// logins and access tokens stay valid. Join tokens become invalid. A node that is down replaces its key when it
+    /// returns.
     Rotate(Rotate),
-    /// Tokens of people and programs.
+    /// Manage the access tokens of people and programs.
     #[command(subcommand)]
     Token(TokenVerb),
-    /// Shows who asked for which change, from where, and with which result: the audit log of all nodes, newest first.
+    /// Show the audit log of all nodes, newest first.
     ///
-    /// It has every write, every node that joined, and requests that were refused. Of a flood of refusals it has a part, and says
-    /// how many were left out.
+    /// The log records every change, every node that joined and every refused request, with the user, the source
+    /// address and the result. If many requests are refused in a short time, the log records some of them and counts
+    /// the rest.
     Audit(Audit),
 }
 
 #[derive(Debug, Args)]
 pub struct Audit {
-    /// Shows only requests of this person or program.
+    /// Show only the requests of this person or program.
     #[arg(long, value_name = "NAME")]
     pub actor: Option<String>,
-    /// Shows only requests about this project [default: all projects].
+    /// Show only requests for this project [default: all projects].
     // The same id as the option of every command, whose place it takes.
     #[arg(long, value_name = "NAME")]
     pub project: Option<String>,
-    /// Shows only requests that this node received.
+    /// Show only requests that this node received.
     #[arg(long, value_name = "NODE")]
     pub node: Option<String>,
-    /// Shows only requests of the last minutes, hours or days.
+    /// Show only requests that are newer than this, for example `30m` or `1d`.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub since: Option<Duration>,
-    /// Shows only requests that were refused.
+    /// Show only requests that were refused.
     #[arg(long)]
     pub refused: bool,
-    /// Greatest number of requests.
+    /// The maximum number of requests to show.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
     pub limit: u32,
 }
@@ -61,7 +63,7 @@ pub struct Rotate {
     /// How long to wait for the nodes that are up.
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = duration)]
     pub timeout: Duration,
-    /// Begins although nodes are down: each gets its new key when it is back.
+    /// Start even if nodes are down. Each of them gets its new key when it returns.
     #[arg(long)]
     pub despite_down: bool,
 }
@@ -75,46 +77,49 @@ pub struct Close {
 
 #[derive(Debug, Subcommand)]
 pub enum TokenVerb {
-    /// Creates a token and prints the string that `holm login` takes. It is shown only once.
+    /// Create an access token and print its login for `holm login`.
+    ///
+    /// The login is shown only once.
     Create(CreateToken),
-    /// Lists the tokens, without their secrets.
+    /// List the tokens, without their secrets.
     List,
-    /// Shows a token, without its secret.
+    /// Show a token, without its secret.
     Show {
-        /// Name.
+        /// The name of the token.
         token: String,
     },
-    /// Deletes tokens; requests with them are refused from then on.
+    /// Delete tokens. Requests that use them are then refused.
     Delete(Delete),
 }
 
 #[derive(Debug, Args)]
 pub struct CreateToken {
-    /// The name of the person or program: 1 to 63 letters, digits, `-`, `_` and `.`. Events show this name.
+    /// The name of the person or program, which appears in events. Use 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
-    /// What the token allows.
+    /// The permissions of the token.
     #[arg(long, value_enum)]
     pub role: Role,
-    /// The only project that the token is valid for [default: all projects].
+    /// Limit the token to this project [default: all projects].
     // The same id as the option of every command, whose place it takes.
     #[arg(long, value_name = "NAME")]
     pub project: Option<String>,
-    /// How long the token is valid [default: until it is deleted].
+    /// How long the token is valid. The maximum is 10 years [default: until it is deleted].
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub ttl: Option<Duration>,
-    /// Makes no token, but admits whoever shows the certificate in this PEM file, as curl and Prometheus can.
+    /// Accept the client certificate in this PEM file instead of creating a secret. Programs such as curl and
+    /// Prometheus can authenticate this way.
     #[arg(long, value_name = "FILE")]
     pub certificate: Option<PathBuf>,
 }
 
-/// What a token allows.
+/// The permissions of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Role {
-    /// See everything.
+    /// View everything except tokens, the audit log and backups.
     Reader,
-    /// Also change VMs, images, networks, server groups and key pairs.
+    /// Also change VMs, images, networks, server groups and key pairs, use consoles, and back up VMs.
     Operator,
-    /// Everything.
+    /// Do everything, including changes to nodes, policies and tokens.
     Administrator,
 }
 
@@ -130,27 +135,29 @@ impl From<Role> for AccessRole {
 
 #[derive(Debug, Subcommand)]
 pub enum JoinTokenVerb {
-    /// Creates a token that admits new nodes, and prints it. On the new node: `holmd join TOKEN`.
+    /// Create and print a join token for new nodes.
+    ///
+    /// On the new node, run `holmd join TOKEN`.
     Create(CreateJoinToken),
-    /// Lists the tokens that still admit nodes, without their secrets.
+    /// List the valid join tokens, without their secrets.
     List,
-    /// Deletes tokens, so that they admit no more nodes.
+    /// Delete join tokens, so that nodes can no longer join with them.
     Delete(DeleteJoinTokens),
 }
 
 #[derive(Debug, Args)]
 pub struct CreateJoinToken {
-    /// How long the token is valid; at most 30d.
+    /// How long the token is valid. The maximum is 30d.
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration)]
     pub ttl: Duration,
-    /// The number of nodes that the token admits.
+    /// The number of nodes that can join with the token.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub uses: u32,
 }
 
 #[derive(Debug, Args)]
 pub struct DeleteJoinTokens {
-    /// Ids, as shown by the `list` command.
+    /// The ids of the tokens, as shown by the `list` command.
     #[arg(required = true, value_name = "ID")]
     pub ids: Vec<String>,
     #[command(flatten)]

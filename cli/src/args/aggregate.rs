@@ -7,41 +7,41 @@ use super::value::{InventoryOptions, key_change, key_value};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Creates an aggregate.
+    /// Create an aggregate.
     Create(Create),
-    /// Lists the aggregates.
+    /// List the aggregates.
     List,
-    /// Shows an aggregate.
+    /// Show an aggregate.
     Show(Target),
-    /// Changes an aggregate's name, zone and metadata.
+    /// Change an aggregate's name, zone and metadata.
     Set(Set),
-    /// Overrides the amount of a resource class that the nodes of an aggregate report.
+    /// Override the amount of a resource class that the nodes of an aggregate report.
     SetInventory(SetInventory),
-    /// Adds nodes to an aggregate.
+    /// Add nodes to an aggregate.
     AddNode(Nodes),
-    /// Removes nodes from an aggregate.
+    /// Remove nodes from an aggregate.
     RemoveNode(Nodes),
-    /// Deletes an aggregate that has no nodes.
+    /// Delete an aggregate that has no nodes.
     Delete(Delete),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the aggregate.
     pub aggregate: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Create {
-    /// 1 to 63 letters, digits, `-`, `_` and `.`.
+    /// The name. Use 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
-    /// A node in it, by name or id; may be repeated.
+    /// The name or id of a node to add. Can be repeated.
     #[arg(long = "node", value_name = "NODE")]
     pub nodes: Vec<String>,
-    /// Makes it an availability zone of this name.
+    /// Make the aggregate an availability zone with this name.
     #[arg(long, visible_alias = "az")]
     pub zone: Option<String>,
-    /// Metadata that filters read; may be repeated.
+    /// Metadata for the scheduler's filters. Can be repeated.
     #[arg(long = "property", value_name = "KEY=VALUE", value_parser = key_value)]
     pub properties: Vec<(String, String)>,
 }
@@ -49,15 +49,16 @@ pub struct Create {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)))]
 pub struct Set {
-    /// Name or id.
+    /// The name or id of the aggregate.
     pub aggregate: String,
-    /// A new name.
+    /// The new name.
     #[arg(long, group = "change")]
     pub name: Option<String>,
-    /// Makes it an availability zone of this name.
+    /// Make the aggregate an availability zone with this name.
     #[arg(long, visible_alias = "az", group = "change")]
     pub zone: Option<String>,
-    /// Metadata that filters read: `KEY=VALUE` sets, `KEY-` removes; may be repeated.
+    /// Change the metadata for the scheduler's filters. `KEY=VALUE` sets a key, and `KEY-` removes it. Can be
+    /// repeated.
     #[arg(long = "property", value_name = "CHANGE", value_parser = key_change, group = "change")]
     #[arg(allow_hyphen_values = false)]
     pub properties: Vec<(String, Option<String>)>,
@@ -65,7 +66,7 @@ pub struct Set {
 
 #[derive(Debug, Args)]
 pub struct SetInventory {
-    /// Name or id.
+    /// The name or id of the aggregate.
     pub aggregate: String,
     #[command(flatten)]
     pub inventory: InventoryOptions,
@@ -73,9 +74,9 @@ pub struct SetInventory {
 
 #[derive(Debug, Args)]
 pub struct Nodes {
-    /// Name or id.
+    /// The name or id of the aggregate.
     pub aggregate: String,
-    /// Names or ids.
+    /// The names or ids of the nodes.
     #[arg(required = true, value_name = "NODE")]
     pub nodes: Vec<String>,
 }

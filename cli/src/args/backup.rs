@@ -7,16 +7,17 @@ use clap::{Args, Subcommand};
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct Backup {
-    /// The file to write, which replaces an earlier one once it is complete; in a directory it gets a name with the time and a number.
+    /// The file or directory to write to. An existing file is replaced only when the new backup is complete. In a
+    /// directory, the file's name contains the time and a sequence number.
     #[arg(required = true)]
     pub file: Option<PathBuf>,
-    /// In a directory: keep so many backups of this cluster, and delete older ones.
+    /// Keep this many backups of the cluster in the directory, and delete older ones.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub keep: Option<u32>,
-    /// File with the passphrase.
+    /// Read the passphrase from this file.
     #[arg(long, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
-    /// Write to the directory even if it is below a mount point of /etc/fstab or systemd that is not mounted.
+    /// Write to the directory even if it is below a mount point from /etc/fstab or systemd that is not mounted.
     #[arg(long)]
     pub allow_unmounted: bool,
     #[command(subcommand)]
@@ -25,10 +26,11 @@ pub struct Backup {
 
 #[derive(Debug, Subcommand)]
 pub enum BackupVerb {
-    /// Checks a backup and says what is in it. Needs no cluster.
+    /// Verify a backup and summarise its contents. This works without a cluster.
     Verify {
+        /// The backup file.
         file: PathBuf,
-        /// File with the passphrase.
+        /// Read the passphrase from this file.
         #[arg(long, value_name = "FILE")]
         passphrase_file: Option<PathBuf>,
     },

@@ -9,85 +9,91 @@ use super::value::duration;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Tokens that let other clusters join this one as cells.
+    /// Manage the join tokens with which other clusters become cells of this one.
     #[command(subcommand)]
     Token(TokenVerb),
-    /// Makes this cluster a cell of another one, the top, which created the token.
+    /// Make this cluster a cell of the top, which is the cluster that created the token.
     ///
-    /// VMs and settings stay as they are. The top lists the VMs too, and gives this cluster new ones. This cluster connects to the
-    /// top, so the top needs no way to it. Without the top it works on.
+    /// This cluster keeps its VMs and settings. The top lists these VMs too, and can place new VMs here. Only the
+    /// cell opens connections, so it can be behind NAT. The cell keeps working when it cannot reach the top.
     Join(Join),
-    /// Shows the top that this cluster has joined.
+    /// Show the top that this cluster has joined.
     Top,
-    /// Leaves the top. The VMs stay here.
+    /// Leave the top. The VMs stay in this cluster.
     Leave(Leave),
-    /// Lists the cells of this cluster.
+    /// List the cells of this cluster.
     List,
-    /// Shows a cell, and its room for new VMs.
+    /// Show a cell and its capacity for new VMs.
     Show(Target),
-    /// Lets a cell get new VMs again.
+    /// Allow new VMs in a cell again.
     Enable(Target),
-    /// Keeps new VMs away from a cell. Its VMs run on.
+    /// Stop placing new VMs in a cell. Its VMs keep running.
     Disable(Target),
-    /// Empties a cell: keeps new VMs away, and moves those that it has to cells with room for them.
+    /// Disable a cell, and move its VMs to other cells that have capacity.
     ///
-    /// Two VMs move at a time, each as `holm vm move` does it. `holm cell show` says how many are left; `holm cell disable` stops it.
+    /// Two VMs move at a time, in the same way as with `holm vm move`. `holm cell show` shows how many are left. To
+    /// stop the drain, run `holm cell disable`.
     Drain(Target),
-    /// Removes a cell that will not leave by itself any more. Its VMs leave the lists of this cluster; if it still runs, so do they.
+    /// Remove a cell that cannot run `holm cell leave` itself.
+    ///
+    /// Its VMs are no longer listed in this cluster. If the cell is still running, its VMs keep running.
     Remove(Remove),
 }
 
 #[derive(Debug, Subcommand)]
 pub enum TokenVerb {
-    /// Creates a token, and prints it. In the other cluster: `holm cell join TOKEN`.
+    /// Create and print a join token for cells.
+    ///
+    /// On the other cluster, run `holm cell join TOKEN`.
     Create(CreateToken),
-    /// Lists the tokens that still admit cells, without their secrets.
+    /// List the valid join tokens, without their secrets.
     List,
-    /// Deletes tokens, so that they admit no more cells.
+    /// Delete join tokens, so that cells can no longer join with them.
     Delete(DeleteJoinTokens),
 }
 
 #[derive(Debug, Args)]
 pub struct CreateToken {
-    /// How long the token is valid; at most 30d.
+    /// How long the token is valid. The maximum is 30d.
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration)]
     pub ttl: Duration,
-    /// The number of clusters that the token admits.
+    /// The number of clusters that can join with the token.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub uses: u32,
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the cell.
     pub cell: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Join {
-    /// The token that `holm cell token create` printed at the top; `-` reads it from standard input.
+    /// The token that `holm cell token create` printed on the top. Use `-` to read it from standard input.
     pub token: String,
-    /// The name of this cluster among the cells of the top [default: its own name].
+    /// The name of this cell on the top [default: the name of this cluster].
     #[arg(long)]
     pub name: Option<String>,
-    /// Join although the top has VMs of the same names. There, such VMs are named by their ids.
+    /// Join even if the top has VMs with the same names. On the top, you then refer to those VMs by id.
     #[arg(long)]
     pub accept_equal_names: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Leave {
-    /// Leave although the top cannot be reached. `holm cell remove` there removes this cluster from its list.
+    /// Leave even if the top cannot be reached. Run `holm cell remove` on the top later to remove this cluster from
+    /// its list.
     #[arg(long)]
     pub without_top: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Remove {
-    /// Name or id.
+    /// The name or id of the cell.
     pub cell: String,
-    /// You state that the cell is gone for good. VMs that were being handed over to it go to other cells; they would run twice if
-    /// it came back.
+    /// Confirm that the cell is permanently gone. VMs that were being handed over to it go to other cells. They would
+    /// run twice if the cell returned.
     #[arg(long)]
     pub confirm_cell_gone: bool,
 }

@@ -11,12 +11,12 @@ use super::value::duration;
 
 #[derive(Debug, Args)]
 pub struct Ssh {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
-    /// The user to log in as [default: the user that the image names].
+    /// The user to log in as [default: the image's `os_admin_user` property].
     #[arg(short, long, value_name = "NAME")]
     pub user: Option<String>,
-    /// The private key to log in with [default: the keys that ssh finds by itself].
+    /// The private key to log in with [default: the keys that ssh normally uses].
     #[arg(short, long, value_name = "FILE")]
     pub identity: Option<PathBuf>,
     /// The port of the guest's SSH server.
@@ -25,26 +25,26 @@ pub struct Ssh {
     /// How long to wait for a guest that is still booting.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m")]
     pub timeout: Duration,
-    /// A command to run instead of a shell; `holm` ends with its exit code.
+    /// A command to run instead of a shell. `holm` exits with the command's exit code.
     #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct PortForward {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
-    /// LOCAL:GUEST, or one number for both; LOCAL 0 takes any free port.
+    /// The ports as LOCAL:GUEST, or one number for both. If LOCAL is 0, a free port is chosen.
     #[arg(required = true, value_name = "PORTS")]
     pub ports: Vec<Ports>,
-    /// The address of this machine to listen on. On any but 127.0.0.1, other machines can connect too.
+    /// The local address to listen on. With an address other than loopback, other machines can connect too.
     #[arg(long, default_value = "127.0.0.1")]
     pub address: IpAddr,
 }
 
 #[derive(Debug, Args)]
 pub struct Tunnel {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
     /// A TCP port of the guest.
     #[arg(default_value_t = 22, value_parser = clap::value_parser!(u16).range(1..))]
@@ -69,9 +69,9 @@ impl FromStr for Ports {
         let port = |text: &str| text.parse::<u16>().ok();
         match (port(local), port(guest)) {
             (Some(local), Some(guest @ 1..)) => Ok(Self { local, guest }),
-            _ => {
-                Err(format!("`{text}` is not LOCAL:GUEST: write for example 8080:80, with ports up to 65535"))
-            }
+            _ => Err(format!(
+                "`{text}` is not in the form LOCAL:GUEST. Use ports up to 65535, for example 8080:80"
+            )),
         }
     }
 }

@@ -5,7 +5,7 @@ use clap::Args;
 /// Names of records to delete.
 #[derive(Debug, Args)]
 pub struct Delete {
-    /// Names or ids; one that does not exist means that nothing is deleted.
+    /// The names or ids to delete. If one of them does not exist, the command deletes none.
     #[arg(required = true, value_name = "NAME")]
     pub names: Vec<String>,
     #[command(flatten)]

@@ -7,33 +7,35 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Starts a cluster of daemons on this machine's loopback address; repeat it to restart daemons that have ended.
-    Up(Up),
-    /// Shows the local cluster's daemons.
-    Status(Dir),
-    /// Deletes the local cluster's VMs, stops its daemons and removes its data.
-    Down(Down),
-    /// Writes a tiny guest kernel to a file, for `holm image import`.
+    /// Start a cluster on this machine's loopback address.
     ///
-    /// These guests ignore the power button, so stop and reboot them with `--force`.
+    /// Run the command again to restart daemons that have stopped.
+    Up(Up),
+    /// Show the local cluster's daemons.
+    Status(Dir),
+    /// Delete the local cluster's VMs, stop its daemons and remove its data.
+    Down(Down),
+    /// Write a tiny test kernel to a file, for use with `holm image import`.
+    ///
+    /// These guests ignore the power button. Use `--force` to stop or reboot them.
     Guest(Guest),
 }
 
 #[derive(Debug, Args)]
 pub struct Dir {
-    /// The folder of the local cluster [default: `holm-dev` in $XDG_STATE_HOME or ~/.local/state].
+    /// The directory of the local cluster [default: `holm-dev` in $XDG_STATE_HOME or ~/.local/state].
     #[arg(long, value_name = "DIR", env = "HOLM_DEV_DIR", hide_env_values = true)]
     pub dir: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub struct Up {
-    /// The number of daemons [default: as many as the cluster has, else 3].
+    /// The number of nodes [default: the current number, or 3 for a new cluster].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
     pub nodes: Option<u16>,
     #[command(flatten)]
     pub dir: Dir,
-    /// The hypervisor of the nodes [default: the one that they have, else `auto`].
+    /// The hypervisor of the nodes [default: the current one, or `auto` for a new cluster].
     #[arg(long, value_enum)]
     pub hypervisor: Option<Hypervisor>,
 }
@@ -43,12 +45,12 @@ pub struct Up {
 #[serde(rename_all = "kebab-case")]
 #[allow(clippy::enum_variant_names, reason = "Cloud Hypervisor is a name")]
 pub enum Hypervisor {
-    /// Cloud Hypervisor where it works, else the simulated one.
+    /// Use Cloud Hypervisor if it works on this machine, and otherwise simulate VMs.
     #[default]
     Auto,
-    /// VMs are simulated in memory: no guest runs.
+    /// Simulate VMs in memory, without running a guest.
     Simulated,
-    /// Real guests; refused where the machine cannot run them.
+    /// Run real guests. The command fails if this machine cannot run them.
     CloudHypervisor,
 }
 
@@ -63,7 +65,7 @@ impl Hypervisor {
 pub struct Down {
     #[command(flatten)]
     pub dir: Dir,
-    /// Keep the data, so that `holm dev up` goes on with the same cluster; its VMs are left alone too.
+    /// Keep the data and the VMs, so that `holm dev up` can start the same cluster again.
     #[arg(long)]
     pub keep: bool,
 }
@@ -72,7 +74,7 @@ pub struct Down {
 pub struct Guest {
     /// The file to write.
     pub file: PathBuf,
-    /// What the guest does.
+    /// The behaviour of the guest.
     #[arg(long, value_enum, default_value_t = Variant::Banner)]
     pub variant: Variant,
 }
@@ -82,12 +84,12 @@ pub struct Guest {
 pub enum Variant {
     /// Prints one line on its console and halts.
     Banner,
-    /// Echoes its console's input and powers off on `q`; polls, so it keeps a CPU busy.
+    /// Echoes console input, and powers off on `q`. This guest keeps one CPU busy.
     Echo,
-    /// Powers off at once.
+    /// Powers off immediately.
     Poweroff,
-    /// Resets for ever.
+    /// Resets in an endless loop.
     Reset,
-    /// Prints for ever.
+    /// Prints in an endless loop.
     Flood,
 }

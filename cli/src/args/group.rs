@@ -7,32 +7,34 @@ use super::project::ListOfProject;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Creates a server group; VMs join it when they are created (`holm vm create --group`).
+    /// Create a server group.
+    ///
+    /// To add a VM to the group, create the VM with `holm vm create --group`.
     Create(Create),
-    /// Lists the server groups.
+    /// List the server groups.
     List(ListOfProject),
-    /// Shows a server group, its members and their nodes.
+    /// Show a server group, its members and their nodes.
     Show(Target),
-    /// Changes a server group's name, or how many of its members one host may have.
+    /// Change a server group's name, or its maximum number of members per node.
     Set(Set),
-    /// Deletes a server group that has no members.
+    /// Delete a server group that has no members.
     Delete(Delete),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the server group.
     pub group: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Create {
-    /// 1 to 63 letters, digits, `-`, `_` and `.`.
+    /// The name. Use 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
     /// How the members are placed.
     #[arg(long, value_enum)]
     pub policy: Policy,
-    /// With anti-affinity: how many members one host may have [default: 1].
+    /// The maximum number of members per node, for the anti-affinity policy [default: 1].
     #[arg(long, value_name = "N")]
     pub max_per_host: Option<u32>,
 }
@@ -40,12 +42,12 @@ pub struct Create {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)))]
 pub struct Set {
-    /// Name or id.
+    /// The name or id of the server group.
     pub group: String,
-    /// A new name.
+    /// The new name.
     #[arg(long, group = "change")]
     pub name: Option<String>,
-    /// With anti-affinity: how many members one host may have. A lower number moves no VM.
+    /// The maximum number of members per node, for the anti-affinity policy. Lowering it does not move any VM.
     #[arg(long, value_name = "N", group = "change")]
     pub max_per_host: Option<u32>,
 }
@@ -53,12 +55,12 @@ pub struct Set {
 /// How the members of a server group are placed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Policy {
-    /// All on one host.
+    /// Place all members on the same node.
     Affinity,
-    /// On different hosts, or at most a given number on one.
+    /// Place the members on different nodes, or at most --max-per-host on each.
     AntiAffinity,
-    /// On one host where possible.
+    /// Place the members on the same node if possible.
     SoftAffinity,
-    /// On different hosts where possible.
+    /// Place the members on different nodes if possible.
     SoftAntiAffinity,
 }

@@ -9,44 +9,47 @@ use super::value::key_value;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Imports an image from a file, standard input or a web address: a disk in any usual format, packed or not, or a kernel.
+    /// Import a disk image or a kernel from a file, standard input or a URL.
+    ///
+    /// Holm recognises the common disk formats, also inside compressed files and archives.
     Import(Import),
-    /// Lists the images that the project may use: its own and the images of project `default`.
+    /// List the images that the project can use, including those of the project `default`.
     List(ListOfProject),
-    /// Shows an image.
+    /// Show an image.
     Show(Target),
-    /// Deletes an image that no VM uses.
+    /// Delete an image that no VM uses.
     Delete(Delete),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the image.
     pub image: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Import {
-    /// A file, `-` for standard input, or an address that begins with `http://` or `https://`.
+    /// A file, an `http://` or `https://` URL, or `-` for standard input.
     pub source: String,
-    /// 1 to 63 letters, digits, `-`, `_` and `.` [default: the file's name without its ending].
+    /// The name of the image. Use 1 to 63 letters, digits, `-`, `_` and `.` [default: the file name without its
+    /// extension].
     #[arg(long)]
     pub name: Option<String>,
-    /// The SHA-256 of the file; nothing is imported if it differs.
+    /// The expected SHA-256 of the file. The import fails if the file does not match.
     #[arg(long, value_name = "HEX")]
     pub sha256: Option<String>,
-    /// A file or web address with published checksums, such as SHA256SUMS or SHA512SUMS, to compare with.
+    /// Verify the file against the checksums in this file or URL, for example SHA256SUMS or SHA512SUMS.
     #[arg(long, value_name = "FILE", conflicts_with = "sha256")]
     pub checksum_file: Option<String>,
-    /// Imports a file that you edited or shortened on purpose, although it differs from its OVA manifest or is shorter than
-    /// its partition table or file system.
+    /// Import the file even if it does not match its OVA manifest, or is shorter than its partition table or file
+    /// system. Use this for a file that you edited or truncated on purpose.
     #[arg(long)]
     pub allow_damaged: bool,
-    /// Whether the file is a kernel or a disk [default: recognised by its first bytes].
+    /// Whether the file is a kernel or a disk [default: detected from its first bytes].
     #[arg(long, value_enum)]
     pub kind: Option<Kind>,
-    /// A property: a demand on the host such as `hw_architecture=x86_64`, or `os_admin_user=NAME`, the user that `holm vm ssh`
-    /// logs in as; may be repeated.
+    /// A property of the image. For example, `hw_architecture=x86_64` restricts the choice of nodes, and
+    /// `os_admin_user=NAME` sets the user for `holm vm ssh`. Can be repeated.
     #[arg(long = "property", value_name = "KEY=VALUE", value_parser = key_value)]
     pub properties: Vec<(String, String)>,
 }
@@ -56,7 +59,7 @@ pub struct Import {
 pub enum Kind {
     /// An ELF file with a PVH note, or a bzImage.
     Kernel,
-    /// A disk in any format.
+    /// A disk in any supported format.
     #[value(name = "raw-disk", alias = "raw")]
     RawDisk,
     /// A qcow2 disk without a backing file.

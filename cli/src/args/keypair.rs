@@ -9,27 +9,27 @@ use super::project::ListOfProject;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Stores a public SSH key under a name, for `holm vm create --keypair`.
+    /// Store a public SSH key under a name, for use with `holm vm create --keypair`.
     Create(Create),
-    /// Lists the key pairs.
+    /// List the key pairs.
     List(ListOfProject),
-    /// Shows a key pair.
+    /// Show a key pair.
     Show(Target),
-    /// Deletes key pairs. VMs that were created with one keep the key.
+    /// Delete key pairs. Existing VMs keep the keys.
     Delete(Delete),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name.
+    /// The name of the key pair.
     pub keypair: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Create {
-    /// 1 to 63 letters, digits, `-`, `_` and `.`.
+    /// The name. Use 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
-    /// The file with the public key; `-` for standard input [default: your own in ~/.ssh].
+    /// The file that contains the public key. Use `-` for standard input [default: your key in ~/.ssh].
     #[arg(long, value_name = "FILE")]
     pub public_key: Option<PathBuf>,
 }

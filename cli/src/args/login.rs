@@ -4,25 +4,27 @@ use clap::{Args, Subcommand};
 
 #[derive(Debug, Args)]
 pub struct Login {
-    /// The string; `-` reads it from standard input. Without this argument `holm` asks for the string, which then is neither
-    /// in the history of the shell nor in the list of processes. If the nodes have other addresses than the string names,
-    /// add `--endpoint HOST:PORT`: the login then uses and stores that address.
+    /// The login, or `-` to read it from standard input. If you omit it, `holm` prompts for it, which keeps it out of
+    /// your shell history and the process list. If the nodes' addresses differ from those in the login, add
+    /// `--endpoint HOST:PORT`. The context then stores that address.
     #[arg(value_name = "STRING")]
     pub login: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
 pub enum ContextVerb {
-    /// Lists the contexts.
+    /// List the contexts.
     List,
-    /// Makes a context the current one, which commands use when no other is named.
+    /// Set the current context, which commands use by default.
     Use {
-        /// Name.
+        /// The name of the context.
         name: String,
     },
-    /// Removes contexts. Their tokens stay valid until `holm access token delete`.
+    /// Remove contexts.
+    ///
+    /// Their tokens stay valid until you delete them with `holm access token delete`.
     Delete {
-        /// Names.
+        /// The names of the contexts.
         #[arg(required = true, value_name = "NAME")]
         names: Vec<String>,
     },

@@ -7,67 +7,72 @@ use super::project::ListOfProject;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Creates a network. Without options it spans all nodes, and its VMs reach the world through their node.
+    /// Create a network.
+    ///
+    /// By default, the network spans all nodes, and its VMs reach other networks through NAT on their node.
     Create(Create),
-    /// Lists the networks that the project may use.
+    /// List the networks that the project can use.
     List(ListOfProject),
-    /// Shows a network.
+    /// Show a network.
     Show(Target),
-    /// Deletes a network that no VM is connected to.
+    /// Delete a network that no VM is connected to.
     Delete(Delete),
-    /// Prints the configuration that makes systemd-networkd, netplan or NetworkManager put an interface into a bridge.
+    /// Print the configuration that puts a host's interface into a bridge.
+    ///
+    /// The configuration is for systemd-networkd, netplan or NetworkManager.
     BridgeConfig(BridgeConfig),
 }
 
 #[derive(Debug, Args)]
 pub struct BridgeConfig {
-    /// The interface, such as `eth0`.
+    /// The interface, for example `eth0`.
     pub device: String,
-    /// Name or id of the node whose host has the interface.
+    /// The name or id of the node that has the interface.
     #[arg(long)]
     pub node: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the network.
     pub network: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Create {
-    /// 1 to 63 letters, digits, `-`, `_` and `.`.
+    /// The name. Use 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
-    /// How its VMs reach the world [default: `bridge` with --device, else `nat`].
+    /// How the VMs reach other networks [default: `bridge` with --device, otherwise `nat`].
     #[arg(long, value_enum)]
     pub kind: Option<Kind>,
-    /// The subnet of its addresses, `10.90.0.0/16` [default: a free subnet; with --device, the site's DHCP gives addresses].
+    /// The subnet, for example `10.90.0.0/16` [default: a free subnet, or the LAN's DHCP server with --device].
     #[arg(long)]
     pub subnet: Option<String>,
-    /// Connect its VMs to the site's LAN through this bridge or interface of each node, `eth0`. Nodes keep their own
-    /// addresses there. An interface that systemd-networkd or NetworkManager manages must be in a bridge already.
+    /// Connect the VMs to the LAN through this bridge or interface on each node, for example `eth0`. The nodes keep
+    /// their own addresses on it. If systemd-networkd or NetworkManager manages the interface, it must already be in
+    /// a bridge.
     #[arg(long)]
     pub device: Option<String>,
-    /// The number of a VLAN on --device.
+    /// The VLAN id to use on --device.
     #[arg(long, requires = "device", value_name = "NUMBER")]
     pub vlan: Option<u16>,
-    /// Addresses of the LAN for VMs, used by no other machine: `192.168.1.100-192.168.1.150`.
+    /// The LAN addresses to give to VMs, for example `192.168.1.100-192.168.1.150`. No other machine may use them.
     #[arg(long, requires = "device", requires = "subnet")]
     pub range: Option<String>,
     /// The address of the LAN's router.
     #[arg(long, requires = "device", requires = "subnet", value_name = "ADDRESS")]
     pub gateway: Option<String>,
-    /// Create the network even if it contains addresses of the nodes, or a network manager manages --device. For
-    /// administrators only.
+    /// Create the network even if its subnet contains a node's address, or a network manager controls --device. Only
+    /// administrators can use this option.
     #[arg(long)]
     pub force: bool,
 }
 
-/// How the VMs of a network reach the world.
+/// How the VMs of a network reach other networks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
-    /// A private network across all nodes; to the world its VMs have their node's address.
+    /// A private network that spans all nodes. Outgoing traffic uses the address of the VM's node.
     Nat,
-    /// VMs are on the site's own LAN.
+    /// The VMs connect directly to the site's LAN.
     Bridge,
 }

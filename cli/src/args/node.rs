@@ -9,79 +9,91 @@ use super::value::{InventoryOptions, Wait, duration, key_change};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Lists the nodes.
+    /// List the nodes.
     List,
-    /// Shows a node.
+    /// Show a node.
     Show(Target),
-    /// Closes a node to new VMs; its VMs keep running.
+    /// Stop placing new VMs on a node. Its VMs keep running.
     Cordon(Cordon),
-    /// Opens a node to new VMs again.
+    /// Allow new VMs on a node again.
     Uncordon(Target),
-    /// Sets labels of a node (`disk=nvme`) and removes them (`disk-`); VMs select nodes by them.
-    Label(Label),
-    /// Taints a node (`gpu=yes:NoSchedule`) so that only VMs that tolerate it are placed there, and removes
-    /// taints (`gpu-`, `gpu:NoSchedule-`).
-    Taint(Taint),
-    /// Adds traits to the ones that a node reports (`CUSTOM_QUIET`), and removes them (`CUSTOM_QUIET-`).
-    Trait(Trait),
-    /// Overrides the amount of a resource class that a node reports.
-    SetInventory(SetInventory),
-    /// Empties a node, and waits until its VMs have left.
+    /// Set or remove the labels by which VMs select a node.
     ///
-    /// The node is cordoned. Failover VMs move a few at a time, each as soon as another node has room; a VM that fits
-    /// nowhere keeps running. Pinned VMs cannot move: `--pinned` says whether they are stopped or kept. Repeated, the
-    /// command waits for the drain that is under way.
+    /// For example, `disk=nvme` sets a label, and `disk-` removes it.
+    Label(Label),
+    /// Set or remove the taints of a node.
+    ///
+    /// A taint keeps VMs off the node unless they tolerate it. For example, `gpu=yes:NoSchedule` sets a taint, and
+    /// `gpu-` or `gpu:NoSchedule-` removes it.
+    Taint(Taint),
+    /// Add or remove custom traits of a node.
+    ///
+    /// The node also keeps the traits that it reports itself. For example, `CUSTOM_QUIET` adds a trait, and
+    /// `CUSTOM_QUIET-` removes it.
+    Trait(Trait),
+    /// Override the amount of a resource class that a node reports.
+    SetInventory(SetInventory),
+    /// Empty a node, and wait until its VMs have left.
+    ///
+    /// The node is cordoned. Failover VMs move a few at a time, as soon as another node has capacity. A VM that does
+    /// not fit on another node keeps running. Pinned VMs cannot move, so use `--pinned` to stop or keep them. If the
+    /// node is already being drained, the command waits for that drain.
     Drain(Drain),
-    /// Begins or ends maintenance of a machine. `on` cordons and drains the node, and it is not fenced while it is off or
-    /// reboots. `off` opens it again and starts the VMs that the drain stopped.
+    /// Start or end maintenance of a node.
+    ///
+    /// `on` cordons and drains the node, and prevents it from being fenced while it is off or rebooting. `off`
+    /// uncordons the node and starts the VMs that the drain stopped.
     Maintenance(Maintenance),
-    /// Lists VMs that run on nodes though this cluster never placed them there. Holm leaves them alone.
+    /// List the VMs that exist on nodes but not in the cluster state.
+    ///
+    /// Holm does not stop or delete these VMs.
     Orphans {
-        /// Only on this node, by name or id.
+        /// Show only the orphans on this node, given by name or id.
         node: Option<String>,
     },
-    /// Removes a node from the cluster for good.
+    /// Permanently remove a node from the cluster.
     Remove(Remove),
-    /// Gives the place of a machine that died for good to a new one.
+    /// Replace a node that has failed permanently with a new machine.
     ///
-    /// Says what is lost, and prints the command that makes the new machine join under the old name. When it joins, the old node
-    /// is removed in the same moment; until then nothing changes.
+    /// The command shows which VMs and data you will lose, and prints the command with which the new machine joins
+    /// under the old name. The old node is removed when the new machine joins. Until then, the old node stays in the
+    /// cluster.
     Replace(Replace),
-    /// Tokens that admit new nodes to a closed cluster.
+    /// Manage the join tokens with which new nodes join a closed cluster.
     #[command(subcommand)]
     Token(JoinTokenVerb),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Cordon {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
-    /// The reason, shown to other administrators.
+    /// The reason, which other administrators can see.
     #[arg(long)]
     pub reason: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct Label {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
-    /// `KEY=VALUE` sets a label, `KEY-` removes one.
+    /// `KEY=VALUE` sets a label, and `KEY-` removes it.
     #[arg(required = true, value_name = "CHANGE", value_parser = key_change)]
     pub changes: Vec<(String, Option<String>)>,
 }
 
 #[derive(Debug, Args)]
 pub struct Taint {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
-    /// `KEY=VALUE:EFFECT` or `KEY:EFFECT` sets a taint, `KEY-` or `KEY:EFFECT-` removes; the effect is
-    /// `NoSchedule`, or `PreferNoSchedule` for a mere preference.
+    /// `KEY=VALUE:EFFECT` or `KEY:EFFECT` sets a taint. `KEY-` or `KEY:EFFECT-` removes it. The effect `NoSchedule`
+    /// keeps VMs off the node, and `PreferNoSchedule` only lowers the node's rank.
     #[arg(required = true, value_name = "CHANGE", value_parser = taint_change)]
     pub changes: Vec<TaintChange>,
 }
@@ -96,7 +108,7 @@ pub enum TaintChange {
 fn taint_change(text: &str) -> Result<TaintChange, String> {
     let Some(removed) = text.strip_suffix('-') else {
         return text.parse().map(TaintChange::Set).map_err(|error: holm_api::scheduling::ShortFormError| {
-            format!("{error}; KEY- or KEY:EFFECT- removes one")
+            format!("{error}. To remove a taint, use KEY- or KEY:EFFECT-")
         });
     };
     let removed: Option<holm_api::Toleration> = removed.parse().ok();
@@ -104,22 +116,22 @@ fn taint_change(text: &str) -> Result<TaintChange, String> {
         Some(holm_api::Toleration { key: Some(key), value: None, effect }) => {
             Ok(TaintChange::Remove { key, effect })
         }
-        _ => Err(format!("`{text}` does not name a taint to remove; write KEY- or KEY:EFFECT-")),
+        _ => Err(format!("`{text}` does not name a taint to remove. Use KEY- or KEY:EFFECT-")),
     }
 }
 
 #[derive(Debug, Args)]
 pub struct Trait {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
-    /// `NAME` gives a trait, `NAME-` takes one away.
+    /// `NAME` adds a trait, and `NAME-` removes it.
     #[arg(required = true, value_name = "CHANGE")]
     pub changes: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct SetInventory {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
     #[command(flatten)]
     pub inventory: InventoryOptions,
@@ -127,14 +139,15 @@ pub struct SetInventory {
 
 #[derive(Debug, Args)]
 pub struct Drain {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
     #[command(flatten)]
     pub how: DrainOptions,
-    /// Change nothing; say what the drain would do with each VM.
+    /// Show how the drain would affect each VM, without starting it.
     #[arg(long)]
     pub dry_run: bool,
-    /// Cancel the drain. VMs that have left stay where they are, the others keep running, and the node stays cordoned.
+    /// Cancel the drain. VMs that have moved stay on their new nodes, and the others keep running. The node stays
+    /// cordoned.
     #[arg(long, conflicts_with_all = ["timeout", "pinned", "dry_run"])]
     pub cancel: bool,
     #[command(flatten)]
@@ -144,10 +157,10 @@ pub struct Drain {
 /// How a node is emptied.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct DrainOptions {
-    /// How long each guest may take to shut down before its power is cut [default: 60s].
+    /// How long each guest has to shut down before it is powered off [default: 60s].
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub timeout: Option<Duration>,
-    /// Stop or keep the node's pinned VMs; required if it has any.
+    /// Whether to stop or keep the node's pinned VMs. Required if the node has any.
     #[arg(long, value_enum, value_name = "WHAT")]
     pub pinned: Option<Pinned>,
 }
@@ -157,17 +170,18 @@ pub struct DrainOptions {
 pub enum Pinned {
     /// Shut them down, and start them again when the node is uncordoned.
     Stop,
-    /// Keep them running; the machine must then stay on.
+    /// Keep them running. The machine must then stay on.
     Keep,
 }
 
 #[derive(Debug, Args)]
 pub struct Maintenance {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
+    /// Whether to start or end the maintenance.
     #[arg(value_enum)]
     pub switch: Switch,
-    /// The reason, shown to other administrators.
+    /// The reason, which other administrators can see.
     #[arg(long)]
     pub reason: Option<String>,
     #[command(flatten)]
@@ -185,24 +199,24 @@ pub enum Switch {
 
 #[derive(Debug, Args)]
 pub struct Remove {
-    /// Name or id.
+    /// The name or id of the node.
     pub node: String,
-    /// You state that the machine is off and will stay off. Its VMs are given up. If the machine is on, they keep running
-    /// unseen, with their disks and addresses.
+    /// Confirm that the machine is off and will stay off. Its VMs are abandoned. If the machine is still on, they
+    /// keep running with their disks and addresses, outside the cluster's control.
     #[arg(long)]
     pub confirm_node_off: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Replace {
-    /// Name or id of the node whose machine is gone.
+    /// The name or id of the node that has failed.
     #[arg(value_name = "OLD")]
     pub node: String,
-    /// You state that the old machine is off and will stay off. Its VMs are given up with their local disks. If the machine is
-    /// on, they keep running unseen.
+    /// Confirm that the old machine is off and will stay off. Its VMs are abandoned, and their local disks are lost.
+    /// If the machine is still on, they keep running outside the cluster's control.
     #[arg(long)]
     pub confirm_node_off: bool,
-    /// How long the new machine may take to join a closed cluster; at most 30d.
+    /// How long the new machine has to join a closed cluster. The maximum is 30d.
     #[arg(long, value_name = "DURATION", default_value = "1d", value_parser = duration)]
     pub ttl: Duration,
 }

@@ -8,9 +8,9 @@ use super::value::duration;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Shows the policy and the allowed range of each value.
+    /// Show the policy and the allowed range of each value.
     Show,
-    /// Changes the values that are given, and keeps the others.
+    /// Change the values that you specify, and keeps the others.
     Set(Set),
 }
 
@@ -18,15 +18,16 @@ pub enum Verb {
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
     .args(["lease_ttl", "margin", "autostart_wait"])))]
 pub struct Set {
-    /// How long a node may run failover VMs without contact to the cluster. A shorter lease restarts them elsewhere sooner,
-    /// a longer one lets them survive longer faults of the network.
+    /// How long a node can run failover VMs without contact with the cluster. A shorter lease gives faster failover,
+    /// but shorter network outages then also stop failover VMs.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub lease_ttl: Option<Duration>,
-    /// How much longer the cluster waits before it fences the node: the time for clocks that drift and VMs that are slow
-    /// to end.
+    /// The additional time that the cluster waits before it fences a node. It allows for clock drift and for VMs that
+    /// are slow to stop.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub margin: Option<Duration>,
-    /// How long a node waits for the cluster after a boot before it starts its pinned VMs by itself.
+    /// How long a node waits for the cluster after booting. After this time, it starts its pinned VMs without the
+    /// cluster.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub autostart_wait: Option<Duration>,
 }

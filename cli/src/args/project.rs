@@ -14,38 +14,42 @@ pub struct ListOfProject {
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Creates a project; `--project NAME` or HOLM_PROJECT then chooses it.
+    /// Create a project.
+    ///
+    /// To work in the project, use `--project NAME` or set the variable HOLM_PROJECT.
     Create(Create),
-    /// Lists the projects.
+    /// List the projects.
     List,
-    /// Shows a project and how many records belong to it.
+    /// Show a project and how many records belong to it.
     Show(Target),
-    /// Changes a project's description.
+    /// Change a project's description.
     Set(Set),
-    /// Deletes a project. Its records, access tokens and quota must be removed first.
+    /// Delete a project.
+    ///
+    /// First remove its records, access tokens and quota.
     Delete(Delete),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the project.
     pub name: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Create {
-    /// 1 to 63 letters, digits, `-`, `_` and `.`.
+    /// The name. Use 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
-    /// What the project is for.
+    /// A description of the project.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub description: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Set {
-    /// Name or id.
+    /// The name or id of the project.
     pub name: String,
-    /// What the project is for; an empty text removes the description.
+    /// The new description. An empty text removes it.
     #[arg(long, value_name = "TEXT")]
     pub description: String,
 }

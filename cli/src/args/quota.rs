@@ -5,53 +5,58 @@ use holm_api::quantity;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Lists the projects with their usage and limits.
+    /// List the projects with their usage and limits.
     List,
-    /// Shows the usage and limits of a project.
+    /// Show the usage and limits of a project.
     Show(Target),
-    /// Sets limits of a project, which `--project` or HOLM_PROJECT names.
-    Set(Set),
-    /// Lends a cell a share of a project's quota, for VMs that are created in the cell itself.
+    /// Set the limits of a project.
     ///
-    /// The share counts as used here, so the cell can use it while it is cut off. VMs that are created here need none of it.
+    /// Choose the project with `--project` or the variable HOLM_PROJECT.
+    Set(Set),
+    /// Lend a share of a project's quota to a cell, for VMs that you create directly in that cell.
+    ///
+    /// The share counts as used on the top, so the cell can use it while it is disconnected. VMs that you create on
+    /// the top do not use the share.
     Lend(Lend),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name of the project [default: the project that `--project` or HOLM_PROJECT names].
+    /// The name of the project [default: the value of `--project` or HOLM_PROJECT].
     #[arg(id = "shown", value_name = "PROJECT")]
     pub project: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct Set {
-    /// `VCPU=16`, `MEMORY_MB=32G` (a bare number is MiB), `DISK_GB=2T` (a bare number is GiB), `VMS=20`, `CUSTOM_…=N`;
-    /// `VCPU=unlimited` lifts a limit.
+    /// The limits, for example `VCPU=16`, `MEMORY_MB=32G`, `DISK_GB=2T`, `VMS=20` or `CUSTOM_GPU=2`. A number without
+    /// a unit means MiB for MEMORY_MB and GiB for DISK_GB. `VCPU=unlimited` removes a limit.
     #[arg(required = true, value_name = "CLASS=LIMIT", value_parser = limit)]
     pub limits: Vec<(String, Option<u64>)>,
 }
 
 #[derive(Debug, Args)]
 pub struct Lend {
-    /// Name or id.
+    /// The name or id of the cell.
     pub cell: String,
-    /// `VCPU=4`, `MEMORY_MB=8G` (a bare number is MiB), `DISK_GB=100` (a bare number is GiB), `VMS=5`; 0 takes the share back.
+    /// The amounts, for example `VCPU=4`, `MEMORY_MB=8G`, `DISK_GB=100` or `VMS=5`. A number without a unit means MiB
+    /// for MEMORY_MB and GiB for DISK_GB. An amount of 0 takes the share back.
     #[arg(required = true, value_name = "CLASS=AMOUNT", value_parser = share)]
     pub amounts: Vec<(String, Option<u64>)>,
 }
 
 fn share(text: &str) -> Result<(String, Option<u64>), String> {
     match limit(text)? {
-        (class, None) => {
-            Err(format!("a share of a quota is an amount, such as `{class}=4`; 0 takes it back"))
-        }
+        (class, None) => Err(format!(
+            "a share of a quota must be an amount, for example `{class}=4`. Use 0 to take the share back"
+        )),
         typed => Ok(typed),
     }
 }
 
 fn limit(text: &str) -> Result<(String, Option<u64>), String> {
-    let wrong = || format!("`{text}` is not CLASS=LIMIT, such as `VCPU=16` or `VCPU=unlimited`");
+    let wrong =
+        || format!("`{text}` is not in the form CLASS=LIMIT, for example `VCPU=16` or `VCPU=unlimited`");
     let (class, limit) = text.split_once('=').filter(|(class, _)| !class.is_empty()).ok_or_else(wrong)?;
     match limit {
         "unlimited" => Ok((class.to_owned(), None)),

@@ -6,68 +6,70 @@ use super::value::{decimal, seconds};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Shows the filters and weighers: in use, always in use, and available.
+    /// Show the scheduler policy, with all enabled and available filters and weighers.
     Show,
-    /// Changes the values that are given, and keeps the others. It applies from the next decision on.
+    /// Change the values that you specify, and keeps the others.
+    ///
+    /// The new policy applies to later placements. It does not move any VM.
     Set(Set),
-    /// Restores the default policy.
+    /// Restore the default policy.
     Reset,
 }
 
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)))]
 pub struct Set {
-    /// The whole list of filters, in their order, separated by commas.
+    /// The complete list of filters, in order and separated by commas.
     #[arg(long, value_name = "FILTERS", value_delimiter = ',', group = "change")]
     pub filters: Option<Vec<String>>,
-    /// Switch a filter on; may be repeated.
+    /// Enable a filter. Can be repeated.
     #[arg(long, value_name = "FILTER", group = "change", conflicts_with = "filters")]
     pub enable: Vec<String>,
-    /// Switch a filter off; may be repeated. Filters that every placement must pass cannot be switched off.
+    /// Disable a filter. Can be repeated. You cannot disable the filters that every placement must pass.
     #[arg(long, value_name = "FILTER", group = "change", conflicts_with = "filters")]
     pub disable: Vec<String>,
-    /// The multiplier of a weigher: `Ram=2` counts double, `Ram=-1` reverses the preference, `Ram=0` switches it off; may be
-    /// repeated.
+    /// Set the multiplier of a weigher. For example, `Ram=2` doubles its weight, `Ram=-1` reverses its preference,
+    /// and `Ram=0` disables it. Can be repeated.
     #[arg(long = "weigher", value_name = "WEIGHER=MULTIPLIER", value_parser = multiplier, group = "change")]
     pub weighers: Vec<(String, f64)>,
-    /// The limit of the filter NumInstances.
+    /// The maximum number of VMs per node, for the NumInstances filter.
     #[arg(long, value_name = "N", group = "change")]
     pub max_instances_per_host: Option<u32>,
-    /// The limit of the filter IoOps.
+    /// The maximum number of I/O-intensive operations per node, for the IoOps filter.
     #[arg(long, value_name = "N", group = "change")]
     pub max_io_ops_per_host: Option<u32>,
-    /// The isolated images of the filter IsolatedHosts, which run on isolated nodes only: ids, names or PROJECT/NAME,
+    /// The images that the IsolatedHosts filter allows only on isolated nodes. Give ids, names or PROJECT/NAME,
     /// separated by commas.
     #[arg(long, value_name = "IMAGES", value_delimiter = ',', group = "change")]
     pub isolated_images: Option<Vec<String>>,
-    /// The isolated nodes of the filter IsolatedHosts, separated by commas.
+    /// The isolated nodes for the IsolatedHosts filter, separated by commas.
     #[arg(long, value_name = "NODES", value_delimiter = ',', group = "change")]
     pub isolated_nodes: Option<Vec<String>>,
-    /// Whether the filter IsolatedHosts refuses all other images on isolated nodes.
+    /// Whether the IsolatedHosts filter refuses all other images on isolated nodes.
     #[arg(long, value_enum, group = "change")]
     pub restrict_isolated_hosts_to_isolated_images: Option<Switch>,
-    /// Reserve a host for a VM that has waited this long; 0 reserves none.
+    /// Reserve a node for a VM that has waited this long. Use 0 to disable reservations.
     #[arg(long, value_name = "DURATION", value_parser = seconds, group = "change")]
     pub reserve_after_s: Option<u32>,
-    /// How long a VM that fits nowhere waits before it goes to ERROR.
+    /// How long a VM that does not fit on any node waits before it goes to ERROR.
     #[arg(long, value_name = "DURATION", value_parser = seconds, group = "change")]
     pub build_timeout: Option<u32>,
-    /// What happens to a request after which failover VMs might find no host when a node is lost.
+    /// How to handle a request that would leave too little capacity for failover after the loss of a node.
     #[arg(long, value_enum, group = "change")]
     pub n_plus_one: Option<NPlusOne>,
-    /// Evict preemptible VMs in favour of VMs of greater priority that fit nowhere.
+    /// Whether to evict preemptible VMs when a VM of higher priority does not fit on any node.
     #[arg(long, value_enum, group = "change")]
     pub preemption: Option<Switch>,
 }
 
-/// Whether requests are judged by N+1: every failover VM finds a host after the loss of any one node.
+/// The N+1 check, which tests that every failover VM fits on another node after the loss of any one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum NPlusOne {
-    /// Requests are not judged.
+    /// Do not check requests.
     Off,
-    /// The request is accepted with a warning.
+    /// Accept the request with a warning.
     Warn,
-    /// The request is refused.
+    /// Refuse the request.
     Refuse,
 }
 
@@ -81,6 +83,6 @@ fn multiplier(text: &str) -> Result<(String, f64), String> {
     let (name, number) = text
         .split_once('=')
         .filter(|(name, _)| !name.is_empty())
-        .ok_or_else(|| format!("`{text}` is not WEIGHER=MULTIPLIER, such as `Ram=1.5`"))?;
+        .ok_or_else(|| format!("`{text}` is not in the form WEIGHER=MULTIPLIER, for example `Ram=1.5`"))?;
     Ok((name.to_owned(), decimal(number)?))
 }

@@ -22,7 +22,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 /// As [`duration`], and when it is too long for any setting.
 pub fn seconds(text: &str) -> Result<u32, String> {
     let seconds = duration(text)?.as_millis().div_ceil(1000);
-    u32::try_from(seconds).map_err(|_| format!("`{text}` is too long"))
+    u32::try_from(seconds).map_err(|_| format!("the duration `{text}` is too long"))
 }
 
 /// The least memory of a VM.
@@ -36,8 +36,8 @@ pub fn memory_mib(text: &str) -> Result<u64, String> {
     let mib = quantity::size(text, MIB).map_err(|error| error.to_string())?;
     if mib < LEAST_MEMORY_MIB {
         let lacks_unit = text.parse::<f64>().is_ok_and(|number| number > 0.0);
-        let hint = if lacks_unit { format!("; for GiB, write `{text}G`") } else { String::new() };
-        return Err(format!("`{text}` is {mib} MiB, and a VM needs at least {LEAST_MEMORY_MIB} MiB{hint}"));
+        let hint = if lacks_unit { format!(". For GiB, write `{text}G`") } else { String::new() };
+        return Err(format!("`{text}` is {mib} MiB, but a VM needs at least {LEAST_MEMORY_MIB} MiB{hint}"));
     }
     // A VM's memory is an even number of MiB; a user who types `1.7G` has not computed that.
     Ok(mib.next_multiple_of(2))
@@ -66,7 +66,7 @@ pub fn bytes(text: &str) -> Result<u64, String> {
 pub fn key_value(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
-        _ => Err(format!("`{text}` is not KEY=VALUE")),
+        _ => Err(format!("`{text}` is not in the form KEY=VALUE")),
     }
 }
 
@@ -78,7 +78,7 @@ pub fn key_change(text: &str) -> Result<(String, Option<String>), String> {
     match (text.split_once('='), text.strip_suffix('-')) {
         (Some((key, value)), _) if !key.is_empty() => Ok((key.to_owned(), Some(value.to_owned()))),
         (None, Some(key)) if !key.is_empty() => Ok((key.to_owned(), None)),
-        _ => Err(format!("`{text}` is neither KEY=VALUE, which sets a key, nor KEY-, which removes it")),
+        _ => Err(format!("`{text}` is not a valid change. Use KEY=VALUE to set a key, or KEY- to remove it")),
     }
 }
 
@@ -90,7 +90,10 @@ pub fn once<V>(pairs: impl IntoIterator<Item = (String, V)>) -> Result<BTreeMap<
     let mut map = BTreeMap::new();
     for (key, value) in pairs {
         if map.contains_key(&key) {
-            return Err(Error::Usage { detail: format!("`{key}` is given twice: give it once"), hint: None });
+            return Err(Error::Usage {
+                detail: format!("`{key}` is specified twice. Specify it only once"),
+                hint: None,
+            });
         }
         map.insert(key, value);
     }
@@ -103,7 +106,7 @@ pub fn once<V>(pairs: impl IntoIterator<Item = (String, V)>) -> Result<BTreeMap<
 /// When the text is no number, or not a finite one (`NaN`, `inf`).
 pub fn decimal(text: &str) -> Result<f64, String> {
     let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
-    number.ok_or_else(|| format!("`{text}` is not a number; write for example `1.5` or `-1`"))
+    number.ok_or_else(|| format!("`{text}` is not a number such as `1.5` or `-1`"))
 }
 
 /// A number to set, or `reported` for what the node reports.
@@ -137,7 +140,7 @@ pub fn amount(option: &str, class: &str, text: &str) -> Result<Option<u64>, Erro
     quantity::amount(class, text).map(Some).map_err(|error| {
         Error::usage(
             format!("{option}: {error}"),
-            format!("`{REPORTED}` restores the value that the node reports"),
+            format!("use `{REPORTED}` to restore the value that the node reports"),
         )
     })
 }
@@ -146,31 +149,34 @@ fn ratio(text: &str) -> Result<Said<f64>, String> {
     if text == REPORTED {
         return Ok(Said::Reported);
     }
-    decimal(text).map(Said::Is).map_err(|why| format!("{why}, or `{REPORTED}`"))
+    decimal(text)
+        .map(Said::Is)
+        .map_err(|why| format!("{why}. Use `{REPORTED}` to restore the value that the node reports"))
 }
 
 /// Overrides of one resource class. Options that are not given keep their value; `reported` removes an override.
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)))]
 pub struct InventoryOptions {
-    /// VCPU, MEMORY_MB (a size such as `64G`, or MiB), DISK_GB (a size, or GiB), or a class of your own: CUSTOM_…
+    /// The resource class: VCPU, MEMORY_MB, DISK_GB, or your own class that begins with CUSTOM_. Amounts of MEMORY_MB
+    /// and DISK_GB can have a unit, such as `64G`. Without one, they mean MiB and GiB.
     pub class: String,
-    /// The total amount. Here and in the other options `reported` removes the override.
+    /// The total amount. In this option and the following ones, the value `reported` removes the override.
     #[arg(long, value_name = "N", group = "change")]
     pub total: Option<String>,
     /// The amount reserved for the host itself.
     #[arg(long, value_name = "N", group = "change")]
     pub reserved: Option<String>,
-    /// Overcommit: 1 is none, 4 is four times the real amount.
+    /// The overcommit ratio. 1 means no overcommit, and 4 allows four times the real amount.
     #[arg(long, value_name = "RATIO", value_parser = ratio, group = "change")]
     pub ratio: Option<Said<f64>>,
-    /// The least amount that one VM may ask for.
+    /// The minimum amount that one VM can request.
     #[arg(long, value_name = "N", group = "change")]
     pub min_unit: Option<String>,
-    /// The greatest amount that one VM may ask for.
+    /// The maximum amount that one VM can request.
     #[arg(long, value_name = "N", group = "change")]
     pub max_unit: Option<String>,
-    /// Amounts of VMs must be multiples of this.
+    /// Allow only amounts that are multiples of this number.
     #[arg(long, value_name = "N", group = "change")]
     pub step_size: Option<String>,
     /// Remove all overrides of this class.
@@ -181,7 +187,7 @@ pub struct InventoryOptions {
 /// Whether to wait for the outcome. Waiting is the default, on a terminal and in a pipe alike.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct Wait {
-    /// Wait until the work is done (the default).
+    /// Wait until the work is complete. This is the default.
     #[arg(long = "wait", overrides_with = "no_wait")]
     _wait: bool,
     /// Return as soon as the cluster has accepted the request.
@@ -201,7 +207,7 @@ impl Wait {
 pub struct BoundedWait {
     #[command(flatten)]
     wait: Wait,
-    /// How long the command waits once the cluster has accepted the request; the work continues afterwards.
+    /// How long to wait after the cluster has accepted the request. The work continues if this time runs out.
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration)]
     timeout: Duration,
 }

@@ -13,61 +13,81 @@ use super::vm_backup as backup;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Creates a VM, and waits until it is ACTIVE.
+    /// Create a VM, and wait until it is ACTIVE.
     Create(Box<Create>),
-    /// Lists VMs.
+    /// List VMs.
     List(List),
-    /// Shows a VM.
+    /// Show a VM.
     Show(Target),
-    /// Powers a VM on.
+    /// Power a VM on.
     Start(Start),
-    /// Powers a VM off: presses its power button, and cuts the power after the time-out.
+    /// Shut a VM down.
+    ///
+    /// Holm presses the VM's power button, and powers the VM off if the guest has not shut down after the timeout.
     Stop(Stop),
-    /// Powers a VM off and on again.
+    /// Shut a VM down and start it again.
     Reboot(Reboot),
-    /// Deletes a VM and its disks.
+    /// Delete VMs and their root disks.
     Delete(Delete),
-    /// Prints the end of a VM's console log.
+    /// Print the end of a VM's console log.
     Log(Log),
-    /// Attaches this terminal to a VM's serial console; Ctrl-] detaches, and so does Ctrl-Q typed twice.
+    /// Attach this terminal to a VM's serial console.
+    ///
+    /// To detach, press Ctrl-] once or Ctrl-Q twice.
     Console(Target),
-    /// Logs in to a guest with ssh, through any node: this machine needs no route to it.
+    /// Log in to a guest with ssh.
+    ///
+    /// The connection passes through a node's API, so this machine does not need a route to the guest.
     Ssh(connect::Ssh),
-    /// Forwards ports of this machine to a guest, through any node.
+    /// Forward local ports to a guest, through a node's API.
     PortForward(connect::PortForward),
-    /// Connects standard input and output to a port of a guest, for programs that take a `ProxyCommand`.
+    /// Connect standard input and output to a port of a guest, for use as a `ProxyCommand`.
     Tunnel(connect::Tunnel),
-    /// Explains why a VM is on its node, or why no node takes it, node by node.
+    /// Explain why a VM was placed on its node, or why each node was refused.
     Explain(Explain),
-    /// Repeats the last scheduling decision about a VM on the state and policy of that time, and compares the results.
-    /// Decisions older than the asked node's snapshot cannot be repeated.
+    /// Repeat a VM's last scheduling decision, and compare the results.
+    ///
+    /// The command uses the cluster state and the policy from the time of the decision. It cannot repeat a decision
+    /// that is older than the node's latest snapshot.
     Replay(Target),
-    /// Changes a VM's availability, restarts, start order and networks; options that are not given keep their value.
+    /// Change a VM's availability, restart policy, start order and networks.
+    ///
+    /// Settings that you do not specify keep their values.
     Set(Set),
-    /// Starts the VMs of a dead machine on other nodes, with new disks. You must know that the machine is off.
+    /// Start the VMs of a failed node on other nodes, with new root disks.
+    ///
+    /// Make sure that the failed machine is switched off.
     Evacuate(Evacuate),
-    /// Moves a VM with its disk to another cell. It is shut down for that, and started again there if it was on.
+    /// Move a VM and its disk to another cell.
+    ///
+    /// The VM is shut down for the move. If it was running, it starts again in the new cell.
     Move(Move),
-    /// Saves a VM's disk and settings to a directory or an S3-compatible store, while its guest runs on.
+    /// Save a VM's root disk and settings to a directory or an S3-compatible store.
+    ///
+    /// The VM keeps running, except for a pause that --max-pause limits.
     Backup(backup::Backup),
-    /// Makes a VM from a backup, on this cluster or another. Repeat the command to continue an interrupted restore.
+    /// Restore a VM from a backup of this cluster or another one.
+    ///
+    /// To continue an interrupted restore, run the command again.
     Restore(Box<backup::Restore>),
-    /// Ends a step that a VM is stuck in; the next report of its node sets the VM's status. Steps end by themselves, so
-    /// this should never be needed.
+    /// Clear the task of a VM that is stuck.
+    ///
+    /// The next report from the VM's node sets its status. Tasks time out automatically, so you should not normally
+    /// need this command.
     ResetState(Target),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Explain {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
-    /// List every node, however many there are.
+    /// List every node, even in a large cluster.
     #[arg(long)]
     pub all: bool,
 }
@@ -75,40 +95,42 @@ pub struct Explain {
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("size").args(["flavor", "memory_mib"]).required(true).multiple(true))]
 pub struct Create {
-    /// 1 to 63 letters, digits, `-`, `_` and `.`; begins with a letter or a digit, and is not a number or a UUID.
+    /// The name of the VM. Use 1 to 63 letters, digits, `-`, `_` and `.`, and begin with a letter or a digit. The
+    /// name cannot be a number or a UUID.
     pub name: String,
-    /// Name or id of a flavor, which sets the VM's sizes; not needed with --memory.
+    /// The name or id of the flavor that sets the VM's sizes. You can use --memory instead.
     #[arg(long)]
     pub flavor: Option<String>,
-    /// The VM's memory, in place of the flavor's.
+    /// The VM's memory. Overrides the flavor.
     #[arg(long = "memory", visible_alias = "memory-mib", value_name = "SIZE", value_parser = memory_mib)]
     #[arg(id = "memory_mib")]
     pub memory_mib: Option<u64>,
-    /// The number of virtual CPUs, in place of the flavor's [default without a flavor: 1].
+    /// The number of virtual CPUs. Overrides the flavor [default without a flavor: 1].
     #[arg(long, value_name = "N")]
     pub vcpus: Option<u32>,
-    /// The size of the root disk, in place of the flavor's [default without a flavor: the size of the image].
+    /// The size of the root disk. Overrides the flavor [default without a flavor: the size of the image].
     #[arg(long = "disk", visible_alias = "disk-gib", value_name = "SIZE", value_parser = disk_gib)]
     pub disk_gib: Option<u64>,
-    /// Name or id of the image that the VM boots.
+    /// The name or id of the image to boot.
     #[arg(long)]
     pub image: String,
-    /// Place the VM on this node only, by name or id.
+    /// Place the VM only on this node, given by name or id.
     #[arg(long)]
     pub node: Option<String>,
-    /// In a cluster that has cells: run the VM in this cell only, by name or id; the cluster's own name means its own nodes.
+    /// Place the VM only in this cell, given by name or id. To use the top's own nodes, give the name of the top.
     #[arg(long)]
     pub cell: Option<String>,
-    /// Start a disk image with this kernel image instead of the node's firmware.
+    /// Boot the disk image with this kernel image instead of the node's firmware.
     #[arg(long, value_name = "IMAGE")]
     pub kernel: Option<String>,
-    /// Kernel command line.
+    /// The kernel command line.
     #[arg(long, value_name = "TEXT")]
     pub cmdline: Option<String>,
-    /// A shared volume for the VM, by name or id; may be repeated, and the guest sees the volumes in this order.
+    /// Attach a shared volume, given by name or id. If you repeat the option, the guest sees the volumes in the same
+    /// order.
     #[arg(long = "volume", value_name = "VOLUME")]
     pub volumes: Vec<String>,
-    /// What happens when no node fits.
+    /// The action to take if the VM does not fit on any node.
     #[arg(long, value_enum, default_value_t = OnNoHost::Queue)]
     pub on_no_host: OnNoHost,
     #[command(flatten)]
@@ -117,17 +139,17 @@ pub struct Create {
     pub keep: Keep,
     #[command(flatten)]
     pub scheduling: Scheduling,
-    /// Create this many VMs, named NAME-1, NAME-2 …
+    /// Create this many VMs, named NAME-1, NAME-2 and so on.
     #[arg(long, value_name = "N")]
     pub count: Option<u32>,
-    /// With --count: create all VMs or none, and place all at once or none. Without it, as many VMs are created as the
-    /// quota allows, and each is placed by itself
+    /// Create and place either all VMs of --count or none. Without this option, Holm creates as many VMs as the quota
+    /// allows, and places each one separately.
     #[arg(long, requires = "count")]
     pub atomic: bool,
-    /// Give the VM a host, and leave it off. Its vCPUs, memory and disk are reserved there.
+    /// Place the VM on a node, but do not start it. Its vCPUs, memory and disk are reserved on that node.
     #[arg(long)]
     pub off: bool,
-    /// Create nothing; say which nodes would take the VM and why the others would not.
+    /// Show which nodes could run the VM and why the others are refused, without creating it.
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
@@ -140,13 +162,13 @@ pub struct Create {
 pub struct Guest {
     #[command(flatten)]
     pub networks: Networks,
-    /// A key pair whose owner may log in, by name; may be repeated [default: your own key in ~/.ssh].
+    /// Allow SSH logins with this key pair. Can be repeated [default: your key in ~/.ssh].
     #[arg(long = "keypair", value_name = "NAME")]
     pub keypairs: Vec<String>,
-    /// A file with a public SSH key whose owner may log in; may be repeated.
+    /// Allow SSH logins with the public key in this file. Can be repeated.
     #[arg(long = "ssh-key", value_name = "FILE")]
     pub ssh_keys: Vec<PathBuf>,
-    /// User data for cloud-init in the guest: a file that begins with `#cloud-config` or `#!`; `-` for standard input.
+    /// A file with user data for cloud-init, which begins with `#cloud-config` or `#!`. Use `-` for standard input.
     #[arg(long, value_name = "FILE")]
     pub user_data: Option<PathBuf>,
 }
@@ -154,10 +176,10 @@ pub struct Guest {
 /// The networks of a VM.
 #[derive(Debug, Args)]
 pub struct Networks {
-    /// A network to connect the VM to, by name or id; may be repeated [default: `default`].
+    /// Connect the VM to this network, given by name or id. Can be repeated [default: `default`].
     #[arg(long = "network", value_name = "NETWORK")]
     pub names: Vec<String>,
-    /// Connect the VM to no network.
+    /// Do not connect the VM to any network.
     #[arg(long, conflicts_with_all = ["names", "ip", "mac", "publish"])]
     pub no_network: bool,
     /// The VM's IP address on its first network [default: a free address].
@@ -166,33 +188,34 @@ pub struct Networks {
     /// The VM's MAC address on its first network [default: a free address].
     #[arg(long, value_name = "ADDRESS")]
     pub mac: Option<String>,
-    /// Publish a port of the VM on all nodes, as NODE:GUEST: `8080:80`, `5353:53/udp`; may be repeated. With `vm set`,
-    /// this replaces all published ports of the VM.
+    /// Forward a port on every node to a port of the VM, for example `8080:80` or `5353:53/udp`. Can be repeated.
+    /// With `vm set`, this replaces all published ports of the VM.
     #[arg(long, value_name = "NODE:GUEST")]
     pub publish: Vec<String>,
-    /// Allow publishing a port that the nodes need themselves, such as 22 or 7460. For administrators only.
+    /// Allow publishing a port that the nodes use themselves, such as 22 or 7460. Only administrators can use this
+    /// option.
     #[arg(long)]
     pub allow_reserved_ports: bool,
 }
 
 /// How a VM is kept running.
 #[derive(Clone, Copy, Debug, Args)]
-#[command(next_help_heading = "Keeping it running")]
+#[command(next_help_heading = "Availability and restarts")]
 #[group(id = "keep")]
 pub struct Keep {
-    /// Whether the VM is restarted on another node when its own is lost [default: pinned].
+    /// Whether the VM restarts on another node if its node fails [default: pinned].
     #[arg(long, value_enum)]
     pub availability: Option<Availability>,
-    /// Whether the VM may lose its local disk when it moves to another node [default: refuse].
+    /// Whether the VM can lose its root disk when it moves to another node [default: refuse].
     #[arg(long, value_enum, value_name = "WHAT")]
     pub disk_loss: Option<DiskLoss>,
-    /// When the VM is started again after it ended by itself [default: never].
+    /// When to restart the VM after it stops by itself [default: never].
     #[arg(long = "restart", value_enum, value_name = "WHEN")]
     pub restart_policy: Option<Restart>,
-    /// The VM's place in the order in which a host starts its VMs after a boot: lower numbers first [default: 0].
+    /// The VM's position in the start order after its host boots. Lower numbers start first [default: 0].
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub start_order: Option<i32>,
-    /// How long the host waits before this VM once the VMs of lower order have started [default: 0s].
+    /// How long to wait before starting this VM, after the VMs with a lower start order have started [default: 0s].
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub start_delay: Option<Duration>,
 }
@@ -201,17 +224,17 @@ pub struct Keep {
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
     .args(["availability", "disk_loss", "restart_policy", "start_order", "start_delay", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish"])))]
 pub struct Set {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
-    /// Allow any node for a VM that was created for one (--node).
+    /// Allow a VM that was created with --node to run on any node.
     #[arg(long)]
     pub any_node: bool,
     #[command(flatten)]
     pub networks: Networks,
-    /// Publish one more port and keep the others; may be repeated.
+    /// Publish another port, and keep the existing ones. Can be repeated.
     #[arg(long, value_name = "NODE:GUEST", conflicts_with_all = ["names", "no_network", "ip", "mac", "publish"])]
     pub publish_add: Vec<String>,
-    /// Close a published port and keep the others: `8080`, `5353/udp`; may be repeated.
+    /// Close a published port, for example `8080` or `5353/udp`, and keep the others. Can be repeated.
     #[arg(long, value_name = "PORT", conflicts_with_all = ["names", "no_network", "ip", "mac", "publish"])]
     pub unpublish: Vec<String>,
     #[command(flatten)]
@@ -221,14 +244,14 @@ pub struct Set {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("which").required(true).args(["vms", "node"])))]
 pub struct Evacuate {
-    /// Names or ids; one that does not exist means that none is evacuated.
+    /// The names or ids of the VMs. If one of them does not exist, the command evacuates none.
     #[arg(value_name = "VM")]
     pub vms: Vec<String>,
-    /// Evacuate all pinned VMs of this node, by name or id. Failover VMs are restarted without this command.
+    /// Evacuate all pinned VMs of this node, given by name or id. Failover VMs restart without this command.
     #[arg(long)]
     pub node: Option<String>,
-    /// You state that the machine is switched off, and will reach the cluster when it is switched on again. Otherwise the
-    /// VMs run twice.
+    /// Confirm that the machine is switched off, and that it can reach the cluster if it is switched on again.
+    /// Otherwise the VMs run twice.
     #[arg(long, required = true)]
     pub confirm_node_off: bool,
     #[command(flatten)]
@@ -237,9 +260,9 @@ pub struct Evacuate {
 
 #[derive(Debug, Args)]
 pub struct Move {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
-    /// Name or id of the cell that the VM moves to.
+    /// The name or id of the destination cell.
     #[arg(long)]
     pub cell: String,
     #[command(flatten)]
@@ -249,28 +272,29 @@ pub struct Move {
 /// Whether a VM may come back on another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Availability {
-    /// The VM keeps running through any fault of the cluster, and waits for its own node if that is lost.
+    /// The VM keeps running if the cluster loses its quorum. If its node fails, the VM waits for that node.
     Pinned,
-    /// The VM stops when its node loses contact with the cluster, and is restarted on another node.
+    /// The VM stops if its node loses contact with the cluster, and restarts on another node.
     Failover,
 }
 
 /// Whether a VM may lose its local disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum DiskLoss {
-    /// The disk holds data: the VM stays on the node that has it.
+    /// Keep the data. The VM stays on the node that stores its disk.
     Refuse,
-    /// The disk is made anew from the image; the guest's data on it is lost.
+    /// Create the disk again from the image. The guest's data on it is lost.
     Recreate,
 }
 
 /// When a VM is started again after it ended by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Restart {
-    /// After every end, also when the guest powered itself off.
+    /// Restart after the VMM fails, and also after the guest powers itself off.
     Always,
-    /// After a failure of the VMM.
+    /// Restart after the VMM fails.
     OnFailure,
+    /// Do not restart the VM automatically.
     Never,
 }
 
@@ -281,29 +305,32 @@ pub struct Scheduling {
     /// Place the VM in this availability zone.
     #[arg(long = "az", value_name = "ZONE")]
     pub availability_zone: Option<String>,
-    /// A demand on the node's labels: `gpu`, `!slow`, `disk = nvme`, `disk in (nvme,ssd)`, `cores > 8`; may be repeated.
+    /// Require node labels, for example `gpu`, `!slow`, `disk = nvme`, `disk in (nvme,ssd)` or `cores > 8`. Can be
+    /// repeated.
     #[arg(long = "selector", value_name = "SELECTOR")]
     pub selectors: Vec<Requirement>,
-    /// A taint of nodes that the VM tolerates: KEY, KEY=VALUE, KEY=VALUE:EFFECT, or `*` for every taint; may be repeated.
+    /// Tolerate a node taint, given as KEY, KEY=VALUE or KEY=VALUE:EFFECT. `*` tolerates every taint. Can be
+    /// repeated.
     #[arg(long = "toleration", value_name = "TOLERATION")]
     pub tolerations: Vec<Toleration>,
-    /// A server group for the VM to join, by name or id.
+    /// Add the VM to this server group, given by name or id.
     #[arg(long)]
     pub group: Option<String>,
-    /// Place the VM on another host than this VM; may be repeated.
+    /// Do not place the new VM on the same node as this VM. Can be repeated.
     #[arg(long, value_name = "VM")]
     pub different_host: Vec<String>,
-    /// Place the VM on the same host as this VM, or as one of several; may be repeated.
+    /// Place the new VM on the same node as this VM. If you repeat the option, the node of any of these VMs is
+    /// allowed.
     #[arg(long, value_name = "VM")]
     pub same_host: Vec<String>,
-    /// Place the VM on a node whose API address is in this network; needs the filter SimpleCidrAffinity.
+    /// Place the VM on a node whose API address is in this subnet. This needs the SimpleCidrAffinity filter.
     #[arg(long, value_name = "NETWORK")]
     pub near: Option<String>,
-    /// The VM's priority: VMs of greater priority are placed first.
+    /// The VM's priority. VMs with a higher priority are placed first.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub priority: Option<i32>,
-    /// Allow the scheduler to evict the VM, with the loss of its disks, for a VM of greater priority; needs preemption in
-    /// the scheduler's policy.
+    /// Allow the scheduler to evict this VM for a VM with a higher priority. An evicted VM loses its root disk. This
+    /// needs `holm scheduler set --preemption on`.
     #[arg(long)]
     pub preemptible: bool,
 }
@@ -311,34 +338,34 @@ pub struct Scheduling {
 /// Treatment of a VM that fits on no host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum OnNoHost {
-    /// The VM waits, with the reasons shown, until the cluster's build time-out.
+    /// The VM waits in BUILD until the build timeout. `holm vm explain` shows the reasons.
     Queue,
-    /// The VM goes to ERROR at once.
+    /// The VM goes to ERROR immediately.
     Fail,
 }
 
 #[derive(Debug, Args)]
 pub struct List {
-    /// Only VMs placed on this node, by name or id.
+    /// List only the VMs on this node, given by name or id.
     #[arg(long)]
     pub node: Option<String>,
-    /// Only VMs in this cell, by name or id.
+    /// List only the VMs in this cell, given by name or id.
     #[arg(long)]
     pub cell: Option<String>,
-    /// Only VMs in this status (BUILD, ACTIVE, PAUSED, SHUTOFF, ERROR, MIGRATING, DELETING).
+    /// List only the VMs with this status: BUILD, ACTIVE, PAUSED, SHUTOFF, ERROR, MIGRATING or DELETING.
     #[arg(long, ignore_case = true)]
     pub status: Option<String>,
-    /// List the records of all projects.
+    /// List the VMs of all projects.
     #[arg(long)]
     pub all_projects: bool,
-    /// Keep the list up to date: redraws on a terminal, prints a line for each change in a pipe.
+    /// Keep the list up to date. On a terminal, the list is redrawn. In a pipe, each change prints one line.
     #[arg(short, long)]
     pub watch: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Start {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
     #[command(flatten)]
     pub wait: BoundedWait,
@@ -346,12 +373,12 @@ pub struct Start {
 
 #[derive(Debug, Args)]
 pub struct Stop {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
-    /// Cut the power at once.
+    /// Power the VM off immediately, without a shutdown.
     #[arg(long)]
     pub force: bool,
-    /// How long the guest may take to shut down before its power is cut [default: 60s].
+    /// How long the guest has to shut down before it is powered off [default: 60s].
     #[arg(long, value_name = "DURATION", value_parser = duration, conflicts_with = "force")]
     pub timeout: Option<Duration>,
     #[command(flatten)]
@@ -360,12 +387,12 @@ pub struct Stop {
 
 #[derive(Debug, Args)]
 pub struct Reboot {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
-    /// Cut the power instead of pressing the power button.
+    /// Power the VM off immediately, without a shutdown, and start it again.
     #[arg(long, visible_alias = "force")]
     pub hard: bool,
-    /// How long the guest may take to shut down before its power is cut [default: 60s].
+    /// How long the guest has to shut down before it is powered off [default: 60s].
     #[arg(long, value_name = "DURATION", value_parser = duration, conflicts_with = "hard")]
     pub timeout: Option<Duration>,
     #[command(flatten)]
@@ -374,12 +401,12 @@ pub struct Reboot {
 
 #[derive(Debug, Args)]
 pub struct Delete {
-    /// Names or ids; one that does not exist means that nothing is deleted.
+    /// The names or ids of the VMs. If one of them does not exist, the command deletes none.
     #[arg(required = true, value_name = "VM")]
     pub vms: Vec<String>,
     #[command(flatten)]
     pub missing: IfExists,
-    /// If a VM's cell does not answer: keep the request, and delete the VM when the cell is back.
+    /// If a VM's cell is disconnected, queue the request and delete the VM when the cell reconnects.
     #[arg(long)]
     pub when_back: bool,
     #[command(flatten)]
@@ -388,12 +415,12 @@ pub struct Delete {
 
 #[derive(Debug, Args)]
 pub struct Log {
-    /// Name or id.
+    /// The name or id of the VM.
     pub vm: String,
-    /// Keep printing the guest's output until Ctrl-C.
+    /// Keep printing the guest's output until you press Ctrl-C.
     #[arg(short, long)]
     pub follow: bool,
-    /// How much of the end of the log to print: `64K`, `1M`; a bare number is bytes.
+    /// How much of the end of the log to print, for example `64K` or `1M`. A number without a unit means bytes.
     #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "64K")]
     pub bytes: u64,
 }

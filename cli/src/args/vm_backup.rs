@@ -10,52 +10,54 @@ use super::value::{BoundedWait, duration};
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("which").required(true).args(["vms", "all"])))]
 pub struct Backup {
-    /// Names or ids.
+    /// The names or ids of the VMs.
     #[arg(value_name = "VM")]
     pub vms: Vec<String>,
-    /// Save all VMs of the project.
+    /// Back up all VMs of the project.
     #[arg(long)]
     pub all: bool,
-    /// With --all: the VMs of all projects.
+    /// With --all, back up the VMs of all projects.
     #[arg(long, requires = "all")]
     pub all_projects: bool,
-    /// A directory of this machine, or `s3://BUCKET/FOLDER`. The address of the store is read from AWS_ENDPOINT_URL, its
-    /// credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+    /// The destination, which is a directory on this machine or `s3://BUCKET/FOLDER`. For S3, set the store's address
+    /// in AWS_ENDPOINT_URL, and the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
     #[arg(long, value_name = "PLACE")]
     pub to: String,
-    /// Keep so many backups of each VM there, and delete older ones.
+    /// Keep this many backups of each VM in the destination, and delete older ones.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub keep: Option<u32>,
-    /// How long a guest may be paused at most, where the file system of its node cannot clone its disk.
+    /// The maximum time for which a guest is paused if its node's file system cannot clone the disk.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "60s")]
     pub max_pause: Duration,
-    /// Write to the directory even if it is below a mount point of /etc/fstab or systemd that is not mounted.
+    /// Write to the directory even if it is below a mount point from /etc/fstab or systemd that is not mounted.
     #[arg(long)]
     pub allow_unmounted: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Restore {
-    /// The folder of one backup, as `holm vm backup` printed it, or the folder above it for the latest backup of the VM.
+    /// The folder of one backup, as printed by `holm vm backup`. To restore a VM's latest backup, give the parent
+    /// folder.
     #[arg(value_name = "BACKUP", required_unless_present = "abandon")]
     pub from: Option<String>,
-    /// The name of the VM to create, or with --replace-disk to overwrite [default: the name in the backup].
+    /// The name of the VM to create, or to overwrite with --replace-disk [default: the name in the backup].
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
-    /// Overwrite the disk of the existing VM, which must be off, with one of its own backups.
+    /// Overwrite the disk of the existing VM with one of its own backups. The VM must be off.
     #[arg(long)]
     pub replace_disk: bool,
-    /// Use a backup of the VM with this id. Needed to choose between VMs that had the same name, and to overwrite a disk with
-    /// the backup of another VM.
+    /// Use a backup of the VM with this id. You need this option to choose between VMs that had the same name, or to
+    /// overwrite a disk with the backup of another VM.
     #[arg(long, value_name = "ID")]
     pub from_vm: Option<Uuid>,
-    /// Give up the unfinished restore of this VM. A VM that the restore created is deleted, and any other keeps its disk.
+    /// Abandon the unfinished restore of this VM. If the restore created the VM, the VM is deleted. Otherwise it
+    /// keeps its disk.
     #[arg(long, value_name = "VM", conflicts_with_all = ["from", "name", "replace_disk", "from_vm", "node", "off"])]
     pub abandon: Option<String>,
-    /// Place the VM on this node only, by name or id.
+    /// Place the VM only on this node, given by name or id.
     #[arg(long, conflicts_with = "replace_disk")]
     pub node: Option<String>,
-    /// Leave the VM off.
+    /// Do not start the VM after the restore.
     #[arg(long)]
     pub off: bool,
     #[command(flatten)]

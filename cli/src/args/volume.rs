@@ -7,33 +7,35 @@ use super::project::ListOfProject;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Registers storage that every node reaches as a volume, for `holm vm create --volume`. Its data is not changed.
+    /// Register shared storage as a volume, for use with `holm vm create --volume`.
+    ///
+    /// Every node must be able to reach the storage. The command does not change its data.
     Create(Create),
-    /// Lists the volumes.
+    /// List the volumes.
     List(ListOfProject),
-    /// Shows a volume and the VMs that use it.
+    /// Show a volume and the VMs that use it.
     Show(Target),
-    /// Removes a volume that no VM uses from Holm. Its data is kept.
+    /// Unregister a volume that no VM uses. Its data is kept.
     Delete(Delete),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Name or id.
+    /// The name or id of the volume.
     pub volume: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Create {
-    /// 1 to 63 letters, digits, `-`, `_` and `.`.
+    /// The name. Use 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
-    /// The path by which every node reaches the storage: `/dev/disk/by-id/…`.
+    /// The path of the storage, which must be the same on every node, for example `/dev/disk/by-id/wwn-0x5000c5`.
     #[arg(long)]
     pub path: String,
-    /// Let any number of VMs read the volume, and none write to it. No lock is needed.
+    /// Allow any number of VMs to read the volume, and none to write to it. A read-only volume does not need a lock.
     #[arg(long, conflicts_with = "lock")]
     pub read_only: bool,
-    /// How the storage itself locks out a former writer that does not know that it lost the volume.
+    /// How the storage blocks writes from a node that has lost the volume.
     #[arg(long, value_enum, default_value_t = Lock::None)]
     pub lock: Lock,
 }
@@ -41,8 +43,8 @@ pub struct Create {
 /// How the storage locks out a former writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Lock {
-    /// No lock: for pinned VMs.
+    /// No lock. Use this for pinned VMs.
     None,
-    /// A SCSI-3 persistent reservation of the disk itself: failover VMs need it.
+    /// A SCSI-3 persistent reservation on the disk. Failover VMs require this lock.
     PersistentReservation,
 }
