@@ -262,8 +262,14 @@ impl Client {
             unreachable!("only opened calls leave the body unread");
         };
         serde_json::from_slice(bytes).map_err(|error| Error::Unreachable {
-            detail: format!("{endpoint} answers, but not as a Holm API of this version: {error}"),
-            hint: Some("check the address, and that `holm --version` is the daemons' version".into()),
+            detail: format!(
+                "cannot read the response from {endpoint}. It does not match this version of the Holm API: \
+                 {error}"
+            ),
+            hint: Some(
+                "check the address, and check that `holm --version` matches the version of the daemons"
+                    .into(),
+            ),
         })
     }
 

@@ -101,8 +101,8 @@ fn named_project(typed: Option<&str>, from_env: Option<String>) -> Result<Option
     if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Ok(Some(name));
     }
-    let hint = "`holm project list` lists the projects";
-    Err(Error::usage(format!("{source}: {name:?} is not the name of a project"), hint))
+    let hint = "run `holm project list` to see the projects";
+    Err(Error::usage(format!("{source} {name:?} is not a valid project name"), hint))
 }
 
 /// Runs one command.
@@ -112,7 +112,7 @@ fn named_project(typed: Option<&str>, from_env: Option<String>) -> Result<Option
 pub async fn run(cli: Cli) -> Result<(), Error> {
     let global = cli.global;
     if global.stale && !cli.noun.may_be_stale() {
-        let hint = "--stale is an option of `list`, `show`, `explain` and `cluster status`";
+        let hint = "--stale works only with `list`, `show`, `explain` and `cluster status`";
         return Err(Error::usage("--stale does not apply to this command", hint));
     }
     // These commands need no cluster, and work without one.
@@ -133,7 +133,7 @@ pub async fn run(cli: Cli) -> Result<(), Error> {
             if outcome.is_ok() {
                 if global.stale && global.output == Format::Table {
                     note(&format!(
-                        "this may be out of date: it is the last state that {} has applied",
+                        "this output may be out of date. It shows the last state that {} applied",
                         cx.client.answered()
                     ));
                 }

@@ -34,10 +34,10 @@ impl Contexts {
         self.logins.get(name).ok_or_else(|| {
             let known: Vec<_> = self.logins.keys().map(String::as_str).collect();
             let hint = match known.is_empty() {
-                true => "there are no contexts yet: `holm login` makes one".to_owned(),
-                false => format!("choose one of {}, or make one with `holm login`", known.join(", ")),
+                true => "you have no contexts yet. To create one, run `holm login`".to_owned(),
+                false => format!("choose one of {}, or create a context with `holm login`", known.join(", ")),
             };
-            Error::usage(format!("there is no context `{name}`"), hint)
+            Error::usage(format!("context `{name}` does not exist"), hint)
         })
     }
 
@@ -85,7 +85,7 @@ impl Contexts {
         let file = &fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
         let folder = file.parent().expect("the name of a file is below a folder");
         let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
-        made.map_err(Error::file("make", folder))?;
+        made.map_err(Error::file("create", folder))?;
         // Two commands at the same time must not undo each other's change. Some file systems have no locks.
         let lock = File::open(folder).map_err(Error::file("open", folder))?;
         let _ = lock.lock();
@@ -122,7 +122,12 @@ pub fn file() -> Option<PathBuf> {
 /// # Errors
 /// Without a home folder.
 pub fn expect_file() -> Result<PathBuf, Error> {
-    file().ok_or_else(|| Error::usage("neither HOME nor XDG_CONFIG_HOME is set", "set one of them"))
+    file().ok_or_else(|| {
+        Error::usage(
+            "neither HOME nor XDG_CONFIG_HOME is set",
+            "set one of these variables, so that `holm` can store your logins",
+        )
+    })
 }
 
 #[cfg(test)]
@@ -183,8 +188,8 @@ mod tests {
             Error::Usage { hint: Some(hint), .. } => hint,
             error => panic!("{error:?}"),
         };
-        assert_eq!(hint(&contexts), "there are no contexts yet: `holm login` makes one");
+        assert_eq!(hint(&contexts), "you have no contexts yet. To create one, run `holm login`");
         contexts.logins = [("a".to_owned(), login()), ("b".to_owned(), login())].into();
-        assert_eq!(hint(&contexts), "choose one of a, b, or make one with `holm login`");
+        assert_eq!(hint(&contexts), "choose one of a, b, or create a context with `holm login`");
     }
 }

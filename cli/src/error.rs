@@ -163,7 +163,7 @@ impl Error {
             Self::Failed { hint, .. } => Shown { hint: hint.as_deref(), ..own("failed", "Failed", None) },
             Self::Usage { hint, .. } => Shown { hint: hint.as_deref(), ..own("usage", "Wrong usage", None) },
             Self::Unreachable { hint, .. } => {
-                Shown { hint: hint.as_deref(), ..own("unreachable", "No node answers", None) }
+                Shown { hint: hint.as_deref(), ..own("unreachable", "No node is reachable", None) }
             }
             Self::OutcomeUnknown { hint, .. } => {
                 Shown { hint: hint.as_deref(), ..own("outcome_unknown", "The outcome is not known", None) }

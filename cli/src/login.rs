@@ -97,15 +97,15 @@ impl fmt::Display for Fingerprint {
 /// The reason why a string is not a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    #[error("this is a join token, which admits a node: use it on the new node with `holmd join`")]
+    #[error("this is a join token, not a login. Use it on a new node with `holmd join`")]
     JoinToken,
-    #[error("this is the secret alone, which does not say where the cluster is")]
+    #[error("this is only the secret of a token. A login also contains the addresses of the cluster")]
     SecretAlone,
-    #[error("this login is from a newer release of Holm: upgrade this program")]
+    #[error("this login is from a newer release of Holm. Upgrade `holm` to use it")]
     Newer,
-    #[error("this is not a login, which begins with `{PREFIX}`")]
+    #[error("this is not a valid login. A login begins with `{PREFIX}`")]
     Foreign,
-    #[error("this login is incomplete: copy the whole string")]
+    #[error("this login is incomplete. Copy the whole string")]
     Damaged,
 }
 

@@ -56,7 +56,7 @@ pub fn refuse_private_arguments(arguments: impl Iterator<Item = OsString>) -> Re
             refuse_private_key(
                 "an argument",
                 value,
-                "give the name of the public key's file, which ends in .pub",
+                "give the path of the public key file, which ends in .pub",
             )?;
         }
     }

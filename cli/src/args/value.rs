@@ -230,7 +230,7 @@ mod tests {
         assert_eq!((disk_gib("20"), disk_gib("1.5G"), disk_gib("1T")), (Ok(20), Ok(2), Ok(1024)));
         assert_eq!((bytes("64K"), bytes("100")), (Ok(65_536), Ok(100)));
         assert_eq!((seconds("90"), seconds("1.5s"), seconds("2m")), (Ok(90), Ok(2), Ok(120)));
-        assert_eq!(seconds("99999w"), Err("`99999w` is too long".into()));
+        assert_eq!(seconds("99999w"), Err("the duration `99999w` is too long".into()));
     }
 
     #[test]
@@ -263,7 +263,7 @@ mod tests {
         let pairs = |keys: &[&str]| keys.iter().map(|key| ((*key).to_owned(), 1)).collect::<Vec<_>>();
         assert_eq!(once(pairs(&["a", "b"])).unwrap().len(), 2);
         let twice = once(pairs(&["a", "b", "a"])).unwrap_err();
-        assert_eq!(twice.to_string(), "`a` is given twice: give it once");
+        assert_eq!(twice.to_string(), "`a` is specified twice. Specify it only once");
     }
 
     #[test]
@@ -294,9 +294,9 @@ mod tests {
     fn too_little_memory_suggests_a_unit_only_where_one_is_missing() {
         assert_eq!(
             memory_mib("2").unwrap_err(),
-            "`2` is 2 MiB, and a VM needs at least 16 MiB; for GiB, write `2G`"
+            "`2` is 2 MiB, but a VM needs at least 16 MiB. For GiB, write `2G`"
         );
-        assert_eq!(memory_mib("2M").unwrap_err(), "`2M` is 2 MiB, and a VM needs at least 16 MiB");
-        assert_eq!(memory_mib("0").unwrap_err(), "`0` is 0 MiB, and a VM needs at least 16 MiB");
+        assert_eq!(memory_mib("2M").unwrap_err(), "`2M` is 2 MiB, but a VM needs at least 16 MiB");
+        assert_eq!(memory_mib("0").unwrap_err(), "`0` is 0 MiB, but a VM needs at least 16 MiB");
     }
 }

@@ -157,53 +157,70 @@ impl Trouble {
         if self.may_have_happened && !look.is_empty() {
             return Error::OutcomeUnknown {
                 detail: format!(
-                    "the outcome is unknown: the request may or may not have taken effect ({listed})"
+                    "the outcome is unknown. The request may or may not have taken effect ({listed})"
                 ),
-                hint: Some(format!("check with `{look}` before you repeat the command")),
+                hint: Some(format!("run `{look}` to check before you repeat the command")),
             };
         }
         let any = |wanted: fn(&Failure) -> bool| self.failures.iter().any(|(_, failure)| wanted(failure));
         if any(|failure| matches!(failure, Failure::Unavailable(_) | Failure::Unknown(_))) {
             let is_removed = listed.contains("was removed from the cluster");
             return Error::Unreachable {
-                detail: format!("the cluster cannot answer now ({listed})"),
+                detail: format!("the cluster is unavailable ({listed})"),
                 hint: Some(match look {
-                    _ if is_removed => "name a member with --endpoint or HOLM_ENDPOINTS".into(),
-                    "" => "a majority of the nodes must be up: `holm check` says which are missing; `--stale` shows \
-                           what a node knows by itself"
-                        .into(),
-                    _ => "nothing was changed; a majority of the nodes must be up: `holm check` says which are missing"
-                        .into(),
+                    _ if is_removed => {
+                        "choose a node that is still a member with --endpoint or HOLM_ENDPOINTS".into()
+                    }
+                    "" => {
+                        "a majority of the voters must be up. Run `holm check` to see which nodes are down. \
+                         To read one node's copy of the cluster state, add --stale"
+                            .into()
+                    }
+                    _ => {
+                        "the cluster was not changed. A majority of the voters must be up. Run `holm check` \
+                         to see which nodes are down"
+                            .into()
+                    }
                 }),
             };
         }
         if any(|failure| matches!(failure, Failure::Foreign(_))) {
             return Error::Unreachable {
-                detail: format!("this is not a node of the cluster that the login is for ({listed})"),
+                detail: format!("the server does not belong to the cluster of your login ({listed})"),
                 hint: Some(
-                    "`holm context list` shows your logins, and --context chooses one; if the cluster was set up again, log \
-                     in again"
+                    "run `holm context list` to see your logins, and choose one with --context. If the \
+                     cluster was created again, log in again"
                         .into(),
                 ),
             };
         }
         if any(|failure| matches!(failure, Failure::NotHolm(_))) {
             return Error::Unreachable {
-                detail: format!("this is not the API of a Holm node ({listed})"),
-                hint: Some("check the address: the API is on port 7460 unless configured".into()),
+                detail: format!("the server is not the API of a Holm node ({listed})"),
+                hint: Some("check the address. The API uses port 7460 by default".into()),
             };
         }
         if let [(at, _)] = &self.failures[..]
             && let Some(why) = why_not_running(at)
         {
-            return Error::Unreachable { detail: format!("holmd does not run here: {why}"), hint: None };
+            return Error::Unreachable {
+                detail: format!("holmd is not running on this host: {why}"),
+                hint: None,
+            };
         }
         let hint = match &self.failures[..] {
             [(at, _)] if at.starts_with("unix:") => {
-                "is holmd running here, and may you open its socket? Other nodes: --endpoint HOST:PORT"
+                "check that holmd is running on this host, and that you have permission to open its socket. \
+                 To use another node, add --endpoint HOST:PORT"
             }
-            [_] => "is holmd running there? Name another node with --endpoint or HOLM_ENDPOINTS",
-            _ => "is holmd running there? Check the addresses given by --endpoint or HOLM_ENDPOINTS",
+            [_] => {
+                "check that holmd is running at that address, or choose another node with --endpoint or \
+                 HOLM_ENDPOINTS"
+            }
+            _ => {
+                "check that holmd is running on these nodes, and check the addresses in --endpoint or \
+                 HOLM_ENDPOINTS"
+            }
         };
         Error::Unreachable { detail: format!("cannot reach Holm ({listed})"), hint: Some(hint.into()) }
     }
@@ -303,7 +320,7 @@ pub(super) async fn read(response: Response<Incoming>, limit: Duration) -> Resul
     match timeout(limit, response.into_body().collect()).await {
         Ok(Ok(body)) => Ok(body.to_bytes()),
         Ok(Err(error)) => Err(broken(&error)),
-        Err(_) => Err(Failure::NoAnswer("the answer did not end in time".into())),
+        Err(_) => Err(Failure::NoAnswer("timed out while reading the response".into())),
     }
 }
 
@@ -321,7 +338,7 @@ pub(super) fn judge(status: StatusCode, headers: &HeaderMap, bytes: &[u8]) -> At
             Code::OutcomeUnknown => Err(Failure::Unknown(problem.detail)),
             _ => Ok(Err(Box::new(problem))),
         },
-        _ => Err(Failure::NotHolm(format!("it answers with HTTP {status}, not as a Holm node does"))),
+        _ => Err(Failure::NotHolm(format!("unexpected response with HTTP status {status}"))),
     }
 }
 

@@ -97,7 +97,7 @@ async fn a_read_without_an_answer_reports_the_last_refusal() {
     let server = server.await;
     let error = impatient_client(&[server.address]).get::<Value>("/v1/vms").await.unwrap_err();
     let expected =
-        format!("the cluster cannot answer now (http://{}: no quorum confirmed it in time)", server.address);
+        format!("the cluster is unavailable (http://{}: no quorum confirmed it in time)", server.address);
     assert_eq!((error.exit_code(), error.to_string()), (3, expected));
 }
 
@@ -177,9 +177,9 @@ async fn an_address_without_a_server_is_reported_at_once() {
 async fn a_foreign_service_is_recognised_before_anything_is_written() {
     let web = TestServer::start(|_, _| Act::Answer(404, "text/html", "<html>".into())).await;
     let error = client(&[web.address]).get::<Value>("/v1/cluster").await.unwrap_err();
-    assert!(error.to_string().starts_with("this is not the API of a Holm node"), "{error}");
+    assert!(error.to_string().starts_with("the server is not the API of a Holm node"), "{error}");
     let error = write(&client(&[web.address])).await.unwrap_err();
-    assert!(error.to_string().starts_with("this is not the API of a Holm node"), "{error}");
+    assert!(error.to_string().starts_with("the server is not the API of a Holm node"), "{error}");
     assert_eq!(
         web.got().iter().filter(|got| got.method == Method::POST).count(),
         0,
@@ -209,7 +209,7 @@ async fn a_tls_port_is_recognised() {
     });
     let error = client(&[address]).get::<Value>("/v1/cluster").await.unwrap_err();
     serving.abort();
-    assert!(error.to_string().contains("does not speak HTTP"), "{error}");
+    assert!(error.to_string().contains("does not use HTTP"), "{error}");
 }
 
 #[tokio::test]

@@ -21,12 +21,12 @@ pub async fn next_bytes(body: &mut Incoming) -> Result<Option<Bytes>, Error> {
         Ok(Some(Ok(frame))) => Ok(Some(frame.into_data().unwrap_or_default())),
         Ok(Some(Err(_))) => Err(cut_off()),
         Ok(None) => Ok(None),
-        Err(_) => Err(Error::failed(format!("the node has sent nothing for {} s", SILENCE.as_secs()))),
+        Err(_) => Err(Error::failed(format!("the node has not sent any data for {} s", SILENCE.as_secs()))),
     }
 }
 
 /// The answer has ended before it was whole.
 pub fn cut_off() -> Error {
     let hint = Some("run the command again".to_owned());
-    Error::Failed { detail: "the connection to the node broke off".to_owned(), hint }
+    Error::Failed { detail: "the connection to the node was lost".to_owned(), hint }
 }

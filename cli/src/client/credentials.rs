@@ -103,14 +103,12 @@ impl fmt::Debug for Credentials {
 fn failure(error: &io::Error) -> Failure {
     match error.get_ref().and_then(|source| source.downcast_ref::<rustls::Error>()) {
         Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented) => {
-            Failure::Foreign("its certificate is from another authority".into())
+            Failure::Foreign("its certificate is signed by a different certificate authority".into())
         }
-        Some(rustls::Error::InvalidMessage(_)) => {
-            Failure::NotHolm("the service there does not speak TLS".into())
-        }
-        Some(error) => Failure::NoConnection(format!("no encrypted connection: {error}")),
+        Some(rustls::Error::InvalidMessage(_)) => Failure::NotHolm("the server does not use TLS".into()),
+        Some(error) => Failure::NoConnection(format!("the TLS handshake failed: {error}")),
         None if error.kind() == io::ErrorKind::UnexpectedEof => {
-            Failure::NoConnection("the connection ended before it was encrypted".into())
+            Failure::NoConnection("the connection was closed during the TLS handshake".into())
         }
         None => Failure::NoConnection(error.to_string()),
     }

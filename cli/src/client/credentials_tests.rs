@@ -44,7 +44,8 @@ async fn a_node_of_another_cluster_gets_no_request() {
     let (authority, other) = (Authority::new(), Authority::new());
     let server = server(Some(other.node())).await;
     let expected = format!(
-        "this is not a node of the cluster that the login is for (https://{}: its certificate is from another authority)",
+        "the server does not belong to the cluster of your login (https://{}: its certificate is signed by \
+         a different certificate authority)",
         server.address
     );
     assert_eq!(refusal(&server, &authority).await, expected);
@@ -54,7 +55,7 @@ async fn a_node_of_another_cluster_gets_no_request() {
 async fn a_server_that_shows_the_certificate_of_an_authority_but_none_signed_by_it_is_refused() {
     let (authority, other) = (Authority::new(), Authority::new());
     let server = server(Some(other.node_that_shows(&authority))).await;
-    assert!(refusal(&server, &authority).await.contains("another authority"));
+    assert!(refusal(&server, &authority).await.contains("different certificate authority"));
 }
 
 #[tokio::test]
@@ -62,7 +63,7 @@ async fn a_server_without_tls_is_reported_as_such() {
     let authority = Authority::new();
     let server = server(None).await;
     let said = refusal(&server, &authority).await;
-    assert!(said.contains("the service there does not speak TLS"), "{said}");
+    assert!(said.contains("the server does not use TLS"), "{said}");
 }
 
 #[tokio::test]
@@ -85,5 +86,5 @@ async fn a_login_does_not_follow_an_authority_without_the_word_of_the_known_one(
     // The voucher is for another authority than the one that signed the certificate of the node.
     let (_, voucher) = stranger.next();
     let server = server(Some(next.node_after(&former, voucher))).await;
-    assert!(refusal(&server, &former).await.contains("another authority"));
+    assert!(refusal(&server, &former).await.contains("different certificate authority"));
 }

@@ -38,8 +38,11 @@ impl Endpoint {
     /// As [`Endpoint::parse`], and for `https` without credentials.
     pub fn parse_with(text: &str, credentials: Option<&Arc<Credentials>>) -> Result<Self, Error> {
         let wrong = |why: &str| {
-            let hint = "write `host:port`, `http://host:port`, `https://host:port` or `unix:/path`";
-            Error::usage(format!("`{}` is not an endpoint: {why}", crate::secrets::hide_password(text)), hint)
+            let hint = "use `host:port`, `http://host:port`, `https://host:port` or `unix:/path`";
+            Error::usage(
+                format!("`{}` is not a valid endpoint: {why}", crate::secrets::hide_password(text)),
+                hint,
+            )
         };
         if let Some(path) = text.strip_prefix("unix:") {
             let path = PathBuf::from(path.strip_prefix("//").unwrap_or(path));
@@ -52,12 +55,12 @@ impl Endpoint {
         let (encrypted, rest) = match text.split_once("://") {
             Some(("http", rest)) => (false, rest),
             Some(("https", rest)) => (true, rest),
-            Some(_) => return Err(wrong("unknown scheme")),
+            Some(_) => return Err(wrong("the scheme is not supported")),
             None => (false, text),
         };
         let rest = rest.strip_suffix('/').unwrap_or(rest);
         if rest.contains(['/', '?', '#', '@']) || rest.contains(char::is_whitespace) {
-            return Err(wrong("only a host and a port are expected"));
+            return Err(wrong("an endpoint can contain only a host and a port"));
         }
         let (host, port) =
             split_port(rest).ok_or_else(|| wrong("the port is not a number from 1 to 65535"))?;
@@ -70,9 +73,10 @@ impl Endpoint {
             (true, Some(credentials)) => Ok(Self::Tls { host, port, credentials: Arc::clone(credentials) }),
             (true, None) => Err(Error::usage(
                 format!(
-                    "`{text}` needs a login: without one, `holm` cannot verify that the node belongs to the cluster"
+                    "`{text}` requires a login, which `holm` uses to verify that the node belongs to the \
+                     cluster"
                 ),
-                "type `holm login` and paste the string that `holm access token create` prints",
+                "run `holm login` and paste the login that `holm access token create` prints",
             )),
         }
     }
@@ -189,7 +193,7 @@ mod tests {
         ] {
             let error = Endpoint::parse(text).expect_err(text);
             assert_eq!(error.exit_code(), 2, "{text}");
-            assert!(error.to_string().starts_with(&format!("`{text}` is not an endpoint: ")), "{error}");
+            assert!(error.to_string().starts_with(&format!("`{text}` is not a valid endpoint: ")), "{error}");
         }
     }
 
@@ -202,7 +206,7 @@ mod tests {
     fn an_encrypted_endpoint_needs_a_login_and_names_the_command() {
         let error = Endpoint::parse("https://a:1").unwrap_err();
         assert_eq!(error.exit_code(), 2);
-        assert!(error.to_string().starts_with("`https://a:1` needs a login"), "{error}");
+        assert!(error.to_string().starts_with("`https://a:1` requires a login"), "{error}");
         let credentials = Credentials::new(Fingerprint::of(b"authority"), None);
         let endpoint = Endpoint::parse_with("https://[fd00::2]", Some(&credentials)).unwrap();
         assert_eq!(endpoint.to_string(), "https://[fd00::2]:7460");

@@ -103,8 +103,8 @@ struct Parser {
 impl Parser {
     fn push(&mut self, bytes: &[u8]) -> Result<Vec<Event>, Error> {
         let foreign = |why: String| Error::Unreachable {
-            detail: format!("the stream of events cannot be read: {why}"),
-            hint: Some("check that `holm --version` is the daemons' version".into()),
+            detail: format!("cannot read the event stream: {why}"),
+            hint: Some("check that `holm --version` matches the version of the daemons".into()),
         };
         self.buffer.extend_from_slice(bytes);
         let mut events = Vec::new();

@@ -30,7 +30,7 @@ const READ_BYTES: usize = 32 * 1024;
 pub enum Cut {
     #[error("the connection was closed unexpectedly")]
     Closed,
-    #[error("the node sent nothing for {} s", SILENCE_LIMIT.as_secs())]
+    #[error("the node sent no data for {} s", SILENCE_LIMIT.as_secs())]
     Silent,
     #[error("{0}")]
     Failed(io::Error),
@@ -79,7 +79,7 @@ impl Client {
         let upgraded = hyper::upgrade::on(response).await.map_err(|error| Error::Unreachable {
             detail: format!("the node did not open the connection to the VM: {error}"),
             hint: Some(
-                "check that the endpoint is a Holm API, and that any proxy passes on the `Upgrade` header"
+                "check that the endpoint is a Holm API, and that any proxy forwards the `Upgrade` header"
                     .into(),
             ),
         })?;

@@ -41,7 +41,7 @@ impl Client {
             return match judge(status, &headers, &bytes) {
                 // A closed cluster refuses every request on an unencrypted connection.
                 Ok(Err(problem)) => Ok(Err(problem)),
-                _ => Err(Failure::NotHolm("it answers HTTP, but not as a Holm node does".into())),
+                _ => Err(Failure::NotHolm("the server uses HTTP, but is not a Holm node".into())),
             };
         };
         self.learn(health.revision);

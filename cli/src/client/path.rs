@@ -41,7 +41,7 @@ pub fn of(collection: &str, name: &str, rest: &str) -> Result<String, Error> {
             _ => "a node",
         };
         return Err(Error::usage(
-            format!("`{name}` is not the name of {noun}"),
+            format!("`{name}` is not a valid name for {noun}"),
             "names and ids begin with a letter or a digit",
         ));
     }
@@ -59,9 +59,8 @@ pub fn check(target: &str) -> Result<(), Error> {
     if target.len() <= TARGET_MAX {
         return Ok(());
     }
-    let detail =
-        format!("the name or query makes a request line of {} bytes, which is too long", target.len());
-    Err(Error::usage(detail, "names have at most 63 characters, ids 36"))
+    let detail = format!("a name or value is too long. The request line would have {} bytes", target.len());
+    Err(Error::usage(detail, "a name has at most 63 characters, and an id has 36"))
 }
 
 /// `path?query`: the fields of `query` that have a value, and `more`.

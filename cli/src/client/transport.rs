@@ -124,7 +124,7 @@ impl Connection {
     ) -> Result<Response<Incoming>, Failure> {
         match timeout(limit, self.sender.send_request(request)).await {
             Ok(answer) => answer.map_err(|error| broken(&error)),
-            Err(_) => Err(Failure::NoAnswer(format!("no answer within {} s", limit.as_secs_f32().ceil()))),
+            Err(_) => Err(Failure::NoAnswer(format!("no response within {} s", limit.as_secs_f32().ceil()))),
         }
     }
 }
@@ -140,13 +140,13 @@ async fn connect(host: &str, port: u16) -> Result<TcpStream, Failure> {
 /// The failure that an error in the middle of an exchange means.
 pub fn broken(error: &hyper::Error) -> Failure {
     if error.is_parse() {
-        return Failure::NotHolm("the service there does not speak HTTP".into());
+        return Failure::NotHolm("the server does not use HTTP".into());
     }
-    Failure::NoAnswer("the connection ended without an answer".into())
+    Failure::NoAnswer("the connection was closed without a response".into())
 }
 
 fn silent() -> Failure {
-    Failure::NoConnection(format!("no connection within {} s", CONNECT_LIMIT.as_secs()))
+    Failure::NoConnection(format!("could not connect within {} s", CONNECT_LIMIT.as_secs()))
 }
 
 fn no_connection(error: &io::Error) -> Failure {

@@ -35,17 +35,18 @@ async fn set(cx: &Context, typed: &Target, body: PatchCell) -> Result<(), Error>
     let (target, look) = (path::of("cells", &typed.cell, "")?, format!("holm cell show {}", typed.cell));
     let cell: Cell = cx.client.write(Method::PATCH, &target, &body, &look).await?;
     let now = match body {
-        PatchCell { enabled: true, .. } => "gets new VMs".to_owned(),
-        PatchCell { drain: false, .. } => "gets no new VMs; its VMs keep running".to_owned(),
+        PatchCell { enabled: true, .. } => "accepts new VMs".to_owned(),
+        PatchCell { drain: false, .. } => "no longer accepts new VMs. Its VMs keep running".to_owned(),
         PatchCell { drain: true, .. } => match &cell.drain_waits_for {
             Some(why) => format!(
-                "gets no new VMs, but cannot be emptied yet: {why}\nEach of its VMs ({}) moves as soon as it can.",
+                "no longer accepts new VMs, but cannot be drained yet: {why}\nEach of its VMs ({}) will \
+                 move as soon as possible.",
                 cell.vms
             ),
-            None if cell.vms == 0 => "gets no new VMs, and has no VMs to move".to_owned(),
+            None if cell.vms == 0 => "no longer accepts new VMs, and has no VMs to move".to_owned(),
             None => format!(
-                "gets no new VMs; its VMs ({}) move to other cells\n`{look}` shows the progress. `holm vm show NAME` \
-                 lists any address or port that a VM could not keep.",
+                "no longer accepts new VMs. Its VMs ({}) are moving to other cells.\n`{look}` shows the \
+                 progress. `holm vm show NAME` lists any address or port that a VM could not keep.",
                 cell.vms
             ),
         },
@@ -61,7 +62,9 @@ async fn remove(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), "holm cell list").await?;
     let left = match vms {
         0 => String::new(),
-        vms => format!("; if it still runs, so do its VMs ({vms}), which are no longer listed here"),
+        vms => {
+            format!(". Its VMs ({vms}) are no longer listed here. They keep running if the cell is still up")
+        }
     };
     cx.output.done(&deleted, &format!("cell {} removed{left}", typed.cell))
 }
@@ -71,5 +74,5 @@ async fn leave(cx: &Context, typed: &Leave) -> Result<(), Error> {
     let target = path::with_query("/v1/top", &query, &[]);
     let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), "holm cell top").await?;
     let top = deleted.name.clone().unwrap_or_default();
-    cx.output.done(&deleted, &format!("this cluster is no longer a cell of {top}; its VMs keep running"))
+    cx.output.done(&deleted, &format!("this cluster is no longer a cell of {top}. Its VMs keep running"))
 }

@@ -92,6 +92,6 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
     }
     match wrong.len() {
         0 => Ok(()),
-        n => Err(Error::failed(format!("{} wrong", text::count(n, "thing")))),
+        n => Err(Error::failed(format!("the check found {}", text::count(n, "problem")))),
     }
 }

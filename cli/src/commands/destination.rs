@@ -72,9 +72,10 @@ impl Settings {
         let trimmed = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
         let typed: Vec<String> = self.endpoints.iter().filter_map(|text| trimmed(text)).collect();
         match () {
-            () if typed.is_empty() && !self.endpoints.is_empty() => {
-                Err(Error::usage("--endpoint is empty", "write `host:port`, or leave it out"))
-            }
+            () if typed.is_empty() && !self.endpoints.is_empty() => Err(Error::usage(
+                "--endpoint is empty",
+                "give an address such as `host:port`, or omit the option",
+            )),
             () if typed.is_empty() && self.context.is_none() => {
                 Ok(self.env_endpoints.split(',').filter_map(trimmed).collect())
             }
@@ -89,7 +90,7 @@ impl Settings {
         }
         let Some(text) = &self.env_token else { return Ok(None) };
         let login = text.reveal().parse().map_err(|error: Unreadable| {
-            let hint = "HOLM_TOKEN takes the whole string that `holm access token create` prints";
+            let hint = "set HOLM_TOKEN to the whole login that `holm access token create` prints";
             Error::usage(format!("HOLM_TOKEN: {error}"), hint)
         })?;
         Ok(Some((None, login)))
@@ -162,8 +163,9 @@ pub fn explain(error: Error, global: &Global, client: &Client) -> Error {
     };
     if lacks_login && is_plain && is_logged_in() {
         problem.hint = Some(match global.endpoints.is_empty() {
-            true => "you are logged in, but HOLM_ENDPOINTS takes precedence: `unset HOLM_ENDPOINTS`".into(),
-            false => "you are logged in: leave out --endpoint, or write `https://` before the address".into(),
+            true => "you are logged in, but HOLM_ENDPOINTS overrides your login. Run `unset HOLM_ENDPOINTS`"
+                .into(),
+            false => "to use your login, omit --endpoint or put `https://` before the address".into(),
         });
     }
     Error::Problem(problem)
@@ -247,7 +249,7 @@ mod tests {
             );
         }
         let unknown = Settings { context: Some("x".into()), ..settings() };
-        assert_eq!(choose_with(&unknown, &two).unwrap_err().to_string(), "there is no context `x`");
+        assert_eq!(choose_with(&unknown, &two).unwrap_err().to_string(), "context `x` does not exist");
     }
 
     #[test]
@@ -260,7 +262,7 @@ mod tests {
         let of_office = Settings { context: Some("office".into()), ..typed.clone() };
         assert_eq!(authorization(&of_office).as_deref(), Some("Bearer holm_office"));
         let error = choose_with(&typed, &|| Ok(Contexts::default())).unwrap_err();
-        assert!(error.to_string().starts_with("`https://10.0.0.9:1` needs a login"), "{error}");
+        assert!(error.to_string().starts_with("`https://10.0.0.9:1` requires a login"), "{error}");
     }
 
     #[test]

@@ -34,7 +34,9 @@ fn directory(typed: &Dir) -> Result<PathBuf, Error> {
         Some(dir) if !dir.as_os_str().is_empty() => dir.clone(),
         _ => from_env("XDG_STATE_HOME")
             .or_else(|| from_env("HOME").map(|home| home.join(".local/state")))
-            .ok_or_else(|| Error::usage("neither HOME nor XDG_STATE_HOME is set", "give --dir"))?
+            .ok_or_else(|| {
+                Error::usage("neither HOME nor XDG_STATE_HOME is set", "choose a directory with --dir")
+            })?
             .join("holm-dev"),
     };
     std::path::absolute(&dir).map_err(Error::file("use", dir))

@@ -30,7 +30,7 @@ pub fn change(typed: &InventoryOptions) -> Result<BTreeMap<String, Option<PatchI
 /// The change as it was understood: `MEMORY_MB total 64 GiB, reserved as reported`.
 pub fn in_words(change: &BTreeMap<String, Option<PatchInventory>>) -> String {
     let class = |(class, change): (&String, &Option<PatchInventory>)| {
-        let Some(change) = change else { return format!("{class} is as the node reports it") };
+        let Some(change) = change else { return format!("{class} uses the values that the node reports") };
         let amounts = [
             ("total", change.total),
             ("reserved", change.reserved),

@@ -27,7 +27,7 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
         _ => read_input().await?,
     };
     let login: Login = text.parse().map_err(|error: Unreadable| {
-        Error::usage(error.to_string(), "`holm access token create NAME --role ROLE` prints a login string")
+        Error::usage(error.to_string(), "to get a login, run `holm access token create NAME --role ROLE`")
     })?;
     let typed_endpoints = typed_endpoints(global)?;
     let login = Login { endpoints: typed_endpoints.clone().unwrap_or(login.endpoints), ..login };
@@ -49,9 +49,9 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
         None => login.endpoints,
     };
     let before = store(&context, Login { endpoints, ..login })?;
-    let kept = before.map(|before| format!("; the login that it had is kept as `{before}`"));
+    let kept = before.map(|before| format!(". Its previous login is kept as `{before}`"));
     let sentence = format!(
-        "logged in to cluster {} as {} ({}); the current context is `{context}`{}",
+        "logged in to cluster {} as {} ({}). The current context is `{context}`{}",
         cluster.name,
         who.name,
         who.role.as_str(),
@@ -69,9 +69,9 @@ fn typed_endpoints(global: &Global) -> Result<Option<Vec<String>>, Error> {
         if text.is_empty() || text.starts_with("http://") || text.starts_with("unix:") {
             return Err(Error::usage(
                 format!(
-                    "--endpoint {text:?} cannot be used for a login, because a token is sent over TLS only"
+                    "--endpoint {text:?} cannot be used for a login, because tokens are sent only over TLS"
                 ),
-                "write `host:port` or `https://host:port`",
+                "use `host:port` or `https://host:port`",
             ));
         }
         Ok(if text.contains("://") { text.to_owned() } else { format!("{HTTPS}{text}") })
@@ -110,7 +110,10 @@ pub fn store(name: &str, login: Login) -> Result<Option<String>, Error> {
 /// Warns if a variable takes precedence over the current context.
 pub fn warn_if_overridden() {
     if let Some(variable) = destination::overriding_variable() {
-        note(&format!("warning: {variable} is set and takes precedence: `unset {variable}`"));
+        note(&format!(
+            "warning: {variable} is set and overrides the current context. To use the context, run `unset \
+             {variable}`"
+        ));
     }
 }
 
@@ -120,8 +123,8 @@ pub fn follow_authority(context: Option<&str>, client: &Client) {
     let Some(successor) = credentials.and_then(|credentials| credentials.successor()) else { return };
     let Some(name) = context else {
         return note(
-            "warning: the cluster has replaced its certificate authority, and HOLM_TOKEN still names the former one: make \
-             a new string with `holm access token create`",
+            "warning: the cluster has a new certificate authority, but the login in HOLM_TOKEN still trusts \
+             the old one. Create a new login with `holm access token create`",
         );
     };
     let followed = contexts::expect_file().and_then(|file| {
@@ -133,7 +136,7 @@ pub fn follow_authority(context: Option<&str>, client: &Client) {
         })
     });
     if let Err(error) = followed {
-        note(&format!("warning: the login still names the former certificate authority: {error}"));
+        note(&format!("warning: cannot update the login to the new certificate authority: {error}"));
     }
 }
 
@@ -144,7 +147,7 @@ pub fn logout(global: &Global) -> Result<(), Error> {
             None => contexts.current.clone().ok_or_else(|| {
                 Error::usage(
                     "you are not logged in",
-                    "`holm context list` shows the logins; name one with --context",
+                    "run `holm context list` to see your logins, and choose one with --context",
                 )
             })?,
         };
@@ -152,7 +155,8 @@ pub fn logout(global: &Global) -> Result<(), Error> {
         Ok(name)
     })?;
     Output::new(global.output).nothing(&format!(
-        "logged out of context `{name}`; its token stays valid until `holm access token delete` ends it"
+        "logged out of context `{name}`. Its token stays valid until you delete it with `holm access token \
+         delete`"
     ))
 }
 
@@ -161,7 +165,10 @@ async fn read_input() -> Result<String, Error> {
     let is_typed = io::stdin().is_terminal();
     let hidden = HiddenInput::begin().map_err(Error::Output)?;
     if is_typed {
-        note("Paste the string that `holm access token create` printed (it is not shown), then press Enter:");
+        note(
+            "Paste the login that `holm access token create` printed, and press Enter (your input is \
+             hidden):",
+        );
     }
     let reading = tokio::task::spawn_blocking(move || {
         let mut text = String::new();
@@ -176,7 +183,7 @@ async fn read_input() -> Result<String, Error> {
         _ = tokio::signal::ctrl_c() => Err(io::ErrorKind::Interrupted.into()),
     };
     drop(hidden);
-    read.map_err(|error| Error::failed(format!("cannot read the string: {error}")))
+    read.map_err(|error| Error::failed(format!("cannot read the login: {error}")))
 }
 
 /// Keeps the terminal from showing what is typed, until dropped. Without a terminal, does nothing.

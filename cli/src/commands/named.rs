@@ -54,13 +54,13 @@ impl IfExists {
 /// The records of `collection` with these names or ids, each once.
 ///
 /// # Errors
-/// When one of them does not exist: then `nothing`, such as "nothing was deleted", is true.
+/// When one of them does not exist: then the error ends with `consequence`, such as "no VMs were deleted".
 pub async fn all(
     cx: &Context,
     collection: &str,
     names: &[String],
     missing: IfExists,
-    nothing: &str,
+    consequence: &str,
 ) -> Result<Vec<Found>, Error> {
     let mut found: Vec<Found> = Vec::with_capacity(names.len());
     let mut unknown: Vec<Problem> = Vec::new();
@@ -73,7 +73,7 @@ pub async fn all(
             Ok(record) => found.push(record),
             Err(Error::Problem(problem)) if problem.code == Code::NotFound => unknown.push(*problem),
             Err(Error::Unreachable { detail, .. }) => {
-                let hint = Some(format!("{nothing}; `holm check` shows which nodes are missing"));
+                let hint = Some(format!("{consequence}. Run `holm check` to see which nodes are down"));
                 return Err(Error::Unreachable { detail, hint });
             }
             Err(error) => return Err(error),
@@ -88,9 +88,10 @@ pub async fn all(
         None => Ok(found),
         // With a single name it is plain that nothing was done.
         Some(problem) if names.len() == 1 => Err(Error::Problem(Box::new(problem))),
-        Some(problem) => {
-            Err(Error::Problem(Box::new(Problem { detail: format!("{detail}: {nothing}"), ..problem })))
-        }
+        Some(problem) => Err(Error::Problem(Box::new(Problem {
+            detail: format!("{detail}, so {consequence}"),
+            ..problem
+        }))),
     }
 }
 
@@ -98,7 +99,7 @@ pub async fn all(
 /// printed, the last one at the end.
 pub async fn delete(cx: &Context, collection: &str, noun: &str, typed: &Delete) -> Result<(), Error> {
     let mut refused: Option<Error> = None;
-    for found in all(cx, collection, &typed.names, typed.missing, "nothing was deleted").await? {
+    for found in all(cx, collection, &typed.names, typed.missing, "no records were deleted").await? {
         let target = path::of(collection, &found.id, "")?;
         let look = format!("holm {noun} show {}", found.name);
         match cx.client.write::<Deleted>(Method::DELETE, &target, &(), &look).await {

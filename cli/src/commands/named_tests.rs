@@ -55,7 +55,7 @@ async fn unknown_name_means_that_nothing_is_deleted() {
     let error = outcome.unwrap_err();
     assert_eq!(
         (error.exit_code(), error.to_string()),
-        (1, "there is no image `backup`: nothing was deleted".into())
+        (1, "there is no image `backup`, so no records were deleted".into())
     );
     assert!(deleted.is_empty(), "{deleted:?}");
 }

@@ -22,10 +22,11 @@ pub fn read(file: &Path) -> Result<String, Error> {
         true => ("standard input".to_owned(), text_file::read(std::io::stdin(), FILE_MAX)),
         false => (file.display().to_string(), open(file)),
     };
-    let hint = "name the public key's file, which ends in .pub";
+    let hint = "use the file that contains the public key. Its name ends in .pub";
     let text = text.map_err(|error| Error::usage(format!("cannot read {name}: {error}"), hint))?;
     let derive = format!(
-        "{hint}. `ssh-keygen -y -f FILE` prints the public key, and `puttygen -L FILE` does for a .ppk"
+        "{hint}. To get the public key from a private key, run `ssh-keygen -y -f FILE`, or `puttygen -L \
+         FILE` for a .ppk file"
     );
     secrets::refuse_private_key(&name, &text, &derive)?;
     ssh_key::read(&text).map_err(|refusal| Error::failed(format!("{name} {refusal}")))

@@ -46,7 +46,7 @@ fn vm_of_an_unreachable_cell_names_the_cell_and_what_its_move_changed() {
         ..active()
     };
     let detail = vm.detail(Output::new(Format::Table).now);
-    assert!(detail.contains("its cell berlin does not answer; this is the last known status"), "{detail}");
+    assert!(detail.contains("its cell berlin is disconnected, so this is the last known status"), "{detail}");
     assert!(detail.contains("Changed by move:  published port 8080:80 is closed"), "{detail}");
 }
 
@@ -85,7 +85,7 @@ fn leases_and_freezes_are_printed_in_all_formats() {
 fn a_freeze_lasts_as_long_as_the_cluster_says_whatever_the_clock_here() {
     let an_hour_ahead = Now(NOW.0 + 3_600_000);
     let freeze = Freeze { left_ms: Some(600_000), ..freeze() };
-    assert!(policy::freeze_state(&freeze, an_hour_ahead).starts_with("in force for 10m more"));
+    assert!(policy::freeze_state(&freeze, an_hour_ahead).starts_with("active for another 10m"));
     let ended = Freeze { left_ms: Some(0), ..freeze };
     assert!(policy::freeze_state(&ended, NOW).starts_with("over"));
 }
@@ -496,13 +496,16 @@ fn rebalances_are_printed_in_all_formats() {
     let begun = Rebalance { applied: true, planned: 12, under_way: 3, ..plan.clone() };
     insta::assert_snapshot!(all_formats(&[plan]));
     let detail = begun.detail(NOW);
-    assert!(detail.contains("1 of 12 moves begun; repeat the command when these moves are done"), "{detail}");
+    assert!(
+        detail.contains("1 of 12 moves started. Run the command again when these moves have finished"),
+        "{detail}"
+    );
     // A plan without moves: nothing would arrive to wait for.
     let none = Rebalance { moves: vec![], under_way: 0, ..begun };
     let detail = none.detail(NOW);
     assert!(
         detail.contains(
-            "12 moves, none begun: VMs that wait for a host need the free room first (`holm vm list`)"
+            "12 moves, not started, because waiting VMs need the free capacity first (see `holm vm list`)"
         ),
         "{detail}"
     );

@@ -42,8 +42,8 @@ impl Settings {
         let Some((name, value)) = variable.as_ref().filter(|_| !is_exempt) else { return Ok(None) };
         let invalid = || {
             let why = format!(
-                "{name} is not a valid proxy address: write http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, \
-                 with special characters in the password percent-encoded"
+                "{name} is not a valid proxy address. Use http://HOST:PORT or \
+                 http://USER:PASSWORD@HOST:PORT, and percent-encode special characters in the password"
             );
             io::Error::new(io::ErrorKind::InvalidInput, why)
         };

@@ -23,11 +23,12 @@ pub struct Directory {
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Error> {
         let shown = path.display();
-        let hint = "the directory for backups must exist: check its name, and that its disk is mounted";
+        let hint =
+            "the backup directory must already exist. Check its path, and check that its disk is mounted";
         match fs::canonicalize(path).and_then(|path| Ok((fs::metadata(&path)?.is_dir(), path))) {
             Ok((true, path)) => Ok(Self { root: path, requires_mount: false, begun: Mutex::default() }),
             Ok((false, _)) => Err(Error::usage(format!("{shown} is not a directory"), hint)),
-            Err(error) => Err(Error::usage(format!("{shown} cannot be used: {error}"), hint)),
+            Err(error) => Err(Error::usage(format!("cannot use {shown}: {error}"), hint)),
         }
     }
 

@@ -124,7 +124,7 @@ async fn with_input(home: &Path, args: &[&str], input: &str) -> Output {
 async fn a_login_is_kept_and_used_until_it_is_forgotten() {
     let (cluster, home) = (Closed::start().await, tempfile::tempdir().unwrap());
     let output = with_input(home.path(), &["login"], &(cluster.login("holm_anna") + "\n")).await;
-    let said = "logged in to cluster plant as anna (administrator); the current context is `plant`\n";
+    let said = "logged in to cluster plant as anna (administrator). The current context is `plant`\n";
     assert_eq!((code(&output), stdout(&output), stderr(&output)), (0, said.into(), String::new()));
     assert!(good(home.path(), &["whoami"]).await.contains("anna"));
     assert_eq!(good(home.path(), &["context", "list", "-o", "name"]).await, "plant\n");
@@ -177,7 +177,7 @@ async fn login_of_another_user_keeps_the_one_before_under_a_name_of_its_own() {
         good(home.path(), &["login", &cluster.login("holm_anna")]).await;
     }
     let said = good(home.path(), &["login", &cluster.login("holm_bob")]).await;
-    assert!(said.ends_with("`plant`; the login that it had is kept as `plant-2`\n"), "{said}");
+    assert!(said.ends_with("`plant`. Its previous login is kept as `plant-2`\n"), "{said}");
     assert!(good(home.path(), &["whoami"]).await.contains("bob"));
     assert!(good(home.path(), &["whoami", "--context", "plant-2"]).await.contains("anna"));
     assert_eq!(good(home.path(), &["context", "list", "-o", "name"]).await, "plant\nplant-2\n");
@@ -192,7 +192,7 @@ async fn a_login_that_is_pasted_into_the_terminal_is_not_shown() {
     command.arg("login").env_clear().env("HOME", home.path());
     command.stdin(terminal.end()).stdout(terminal.end()).stderr(terminal.end());
     let mut child = command.spawn().expect("holm can be started");
-    terminal.wait_for("then press Enter:");
+    terminal.wait_for("(your input is hidden):");
     terminal.master.write_all((cluster.login("holm_anna") + "\n").as_bytes()).expect("holm reads");
     let shown = terminal.wait_for("logged in to cluster plant");
     assert!(!shown.contains("holm-login"), "{shown}");
@@ -223,7 +223,7 @@ async fn clusters_of_the_same_name_have_contexts_of_their_own() {
         good(home.path(), &["login", &cluster.login("holm_anna")]).await;
     }
     assert_eq!(good(home.path(), &["context", "list", "-o", "name"]).await, "plant\nplant-2\n");
-    assert_eq!(good(home.path(), &["context", "use", "plant-2"]).await, "the current context is `plant-2`\n");
+    assert_eq!(good(home.path(), &["context", "use", "plant-2"]).await, "The current context is `plant-2`\n");
     let before = second.node.got().len();
     good(home.path(), &["whoami"]).await;
     assert_eq!(second.node.got().len(), before + 1);
@@ -262,7 +262,7 @@ async fn a_new_token_is_printed_as_a_login_alone() {
         "p": "shop",
     });
     assert_eq!(fields(&stdout(&output)), expected);
-    assert!(stderr(&output).starts_with("ci (operator of project shop) logs in"), "{}", stderr(&output));
+    assert!(stderr(&output).starts_with("To log in as ci (operator of project shop)"), "{}", stderr(&output));
     let asked: Value = serde_json::from_slice(&cluster.node.got().pop().unwrap().body).unwrap();
     assert_eq!(asked, json!({"name": "ci", "role": "operator", "project": "shop", "ttl_s": 2_592_000}));
 }
@@ -315,7 +315,7 @@ async fn closing_a_cluster_from_afar_logs_the_operator_in_first() {
     let home = tempfile::tempdir().unwrap();
     let mut close = holm(&["access", "close", "--endpoint", &plain.address.to_string()]);
     let output = close.env("HOME", home.path()).env("USER", "anna").output().await.unwrap();
-    let said = "the cluster is closed; you are logged in to it as context `plant`\n";
+    let said = "the cluster is closed. You are logged in with the context `plant`\n";
     assert_eq!((code(&output), stdout(&output)), (0, said.to_owned()), "{}", stderr(&output));
     assert_eq!(*mode.lock().unwrap(), "closed");
     let made: Value = serde_json::from_slice(&encrypted.got()[1].body).unwrap();
@@ -365,5 +365,5 @@ async fn a_login_takes_the_fingerprint_of_the_next_authority_when_it_is_used() {
     good(home.path(), &["login", &old]).await;
     assert!(followed(), "an old string makes a new login");
     let output = holm(&["whoami"]).env("HOLM_TOKEN", &old).output().await.unwrap();
-    assert!(stderr(&output).contains("HOLM_TOKEN still names the former one"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("HOLM_TOKEN still trusts the old one"), "{}", stderr(&output));
 }

@@ -13,8 +13,8 @@ async fn an_unreachable_server_is_reported_with_the_next_step() {
     assert_eq!(
         stderr(&output),
         format!(
-            "error: cannot reach Holm (http://{address}: connection refused)\n  \
-             hint: is holmd running there? Name another node with --endpoint or HOLM_ENDPOINTS\n"
+            "error: cannot reach Holm (http://{address}: connection refused)\n  hint: check that holmd is \
+             running at that address, or choose another node with --endpoint or HOLM_ENDPOINTS\n"
         )
     );
 }
@@ -37,7 +37,7 @@ async fn a_missing_socket_and_a_foreign_service_have_different_errors() {
     let web = TestServer::start(|_, _| Act::Answer(200, "text/html", "<html>".into())).await;
     let output = run(&["node", "list", "--endpoint", &web.address.to_string()]).await;
     assert_eq!(code(&output), 3);
-    assert!(stderr(&output).contains("not as a Holm API"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("does not match this version of the Holm API"), "{}", stderr(&output));
 }
 
 #[tokio::test]
@@ -60,7 +60,7 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
         (&["vm", "list", "--status", "running"], "one of BUILD, ACTIVE"),
         (&["vm", "stop", "web", "--timeout", "soon"], "write for example `30s`"),
         (&["vm", "stop", "web", "--timeout", "1s", "--force"], "cannot be used with"),
-        (&["vm", "list", "--endpoint", "https://a:1"], "needs a login"),
+        (&["vm", "list", "--endpoint", "https://a:1"], "requires a login"),
         (&["flavor", "create", "f", "--memory", "lots"], "invalid value 'lots'"),
         (&["flavor", "create", "f", "--memory", "64", "--vcpus", "-1"], "-1 is not in 1..=254"),
         (&["vm", "list", "--endpoint", ""], "--endpoint is empty"),

@@ -42,7 +42,10 @@ async fn an_image_is_sent_once_and_its_checksum_is_compared() {
     let wrong = "0".repeat(64);
     let output = run(&["image", "import", file, "--sha256", &wrong, "--endpoint", &endpoint]).await;
     assert_eq!(code(&output), 1);
-    assert!(stderr(&output).contains(&format!("is {sha256}, not {wrong}; nothing was imported")));
+    assert!(
+        stderr(&output)
+            .contains(&format!("is {sha256}, but {wrong} was expected. The image was not imported"))
+    );
     assert_eq!(server.got().last().unwrap().method, "DELETE");
 
     for (args, says) in [

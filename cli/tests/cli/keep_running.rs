@@ -32,7 +32,7 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
     }
     let (code, _, stderr) = run(&["node", "maintenance", "n1", "off", "--reason", "x"]).await;
     assert_eq!(code, 2);
-    assert!(stderr.contains("apply to `on` only"), "{stderr}");
+    assert!(stderr.contains("can be used only with `on`"), "{stderr}");
 }
 
 fn vm(name: &str, availability: &str, power: &str) -> Value {
@@ -93,9 +93,9 @@ async fn drain_without_pinned_lists_the_pinned_vms_and_both_choices() {
     assert_eq!((code, stdout.as_str()), (1, ""), "{stderr}");
     assert_eq!(
         stderr,
-        "error: 1 VM on n1 is pinned: nothing was changed, choose what happens to it\n  db (ACTIVE)\n  hint: \
-         --pinned stop shuts them down until the node is uncordoned; --pinned keep keeps them running, so the machine \
-         cannot be switched off\n"
+        "error: the drain did not start, because 1 VM on n1 is pinned. Use --pinned to stop or keep it:\n  \
+         db (ACTIVE)\n  hint: --pinned stop shuts them down until the node is uncordoned; --pinned keep \
+         keeps them running, so the machine cannot be disabled\n"
     );
     drop(server);
 }
@@ -111,7 +111,7 @@ async fn drain_waits_until_the_last_vm_has_left() {
     let (code, stdout, stderr) = run(&["--endpoint", &endpoint, "node", "drain", "n1"]).await;
     assert_eq!((code, stderr.as_str()), (0, ""));
     assert!(stdout.starts_with("node n1 is drained after"), "{stdout}");
-    assert!(stdout.contains("no VM runs there any more"), "{stdout}");
+    assert!(stdout.contains("No VMs are running on it"), "{stdout}");
     drop(server);
 }
 
@@ -126,10 +126,10 @@ async fn drain_stops_waiting_with_the_reasons_when_a_vm_fits_nowhere() {
     let (code, stdout, stderr) = run(&["--endpoint", &endpoint, "node", "drain", "n1"]).await;
     assert_eq!((code, stdout.as_str()), (1, ""));
     assert!(
-        stderr.contains("web fits on no other node and keeps running\n    n2: Capacity: MEMORY_MB"),
+        stderr.contains("web does not fit on any other node and keeps running\n    n2: Capacity: MEMORY_MB"),
         "{stderr}"
     );
-    assert!(stderr.contains("`holm node drain n1 --cancel` cancels it"), "{stderr}");
+    assert!(stderr.contains("To cancel the drain, run `holm node drain n1 --cancel`"), "{stderr}");
     drop(server);
 }
 
@@ -142,7 +142,7 @@ async fn drain_reports_that_somebody_cancelled_it() {
     .await;
     let (code, _, stderr) = run(&["--endpoint", &endpoint, "node", "drain", "n1"]).await;
     assert_eq!(code, 1);
-    assert!(stderr.contains("somebody cancelled the drain of n1"), "{stderr}");
+    assert!(stderr.contains("another request cancelled the drain of n1"), "{stderr}");
     drop(server);
 }
 

@@ -16,7 +16,7 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
         (with(&["--atomic"]), "--count <N>"),
         (with(&["--priority", "high"]), "invalid value 'high'"),
         (vec!["node", "taint", "n1", "gpu"], "is not a taint; write KEY=VALUE:EFFECT"),
-        (vec!["node", "label", "n1", "disk"], "KEY-, which removes it"),
+        (vec!["node", "label", "n1", "disk"], "KEY- to remove it"),
         (vec!["node", "set-inventory", "n1", "VCPU"], "--total <N>"),
         (vec!["node", "set-inventory", "n1", "VCPU", "--ratio", "inf"], "is not a number"),
         (vec!["scheduler", "set"], "--weigher <WEIGHER=MULTIPLIER>"),
@@ -33,7 +33,7 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
     let long = "a".repeat(65_536);
     let too_long = ["vm", "show", &long];
     let lose = ["cluster", "what-if", "--lose", &long];
-    let more = [&too_long[..], &lose].map(|args| (args.to_vec(), "which is too long"));
+    let more = [&too_long[..], &lose].map(|args| (args.to_vec(), "a name or value is too long"));
     for (args, expected) in cases.into_iter().chain(more) {
         let (code, stdout, stderr) = run(&args).await;
         assert_eq!((code, stdout.as_str()), (2, ""), "{args:?}");
@@ -89,7 +89,7 @@ async fn a_batch_of_which_some_were_refused_shows_both_and_is_exit_code_1() {
     ];
     let (code, stdout, stderr) = run(&create).await;
     assert_eq!((code, stdout.as_str()), (1, "web-1\nweb-2\n"));
-    assert!(stderr.starts_with("error: not created: 1 VM\n  web-3: VMS: 2 of 2 in use\n"), "{stderr}");
+    assert!(stderr.starts_with("error: could not create 1 VM:\n  web-3: VMS: 2 of 2 in use\n"), "{stderr}");
     let sent: Value = serde_json::from_slice(&server.got()[0].body).unwrap();
     assert_eq!(sent["node_selector"], json!([{"key": "disk", "operator": "In", "values": ["nvme", "ssd"]}]));
     assert_eq!((&sent["count"], &sent["tolerations"]), (&json!(3), &json!([{}])));

@@ -109,7 +109,7 @@ fn unfinished_uploads_are_aborted_on_a_signal_and_by_keep() {
     let uploads = || setup.minio.count(("uploads", ""), "<Upload>");
     let objects = || setup.minio.count(("list-type", "2"), "<Contents>");
     let errors = setup.interrupt(Signal::SIGTERM);
-    assert!(errors.contains("interrupted: VM web was not saved"), "{errors}");
+    assert!(errors.contains("interrupted, and VM web was not saved"), "{errors}");
     assert_eq!((uploads(), objects()), (0, 0));
 
     setup.interrupt(Signal::SIGKILL);

@@ -264,7 +264,10 @@ fn vm_comes_back_from_an_s3_compatible_store() {
     let wrong = [variables[0], variables[1], ("AWS_SECRET_ACCESS_KEY", "another")];
     let refused = site.dev.holm_with(&backup, &wrong);
     let errors = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(errors.contains("the store refuses (403") && !errors.contains("Signature="), "{errors}");
+    assert!(
+        errors.contains("the store refused the request (403") && !errors.contains("Signature="),
+        "{errors}"
+    );
     for _ in 0..2 {
         let saved = site.dev.holm_with(&backup, &variables);
         assert!(saved.status.success(), "{}", String::from_utf8_lossy(&saved.stderr));
@@ -289,9 +292,9 @@ fn backup_of_the_cluster_replaces_no_other_file_and_makes_none_for_a_directory()
     };
     fs::write(path("letter.doc"), "dear").expect("a file can be written");
     let (done, said) = save(&path("letter.doc"));
-    assert!(!done && said.contains("is not a backup, and would be overwritten"), "{said}");
+    assert!(!done && said.contains("is not a backup, so it was not overwritten"), "{said}");
     let (done, said) = save(&path("usb/"));
-    assert!(!done && said.contains("is its disk mounted?"), "{said}");
+    assert!(!done && said.contains("check that its disk is mounted"), "{said}");
     for _ in 0..2 {
         let (done, said) = save(&path("plant.holm"));
         assert!(done, "an earlier backup is replaced: {said}");

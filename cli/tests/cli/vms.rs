@@ -69,8 +69,9 @@ async fn stop_reports_at_once_that_the_node_is_down() {
     assert_eq!(code(&output), 3);
     assert_eq!(
         stderr(&output),
-        "error: VM `web`: its node n1 is down; the request is kept, and carried out when n1 is back\n  \
-         hint: if that machine is off, `holm vm evacuate web --confirm-node-off` starts it elsewhere, without its disk\n"
+        "error: VM `web` is on node n1, which is down. The request is queued until n1 returns\n  hint: if \
+         the machine is off, run `holm vm evacuate web --confirm-node-off` to start the VM on another node. \
+         The VM then loses its root disk\n"
     );
 }
 
@@ -104,8 +105,8 @@ async fn ctrl_c_ends_the_wait_and_describes_the_vm() {
     assert_eq!(code(&output), 3);
     assert_eq!(
         stderr(&output),
-        "error: VM `web`: you interrupted the wait; its present state: scheduling\n  \
-         hint: the cluster still carries out the request; check with `holm vm explain web`\n"
+        "error: VM `web`: you interrupted the wait. Its current state is scheduling\n  hint: the cluster is \
+         still working on the request. Run `holm vm explain web` to check\n"
     );
 }
 
@@ -137,7 +138,7 @@ async fn unknown_name_means_that_no_vm_is_deleted() {
     let output = run(&["vm", "delete", "db", "backup", "--endpoint", &endpoint]).await;
     assert_eq!((code(&output), deletes()), (1, 0));
     assert!(
-        stderr(&output).starts_with("error: there is no VM `backup`: nothing was deleted\n"),
+        stderr(&output).starts_with("error: there is no VM `backup`, so no VMs were deleted\n"),
         "{}",
         stderr(&output)
     );
@@ -157,7 +158,7 @@ async fn commands_succeed_when_their_goal_is_reached_already() {
     })
     .await;
     let output = run(&["vm", "stop", "web", "--endpoint", &endpoint]).await;
-    assert_eq!((code(&output), stdout(&output)), (0, "VM web is SHUTOFF already\n".into()));
+    assert_eq!((code(&output), stdout(&output)), (0, "VM web is already SHUTOFF\n".into()));
     let output = run(&["vm", "reboot", "web", "--endpoint", &endpoint]).await;
     assert_eq!(code(&output), 1, "a reboot that is refused has not taken place");
     let output = run(&["cluster", "freeze", "--end", "--endpoint", &endpoint]).await;
@@ -229,7 +230,8 @@ async fn create_says_once_into_a_pipe_that_no_node_fits() {
         run(&["vm", "create", "web", "--flavor", "f", "--image", "i", "--endpoint", &endpoint]).await;
     assert_eq!(
         stderr(&output),
-        "VM web waits: scheduling, no host fits yet (n1: Capacity: VCPU: 9 wanted); `holm vm explain web` says what would help\n"
+        "VM web is waiting: scheduling, no node fits yet (n1: Capacity: VCPU: 9 wanted). Run `holm vm \
+         explain web` for advice\n"
     );
 }
 
@@ -243,9 +245,9 @@ async fn stale_reads_empty_logs_and_overdue_stops_have_a_note() {
     })
     .await;
     for (words, note) in [
-        (&["show", "web", "--stale"][..], "this may be out of date"),
+        (&["show", "web", "--stale"][..], "this output may be out of date"),
         (&["log", "web"], "the log of VM web is empty"),
-        (&["stop", "web", "--timeout", "1"], "so its node has probably cut the power"),
+        (&["stop", "web", "--timeout", "1"], "so its node probably powered it off"),
     ] {
         let output = run(&[&["--endpoint", &endpoint, "vm"], words].concat()).await;
         assert!(code(&output) == 0 && stderr(&output).contains(note), "{words:?}: {}", stderr(&output));

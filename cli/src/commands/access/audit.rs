@@ -24,7 +24,7 @@ pub async fn run(cx: &Context, typed: Audit) -> Result<(), Error> {
         left = left.saturating_sub(u32::try_from(page.items.len()).unwrap_or(u32::MAX));
         records.extend(page.items);
         for node in page.unanswered {
-            let warning = format!("records of node `{}` are missing: {}", node.node, node.reason);
+            let warning = format!("the audit records of node `{}` are missing: {}", node.node, node.reason);
             if !unanswered.contains(&warning) {
                 unanswered.push(warning);
             }

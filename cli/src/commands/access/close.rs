@@ -24,10 +24,11 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
     let mut status: AccessStatus = cx.client.get("/v1/access").await?;
     if status.mode == AccessMode::Closed {
-        return cx.output.done(&status, "the cluster is closed already");
+        return cx.output.done(&status, "the cluster is already closed");
     }
     note(
-        "VMs keep running. At the end nodes and clients speak TLS, and everybody but root on a node needs a token.",
+        "VMs keep running. When the cluster is closed, nodes and clients use TLS, and every user except \
+         root on a node needs a token.",
     );
     if status.mode == AccessMode::Open {
         status = set(&cx.client, AccessMode::Switching).await?;
@@ -37,10 +38,12 @@ pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
     let status = set(own.as_ref().map_or(&cx.client, |(client, _)| client), AccessMode::Closed).await?;
     let sentence = match &own {
         Some((_, context)) => {
-            format!("the cluster is closed; you are logged in to it as context `{context}`")
+            format!("the cluster is closed. You are logged in with the context `{context}`")
         }
-        None => "the cluster is closed; `holm access token create NAME --role ROLE` gives others access"
-            .to_owned(),
+        None => {
+            "the cluster is closed. To give someone access, run `holm access token create NAME --role ROLE`"
+                .to_owned()
+        }
     };
     cx.output.done(&status, &sentence)?;
     if own.is_some() {
@@ -66,13 +69,20 @@ async fn wait_for_keys(cx: &Context, mut status: AccessStatus, limit: Duration) 
             return Ok(());
         }
         let what = match missing.as_str() {
-            "" => "the cluster has no certificate authority yet".to_owned(),
-            nodes => format!("no key yet on {nodes}"),
+            "" => "waiting for the certificate authority".to_owned(),
+            nodes => format!("waiting for a key on {nodes}"),
         };
         if start.elapsed() >= limit {
             return Err(Error::Failed {
-                detail: format!("the cluster is not closed: {what} after {}", text::span(limit)),
-                hint: Some("everything works as before; start holmd on nodes that are down, then repeat this command".into()),
+                detail: format!(
+                    "the cluster is not closed. The command was still {what} after {}",
+                    text::span(limit)
+                ),
+                hint: Some(
+                    "the cluster still works as before. Start holmd on the nodes that are down, and then \
+                     run this command again"
+                        .into(),
+                ),
             });
         }
         progress.step(&what);

@@ -33,7 +33,7 @@ async fn create(cx: &Context, typed: &access::CreateJoinToken) -> Result<(), Err
     // A join token contains the fingerprint of the authority, which an open cluster does not have.
     if access.fingerprint.is_none() {
         return Err(Error::Failed {
-            detail: "this cluster is open: nodes join it without a token".into(),
+            detail: "this cluster is open, so nodes join it without a token".into(),
             hint: Some(
                 "on the new node, run `holmd join --seed HOST:PORT` with the peer address of a member".into(),
             ),
@@ -48,7 +48,7 @@ async fn create(cx: &Context, typed: &access::CreateJoinToken) -> Result<(), Err
     cx.output.done(&token, &secret)?;
     if cx.output.format == Format::Table {
         note(&format!(
-            "On the new node: `holmd join TOKEN`. It admits {}, for {}.",
+            "On the new node, run `holmd join TOKEN`. The token is valid for {} and expires in {}.",
             text::count(usize::try_from(token.uses_left).unwrap_or(usize::MAX), "node"),
             text::span(typed.ttl)
         ));
@@ -77,10 +77,10 @@ pub async fn delete(cx: &Context, typed: &DeleteJoinTokens) -> Result<(), Error>
     let is_known = |id: &&String| known.iter().any(|token| token.id.to_string() == id.to_lowercase());
     let (found, unknown): (Vec<_>, Vec<_>) = typed.ids.iter().partition(is_known);
     if let Some(id) = unknown.first().filter(|_| !typed.missing.if_exists) {
-        let detail = format!("there is no join token `{id}`: nothing was deleted");
+        let detail = format!("join token `{id}` does not exist. No tokens were deleted");
         return Err(Error::Failed {
             detail,
-            hint: Some(format!("`{LOOK}` lists the join tokens that are not used up")),
+            hint: Some(format!("run `{LOOK}` to see the valid join tokens")),
         });
     }
     for id in found {

@@ -21,8 +21,8 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
     let mut status: AccessStatus = cx.client.get("/v1/access").await?;
     if status.mode != AccessMode::Closed {
         return Err(Error::Failed {
-            detail: "the cluster is not closed, and relies on no keys".into(),
-            hint: Some("`holm access close` closes it".into()),
+            detail: "the cluster is not closed, so it has no keys to replace".into(),
+            hint: Some("to close the cluster, run `holm access close`".into()),
         });
     }
     let down = nodes_down(cx).await?;
@@ -31,20 +31,21 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
         // An earlier attempt was ended before it could say so. Another replacement now would lock this login out.
         return cx.output.done(
             &status,
-            "the certificate authority and the keys were replaced since your last command; repeat this one to replace them again",
+            "the certificate authority and the keys have already been replaced since your last command. To \
+             replace them again, repeat this command",
         );
     }
     if !down.is_empty() && !typed.despite_down && left(&status, &down).is_none() {
         // Two replacements in a row end logins that were not used in between, so a stolen node must be out before the first.
         let done = match waiting(&status).next() {
-            Some(_) => "all keys are replaced, except the keys of nodes that are down",
-            None => "no key is replaced yet, because some nodes are down",
+            Some(_) => "all keys were replaced, except on these nodes, which are down",
+            None => "no keys were replaced, because these nodes are down",
         };
         return Err(Error::Failed {
             detail: format!("{done}: {}", down.join(", ")),
             hint: Some(
-                "remove each machine that was stolen or is gone (`holm node remove NODE --confirm-node-off`), then repeat this with \
-                 --despite-down if the other nodes will come back"
+                "remove each node that was stolen or lost with `holm node remove NODE --confirm-node-off`. \
+                 If the other nodes will return, run this command again with --despite-down"
                     .into(),
             ),
         });
@@ -56,8 +57,10 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
     while let Some(left) = left(&status, &down) {
         if start.elapsed() >= typed.timeout {
             return Err(Error::Failed {
-                detail: format!("{left} after {}", text::span(typed.timeout)),
-                hint: Some(format!("the cluster continues by itself; `{LOOK}` shows the progress")),
+                detail: format!("still {left} after {}", text::span(typed.timeout)),
+                hint: Some(format!(
+                    "the rotation continues in the background. Run `{LOOK}` to see its progress"
+                )),
             });
         }
         progress.step(&left);
@@ -67,15 +70,17 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
     drop(progress);
     let waits_for: Vec<_> = waiting(&status).collect();
     let sentence = match waits_for.as_slice() {
-        [] => "the cluster has a new certificate authority, and each node a new key".to_owned(),
+        [] => "the cluster has a new certificate authority, and every node has a new key".to_owned(),
         nodes => format!(
-            "the cluster has a new certificate authority, and each node that is up a new key; {} will follow",
+            "the cluster has a new certificate authority, and every node that is up has a new key. These \
+             nodes get a new key when they return: {}",
             nodes.join(", ")
         ),
     };
     cx.output.done(&status, &sentence)?;
     note(
-        "All join tokens are revoked: create new ones. Logins stay valid, and learn the new fingerprint at their next use.",
+        "All join tokens are now invalid. Logins stay valid, and switch to the new certificate authority \
+         the next time they are used.",
     );
     Ok(())
 }
@@ -93,8 +98,8 @@ fn waiting(status: &AccessStatus) -> impl Iterator<Item = &str> {
 /// The work that is left and can be done now, in words; none if there is none.
 fn left(status: &AccessStatus, down: &[String]) -> Option<String> {
     if status.needs_new_authority {
-        return Some("the certificate authority is not replaced yet".to_owned());
+        return Some("waiting for the new certificate authority".to_owned());
     }
     let nodes: Vec<_> = waiting(status).filter(|node| !down.iter().any(|down| down == node)).collect();
-    (!nodes.is_empty()).then(|| format!("no new key yet on {}", nodes.join(", ")))
+    (!nodes.is_empty()).then(|| format!("waiting for a new key on {}", nodes.join(", ")))
 }

@@ -47,7 +47,7 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
             None => created.token.role.as_str().to_owned(),
         };
         note(&format!(
-            "{} ({what}) logs in with this string: `holm login`, then paste it. It is not shown again.",
+            "To log in as {} ({what}), run `holm login` and paste this login. It will not be shown again.",
             created.token.name
         ));
     }
@@ -57,12 +57,12 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
 /// Admits the holder of a certificate, who needs no token.
 async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<(), Error> {
     let text = std::fs::read_to_string(file).map_err(|error| {
-        Error::usage(format!("cannot read {}: {error}", file.display()), "--certificate takes a PEM file")
+        Error::usage(format!("cannot read {}: {error}", file.display()), "--certificate requires a PEM file")
     })?;
     let certificate = certificate_in(&text).ok_or_else(|| {
         Error::usage(
-            format!("{} has no certificate", file.display()),
-            "--certificate takes a PEM file with `-----BEGIN CERTIFICATE-----`",
+            format!("{} does not contain a certificate", file.display()),
+            "--certificate requires a PEM file that contains `-----BEGIN CERTIFICATE-----`",
         )
     })?;
     let body = CreateAccessToken {
@@ -73,8 +73,11 @@ async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<
         certificate: Some(certificate.to_owned()),
     };
     let token: AccessToken = cx.client.write(Method::POST, "/v1/access-tokens", &body, LOOK).await?;
-    let sentence =
-        format!("a client with this certificate acts as `{}` ({})", token.name, token.role.as_str());
+    let sentence = format!(
+        "a client with this certificate is now authenticated as `{}` ({})",
+        token.name,
+        token.role.as_str()
+    );
     cx.output.done(&token, &sentence)
 }
 
@@ -102,8 +105,8 @@ impl ClusterAddress {
         let status: AccessStatus = client.get("/v1/access").await?;
         let Some(fingerprint) = status.fingerprint.and_then(|text| Fingerprint::try_from(text).ok()) else {
             return Err(Error::Failed {
-                detail: "this cluster is open: nobody needs a token".into(),
-                hint: Some("`holm access close` closes it, and logs you in".into()),
+                detail: "this cluster is open, so it does not use access tokens".into(),
+                hint: Some("to close the cluster and log in, run `holm access close`".into()),
             });
         };
         let mut cluster: Cluster = client.get("/v1/cluster").await?;
@@ -136,8 +139,8 @@ pub async fn create_token(client: &Client, body: &CreateAccessToken) -> Result<(
 /// useless and is deleted.
 pub fn secret_lost() -> Error {
     Error::Failed {
-        detail: "the answer with the token was lost on the way, so the token was deleted again".into(),
-        hint: Some("repeat the command".into()),
+        detail: "the response that contained the token was lost, so the token was deleted".into(),
+        hint: Some("run the command again".into()),
     }
 }
 

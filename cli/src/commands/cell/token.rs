@@ -32,7 +32,8 @@ async fn create(cx: &Context, typed: &CreateToken) -> Result<(), Error> {
     cx.output.done(&token, &secret)?;
     if cx.output.format == Format::Table {
         note(&format!(
-            "In the cluster that is to be a cell: `holm cell join TOKEN`. It admits {}, for {}.",
+            "On the cluster that will become a cell, run `holm cell join TOKEN`. The token is valid for {} \
+             and expires in {}.",
             text::count(usize::try_from(token.uses_left).unwrap_or(usize::MAX), "cluster"),
             text::span(typed.ttl)
         ));

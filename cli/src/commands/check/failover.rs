@@ -26,7 +26,7 @@ pub fn all(seen: &Seen) -> Vec<Finding> {
     findings.extend(waiting(seen));
     findings.extend(unguarded(seen));
     if findings.is_empty() {
-        findings.push(finding(Level::Ok, "no node is fenced, and no VM waits for a host after a fence"));
+        findings.push(finding(Level::Ok, "no node is fenced, and no VM is waiting to fail over"));
     }
     findings
 }
@@ -49,13 +49,15 @@ fn fenced(seen: &Seen, node: &Node) -> Option<Finding> {
         true => finding(
             Level::Wrong,
             format!(
-                "{}: answers, but has been fenced for {since}: it has not confirmed that the VMs taken from it are off",
+                "{} responds, but has been fenced for {since}. It has not confirmed that its former \
+                 failover VMs are off",
                 node.name
             ),
         ),
-        false => {
-            finding(Level::Note, format!("{}: has been fenced for {since}, {lost} taken from it", node.name))
-        }
+        false => finding(
+            Level::Note,
+            format!("{} has been fenced for {since}. It lost {lost} to failover", node.name),
+        ),
     })
 }
 
@@ -78,8 +80,8 @@ fn silent(seen: &Seen) -> Option<Finding> {
         return None;
     }
     let message = format!(
-        "{} silent for longer than {} s and not fenced, at most {} at once: check the network; if the \
-         machines are off, `holm vm evacuate NAME --confirm-node-off`",
+        "no response from {} for more than {} s, but Holm fences at most {} at a time. Check the network. \
+         If the machines are off, run `holm vm evacuate NAME --confirm-node-off`",
         listed(&names),
         policy.fence_after_ms / 1000,
         policy.fences_at_once
@@ -91,7 +93,7 @@ fn frozen(seen: &Seen) -> Option<Finding> {
     let freeze = seen.cluster.as_ref()?.freeze.as_ref()?;
     let reason = freeze.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
     let state = freeze_state(freeze, seen.now);
-    Some(finding(Level::Note, format!("a freeze{reason} is {state}")))
+    Some(finding(Level::Note, format!("the failover freeze{reason} is {state}")))
 }
 
 fn too_few(seen: &Seen) -> Option<Finding> {
@@ -100,7 +102,10 @@ fn too_few(seen: &Seen) -> Option<Finding> {
         return None;
     }
     let (vms, nodes) = (count(failover, "failover VM"), count(seen.nodes.len(), "node"));
-    Some(finding(Level::Wrong, format!("{vms}, but {nodes}: fencing needs at least {NODES_MIN} nodes")))
+    Some(finding(
+        Level::Wrong,
+        format!("the cluster has {vms} but only {nodes}. Failover needs at least {NODES_MIN} nodes"),
+    ))
 }
 
 /// Shim and daemon enforce leases. If somebody stops both, or a VMM is stuck in the kernel, only a watchdog ends it in
@@ -118,8 +123,8 @@ fn unguarded(seen: &Seen) -> Option<Finding> {
         .collect();
     (!names.is_empty()).then(|| {
         let message = format!(
-            "no watchdog guards {}: a VM there whose daemon and shim are both stopped by hand outlives its lease; \
-             enable holm-watchdog, with a --timeout below the margin",
+            "no watchdog is enabled on {}. A failover VM there can outlive its lease if both holmd and its \
+             shim are suspended. Enable holm-watchdog, with a --timeout below the margin",
             listed(&names)
         );
         finding(Level::Note, message)
@@ -146,7 +151,7 @@ fn waiting(seen: &Seen) -> Vec<Finding> {
     let nowhere = waiting(true);
     if !nowhere.is_empty() {
         let message = format!(
-            "{} left a node and fit on no other: {}; `holm vm explain NAME` says why",
+            "{} could not fail over, because no other node fits: {}. Run `holm vm explain NAME` to see why",
             count(nowhere.len(), "VM"),
             listed(&nowhere)
         );
@@ -154,7 +159,7 @@ fn waiting(seen: &Seen) -> Vec<Finding> {
     }
     let placed_soon = waiting(false);
     if !placed_soon.is_empty() {
-        let message = format!("on the way to another node: {}", listed(&placed_soon));
+        let message = format!("these VMs are failing over to another node: {}", listed(&placed_soon));
         findings.push(finding(Level::Note, message));
     }
     findings

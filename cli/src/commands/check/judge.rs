@@ -14,8 +14,10 @@ use crate::output::text::count;
 /// Clocks further apart than this make ages and time-outs wrong. `Date` has whole seconds.
 const CLOCK_LIMIT_MS: i64 = 2_000;
 
+/// Shown for a node that reports no leader. It is not a valid name of a node.
+const NO_LEADER: &str = "no leader";
 /// Conditions that do not restrict a node's work.
-const WORTH_KNOWING: &[&str] = &["BinaryReplaced", "ClockJump"];
+const INFORMATIONAL: &[&str] = &["BinaryReplaced", "ClockJump"];
 
 pub fn all(seen: &Seen) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -57,23 +59,23 @@ fn endpoints(seen: &Seen) -> Vec<Finding> {
         let level = if of_node.is_some() { Level::Note } else { Level::Wrong };
         Some(Finding::new("endpoints", level, format!("{endpoint}: {why}")))
     });
-    each_or_ok("endpoints", wrong.collect(), format!("{0} of {0} answer", seen.endpoints.len()))
+    each_or_ok("endpoints", wrong.collect(), format!("{0} of {0} respond", seen.endpoints.len()))
 }
 
 fn nodes(seen: &Seen) -> Vec<Finding> {
     let mut wrong = Vec::new();
     for (node, (name, answer)) in seen.nodes.iter().zip(&seen.answers) {
         let message = match answer {
-            Err(why) => format!("{name}: its API at {} does not answer: {why}", node.api_addr),
+            Err(why) => format!("{name} does not respond at {}: {why}", node.api_addr),
             Ok(_) if !node.up && seen.quorum.is_ok() => {
-                format!("{name}: answers this command, but not the leader")
+                format!("{name} responds to this command, but not to the leader")
             }
             Ok(answer) if answer.health.node != *name => {
-                format!("{name}: the node that answers at {} is {}", node.api_addr, answer.health.node)
+                format!("{name} is expected at {}, but {} responds there", node.api_addr, answer.health.node)
             }
             Ok(answer) if !answer.health.ready => {
-                let why = answer.health.reason.as_deref().unwrap_or("it gives no reason");
-                let message = format!("{name}: is not ready: {why}");
+                let why = answer.health.reason.as_deref().unwrap_or("no reason was reported");
+                let message = format!("{name} is not ready: {why}");
                 // Without a quorum no node is ready, which is reported below.
                 let level = if seen.quorum.is_ok() { Level::Wrong } else { Level::Note };
                 wrong.push(Finding::new("nodes", level, message));
@@ -87,7 +89,7 @@ fn nodes(seen: &Seen) -> Vec<Finding> {
         wrong.push(Finding::new("nodes", Level::Wrong, message));
     }
     if seen.nodes.is_empty() {
-        wrong.push(Finding::new("nodes", Level::Wrong, "the list of nodes cannot be read"));
+        wrong.push(Finding::new("nodes", Level::Wrong, "cannot read the list of nodes"));
     }
     each_or_ok("nodes", wrong, format!("{0} of {0} up", seen.nodes.len()))
 }
@@ -98,13 +100,13 @@ fn closed(node: &Node) -> Option<Finding> {
     let message = match &node.drain {
         Some(drain) if !drain.done => {
             let left = drain.left_failover.len() + drain.left_pinned.len();
-            format!("is being drained, {} left", count(left, "VM"))
+            format!("is being drained, with {} left", count(left, "VM"))
         }
         Some(_) => "is drained".to_owned(),
         None if node.enabled => return None,
         None => format!("is cordoned: {}", why()),
     };
-    Some(Finding::new("nodes", Level::Note, format!("{}: {message}", node.name)))
+    Some(Finding::new("nodes", Level::Note, format!("{} {message}", node.name)))
 }
 
 /// Asked nodes that the cluster removed.
@@ -112,8 +114,8 @@ fn membership(seen: &Seen) -> Vec<Finding> {
     let removed = seen.asked.iter().filter(|health| health.removed);
     let finding = |health: &Health| {
         let message = format!(
-            "{} was removed from the cluster: ask another node about it. To make this host a member again, stop holmd, and run \
-             `holmd reset` and `holmd join` here",
+            "{} was removed from the cluster. Use another node to check the cluster. To add this host \
+             again, stop holmd on it, and then run `holmd reset` and `holmd join`",
             health.node
         );
         Finding::new("membership", Level::Wrong, message)
@@ -126,14 +128,14 @@ fn next_for_quorum(seen: &Seen, silent: &[&str]) -> String {
     let moved = seen.asked.iter().find_map(|health| Some((health, health.moved_from.as_ref()?)));
     match moved {
         Some((health, from)) => format!(
-            "addresses have changed, and the nodes look for each other where they were ({} for {from}). On each node, \
-             `holmd set-address --member NAME=HOST:PORT` names one member with its new address; then run `systemctl restart \
-             holmd`. VMs keep running",
+            "The addresses of the nodes have changed, but they still use the old ones ({} was at {from}). \
+             On each node, run `holmd set-address --member NAME=HOST:PORT` with the new address of one \
+             member, and then `systemctl restart holmd`. VMs keep running",
             health.node
         ),
         None => format!(
-            "start holmd on {}; if they run, but have new addresses, `holmd set-address` on each node brings them together; \
-             if they are gone for good, run `holmd recover` on a node that answers",
+            "Start holmd on {}. If these nodes are running with new addresses, run `holmd set-address` on \
+             each node. If they are permanently lost, run `holmd recover` on a node that responds",
             silent.join(", ")
         ),
     }
@@ -144,11 +146,11 @@ fn quorum(seen: &Seen) -> Finding {
         return Finding::new(
             "quorum",
             Level::Note,
-            "unknown: a removed node gets no updates from the cluster",
+            "unknown, because a removed node receives no updates from the cluster",
         );
     }
     let Some(cluster) = &seen.cluster else {
-        return Finding::new("quorum", Level::Wrong, "the cluster cannot be read");
+        return Finding::new("quorum", Level::Wrong, "cannot read the cluster state");
     };
     let voters: Vec<_> =
         cluster.members.iter().filter(|m| matches!(m.role, Role::Leader | Role::Voter)).collect();
@@ -159,20 +161,24 @@ fn quorum(seen: &Seen) -> Finding {
     let majority = voters.len() / 2 + 1;
     if let Err(why) = &seen.quorum {
         let next = if up < majority { next_for_quorum(seen, &silent) } else { why.clone() };
-        let message = format!("{up} of {} voters answer, {majority} needed: {next}", voters.len());
+        let message =
+            format!("{up} of {} voters respond, but a quorum needs {majority}. {next}", voters.len());
         return Finding::new("quorum", Level::Wrong, message);
     }
     let loss = match up.saturating_sub(majority) {
-        0 => "the loss of one more stops writes".to_owned(),
-        spare => format!("writes survive the loss of {spare} more"),
+        0 => "The cluster stops accepting changes if one more fails".to_owned(),
+        spare => format!("The cluster can tolerate the loss of {spare} more"),
     };
     let learners =
         cluster.members.iter().filter(|member| member.role == Role::Learner && answers(&member.name));
     let loss = match learners.count() {
         0 => loss,
-        n => format!("{loss}, and {} would vote in the place of lost ones after 3 minutes", count(n, "node")),
+        n => format!(
+            "{loss}. After 3 minutes, a failed voter is replaced by a learner ({} available)",
+            count(n, "node")
+        ),
     };
-    let message = format!("{up} of {} voters answer; {loss}", voters.len());
+    let message = format!("{up} of {} voters respond. {loss}", voters.len());
     match () {
         // The fault lies with the nodes that do not answer, which the findings about nodes name.
         () if up < voters.len() || voters.len() < 3 => Finding::new("quorum", Level::Note, message),
@@ -182,22 +188,23 @@ fn quorum(seen: &Seen) -> Finding {
 
 fn leader(seen: &Seen) -> Finding {
     if seen.quorum.is_err() {
-        return Finding::new("leader", Level::Note, "unknown: no quorum confirms a leader");
+        return Finding::new("leader", Level::Note, "unknown, because the cluster has no quorum");
     }
     let mut by_leader: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (name, answer) in &seen.answers {
         if let Ok(answer) = answer {
-            by_leader.entry(answer.health.leader.as_deref().unwrap_or("nobody")).or_default().push(name);
+            by_leader.entry(answer.health.leader.as_deref().unwrap_or(NO_LEADER)).or_default().push(name);
         }
     }
     match by_leader.keys().collect::<Vec<_>>()[..] {
-        [] => Finding::new("leader", Level::Wrong, "no node answers"),
-        [&"nobody"] => Finding::new("leader", Level::Wrong, "no node knows a leader"),
+        [] => Finding::new("leader", Level::Wrong, "no node responds"),
+        [&NO_LEADER] => Finding::new("leader", Level::Wrong, "no node reports a leader"),
         [leader] => {
-            Finding::new("leader", Level::Ok, format!("{leader}, confirmed by every node that answers"))
+            Finding::new("leader", Level::Ok, format!("{leader}, confirmed by every node that responds"))
         }
         _ => {
-            let said = by_leader.iter().map(|(leader, nodes)| format!("{leader} says {}", nodes.join(", ")));
+            let said =
+                by_leader.iter().map(|(leader, nodes)| format!("{leader} according to {}", nodes.join(", ")));
             Finding::new("leader", Level::Wrong, said.collect::<Vec<_>>().join("; "))
         }
     }
@@ -217,12 +224,16 @@ fn versions(seen: &Seen) -> Finding {
     let version = by_version.keys().next().copied().unwrap_or("unknown");
     let own = env!("CARGO_PKG_VERSION");
     if version != own && version != "unknown" {
-        return Finding::new("versions", Level::Note, format!("nodes run {version}, this command is {own}"));
+        return Finding::new(
+            "versions",
+            Level::Note,
+            format!("the nodes run {version}, but this `holm` is {own}"),
+        );
     }
     if let Some((cluster, next)) =
         seen.cluster.as_ref().and_then(|cluster| Some((cluster, cluster.upgrade.as_ref()?)))
     {
-        let message = format!("the cluster has version {}; {}", cluster.version, upgrade_state(next));
+        let message = format!("the cluster version is {}. {}", cluster.version, upgrade_state(next));
         return Finding::new("versions", Level::Note, message);
     }
     Finding::new("versions", Level::Ok, version)
@@ -237,7 +248,8 @@ fn states(seen: &Seen) -> Finding {
     if let Some((index, differing)) = hashes.iter().find(|(_, by_hash)| by_hash.len() > 1) {
         let sides: Vec<_> = differing.values().map(|nodes| nodes.join(", ")).collect();
         let message = format!(
-            "at log index {index} the states of {} differ: stop these nodes and keep their data",
+            "the cluster state at log index {index} differs between {}. Stop holmd on these nodes, and do \
+             not delete their data",
             sides.join(" and ")
         );
         return Finding::new("states", Level::Wrong, message);
@@ -273,12 +285,14 @@ fn clocks(seen: &Seen) -> Finding {
     let apart = most.1 - least.1;
     if apart > CLOCK_LIMIT_MS {
         let message =
-            format!("{} is {} s ahead of {}: set up time synchronisation", most.0, apart / 1000, least.0);
+            format!("{} is {} s ahead of {}. Set up time synchronisation", most.0, apart / 1000, least.0);
         return Finding::new("clocks", Level::Wrong, message);
     }
     if least.1.abs().max(most.1.abs()) > CLOCK_LIMIT_MS {
-        let message =
-            format!("nodes agree; this machine is {} s off", least.1.abs().max(most.1.abs()) / 1000);
+        let message = format!(
+            "the clocks of the nodes agree, but this machine's clock differs by {} s",
+            least.1.abs().max(most.1.abs()) / 1000
+        );
         return Finding::new("clocks", Level::Note, message);
     }
     Finding::new("clocks", Level::Ok, "within 2 s of each other")
@@ -291,14 +305,14 @@ fn hypervisors(seen: &Seen) -> Vec<Finding> {
     for node in seen.nodes.iter().filter(|node| !node.witness) {
         match &node.hypervisor {
             None => {
-                let message = format!("{}: has not reported yet", node.name);
+                let message = format!("{} has not reported its hypervisor yet", node.name);
                 findings.push(Finding::new("hypervisors", Level::Wrong, message));
             }
             Some(found) if found.kind == HypervisorKind::Simulated => {
                 simulated.entry(&found.reason).or_default().push(&node.name);
             }
             Some(found) if !found.reason.is_empty() => {
-                let message = format!("{}: Cloud Hypervisor cannot work: {}", node.name, found.reason);
+                let message = format!("Cloud Hypervisor cannot run on {}: {}", node.name, found.reason);
                 findings.push(Finding::new("hypervisors", Level::Wrong, message));
             }
             Some(found) => {
@@ -307,7 +321,7 @@ fn hypervisors(seen: &Seen) -> Vec<Finding> {
         }
     }
     for (reason, nodes) in simulated {
-        let message = format!("simulated on {}, no guest runs there: {reason}", nodes.join(", "));
+        let message = format!("VMs on {} are simulated and run no guests: {reason}", nodes.join(", "));
         findings.push(Finding::new("hypervisors", Level::Note, message));
     }
     let versions = working.into_iter().collect::<Vec<_>>().join(", ");
@@ -319,7 +333,7 @@ fn conditions(seen: &Seen) -> Vec<Finding> {
         // A hypervisor that cannot work is reported above.
         let conditions = node.conditions.iter().filter(|(name, _)| *name != "KvmMissing");
         conditions.map(|(name, condition)| {
-            let level = if WORTH_KNOWING.contains(&name.as_str()) { Level::Note } else { Level::Wrong };
+            let level = if INFORMATIONAL.contains(&name.as_str()) { Level::Note } else { Level::Wrong };
             Finding::new("conditions", level, format!("{}: {name}: {}", node.name, condition.message))
         })
     });
@@ -345,7 +359,7 @@ fn vms(seen: &Seen) -> Vec<Finding> {
         return vec![Finding::new(
             "vms",
             Level::Note,
-            "not known: no node that was asked has the state of the cluster",
+            "unknown, because no responding node has the cluster state",
         )];
     }
     let named = |which: &dyn Fn(&Vm) -> bool| {
@@ -354,11 +368,12 @@ fn vms(seen: &Seen) -> Vec<Finding> {
     };
     let mut findings = Vec::new();
     if let Some((of, names)) = named(&|vm| vm.status == VmStatus::Error) {
-        let message = format!("{of} in ERROR: {names}; `holm vm explain NAME` says why");
+        let message = format!("{of} in ERROR: {names}. Run `holm vm explain NAME` to see why");
         findings.push(Finding::new("vms", Level::Note, message));
     }
     if let Some((of, names)) = named(&fits_nowhere) {
-        let message = format!("{of} waiting, because no node fits: {names}; `holm vm explain NAME` says why");
+        let message =
+            format!("{of} waiting, because no node fits: {names}. Run `holm vm explain NAME` to see why");
         findings.push(Finding::new("vms", Level::Note, message));
     }
     // Without a quorum no node is reported as down; that it does not answer has to do.
@@ -369,13 +384,12 @@ fn vms(seen: &Seen) -> Vec<Finding> {
     };
     if let Some((of, names)) = named(&|vm| vm.node_up == Some(false) || silent(vm)) {
         // The fault lies with the VMs' nodes, which are reported above.
-        let message = format!("{of} UNREACHABLE, on nodes that do not answer: {names}");
+        let message = format!("{of} UNREACHABLE, on nodes that do not respond: {names}");
         findings.push(Finding::new("vms", Level::Note, message));
     }
     if let Some((of, names)) = named(&|vm| vm.recovery.overdue) {
-        let message = format!(
-            "{of} in one step for too long: {names}; `holm vm show NAME` names the step and the node"
-        );
+        let message =
+            format!("{of} overdue: {names}. Run `holm vm show NAME` to see the step that is taking too long");
         findings.push(Finding::new("vms", Level::Wrong, message));
     }
     each_or_ok("vms", findings, "none in ERROR, UNREACHABLE or overdue".into())
@@ -386,14 +400,14 @@ fn cells(seen: &Seen) -> Vec<Finding> {
     let away = seen.cells.iter().filter(|cell| !cell.up).map(|cell| {
         let (name, since) = (&cell.name, seen.now.age(&cell.up_changed_at));
         let message = format!(
-            "{name} has not answered for {since}: its VMs keep running, and it reconnects by itself. If it is gone for good: `holm cell \
-             remove {name}`"
+            "{name} has been disconnected for {since}. Its VMs keep running, and it reconnects \
+             automatically. If it is permanently lost, run `holm cell remove {name}`"
         );
         Finding::new("cells", Level::Wrong, message)
     });
     match seen.cells.len() {
         0 => Vec::new(),
-        all => each_or_ok("cells", away.collect(), format!("{} answer", count(all, "cell"))),
+        all => each_or_ok("cells", away.collect(), format!("{} connected", count(all, "cell"))),
     }
 }
 
@@ -402,15 +416,19 @@ fn access(seen: &Seen) -> Option<Finding> {
     let access = seen.access.as_ref()?;
     let is_here = |node: &Node| node.api_addr.starts_with("127.") || node.api_addr.starts_with("[::1]");
     let (level, message) = match access.mode {
-        AccessMode::Closed => (Level::Ok, "connections are encrypted, and everybody needs a token"),
+        AccessMode::Closed => (Level::Ok, "connections are encrypted, and users need a token"),
         AccessMode::Switching => (
             Level::Note,
-            "the cluster is being closed, and is still open: `holm access close` finishes closing it",
+            "the cluster is still open, because closing it has not finished. Run `holm access close` to \
+             finish",
         ),
-        AccessMode::Open if seen.nodes.iter().all(is_here) => (Level::Ok, "open, on this machine only"),
+        AccessMode::Open if seen.nodes.iter().all(is_here) => {
+            (Level::Ok, "open, but reachable only from this machine")
+        }
         AccessMode::Open => (
             Level::Note,
-            "open: anyone who reaches a node may do everything, and nothing is encrypted; `holm access close` closes the cluster",
+            "the cluster is open. Anyone who can reach a node has full control, and connections are not \
+             encrypted. To close it, run `holm access close`",
         ),
     };
     Some(Finding::new("access", level, message))

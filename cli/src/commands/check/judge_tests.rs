@@ -99,7 +99,7 @@ fn healthy_cluster_has_only_ok_findings() {
     assert!(findings.iter().all(|finding| finding.level == Level::Ok), "{findings:#?}");
     assert_eq!(
         of(&healthy(), "quorum"),
-        [(Level::Ok, "3 of 3 voters answer; writes survive the loss of 1 more".into())]
+        [(Level::Ok, "3 of 3 voters respond. The cluster can tolerate the loss of 1 more".into())]
     );
     assert_eq!(of(&healthy(), "states"), [(Level::Ok, "equal on 3 nodes at index 20".into())]);
 }
@@ -110,11 +110,14 @@ fn the_quorum_check_counts_a_silent_node_as_lost() {
     seen.answers[2].1 = Err("connection refused".into());
     assert_eq!(
         of(&seen, "nodes"),
-        [(Level::Wrong, "n3: its API at 10.0.0.3:7460 does not answer: connection refused".into())]
+        [(Level::Wrong, "n3 does not respond at 10.0.0.3:7460: connection refused".into())]
     );
     assert_eq!(
         of(&seen, "quorum"),
-        [(Level::Note, "2 of 3 voters answer; the loss of one more stops writes".into())]
+        [(
+            Level::Note,
+            "2 of 3 voters respond. The cluster stops accepting changes if one more fails".into()
+        )]
     );
     seen.endpoints.push(("http://10.0.0.3:7460".into(), Err("connection refused".into())));
     let wrong: Vec<_> = all(&seen).into_iter().filter(|finding| finding.level == Level::Wrong).collect();
@@ -126,11 +129,12 @@ fn an_upgrade_that_is_not_at_its_end_is_noted_with_the_next_step() {
     let mut seen = healthy();
     let cluster = seen.cluster.as_mut().unwrap();
     cluster.upgrade = Some(Upgrade { version: 2, waits_for: vec![laggard()] });
-    let waits =
-        "the cluster has version 1; 2 comes when every node knows it: n3 runs an older release: upgrade it";
+    let waits = "the cluster version is 1. Version 2 becomes available when every node supports it: n3 runs \
+                 an older release: upgrade it";
     assert_eq!(of(&seen, "versions"), [(Level::Note, waits.into())]);
     seen.cluster.as_mut().unwrap().upgrade = Some(Upgrade { version: 2, waits_for: vec![] });
-    let ready = "the cluster has version 1; every node knows 2: `holm cluster upgrade` ends the upgrade";
+    let ready = "the cluster version is 1. Every node supports version 2. Run `holm cluster upgrade` to \
+                 finish the upgrade";
     assert_eq!(of(&seen, "versions"), [(Level::Note, ready.into())]);
 }
 
@@ -148,7 +152,7 @@ fn warnings_of_the_scheduler_are_printed() {
 fn vms_in_error_are_named() {
     let mut seen = healthy();
     seen.vms = vec![failed(), holm_api::Vm { name: "db".into(), ..failed() }];
-    let message = "2 in ERROR: bad, db; `holm vm explain NAME` says why";
+    let message = "2 in ERROR: bad, db. Run `holm vm explain NAME` to see why";
     assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
 }
 
@@ -156,7 +160,7 @@ fn vms_in_error_are_named() {
 fn vms_that_fit_on_no_node_are_named() {
     let mut seen = healthy();
     seen.vms = vec![crate::output::record::fixtures::building()];
-    let message = "1 waiting, because no node fits: web; `holm vm explain NAME` says why";
+    let message = "1 waiting, because no node fits: web. Run `holm vm explain NAME` to see why";
     assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
 }
 
@@ -166,9 +170,9 @@ fn without_a_quorum_it_says_which_nodes_are_needed() {
     seen.quorum = Err("no leader".into());
     seen.answers[1].1 = Err("connection refused".into());
     seen.answers[2].1 = Err("connection refused".into());
-    let message = "1 of 3 voters answer, 2 needed: start holmd on n2, n3; if they run, but have new addresses, `holmd \
-                   set-address` on each node brings them together; if they are gone for good, run `holmd recover` on a \
-                   node that answers";
+    let message = "1 of 3 voters respond, but a quorum needs 2. Start holmd on n2, n3. If these nodes are \
+                   running with new addresses, run `holmd set-address` on each node. If they are \
+                   permanently lost, run `holmd recover` on a node that responds";
     assert_eq!(of(&seen, "quorum"), [(Level::Wrong, message.into())]);
     assert_eq!(of(&seen, "leader")[0].0, Level::Note);
 }
@@ -191,7 +195,9 @@ fn states_that_differ_at_one_index_are_the_worst() {
         of(&seen, "states"),
         [(
             Level::Wrong,
-            "at log index 20 the states of n1, n3 and n2 differ: stop these nodes and keep their data".into()
+            "the cluster state at log index 20 differs between n1, n3 and n2. Stop holmd on these nodes, \
+             and do not delete their data"
+                .into()
         )]
     );
     seen.checkpoints[1].log_index = 21;
@@ -204,12 +210,15 @@ fn clocks_are_compared_with_each_other_first() {
     answer_of(&mut seen, "n2").clock_ahead_ms = Some(5_200);
     assert_eq!(
         of(&seen, "clocks"),
-        [(Level::Wrong, "n2 is 5 s ahead of n1: set up time synchronisation".into())]
+        [(Level::Wrong, "n2 is 5 s ahead of n1. Set up time synchronisation".into())]
     );
     for name in ["n1", "n2", "n3"] {
         answer_of(&mut seen, name).clock_ahead_ms = Some(-9_000);
     }
-    assert_eq!(of(&seen, "clocks"), [(Level::Note, "nodes agree; this machine is 9 s off".into())]);
+    assert_eq!(
+        of(&seen, "clocks"),
+        [(Level::Note, "the clocks of the nodes agree, but this machine's clock differs by 9 s".into())]
+    );
 }
 
 #[test]
@@ -218,7 +227,7 @@ fn simulated_hypervisors_conditions_and_cordons_are_notes() {
     seen.nodes[2] = troubled_node();
     assert_eq!(
         of(&seen, "hypervisors"),
-        [(Level::Note, "simulated on n3, no guest runs there: /dev/kvm is missing".into())]
+        [(Level::Note, "VMs on n3 are simulated and run no guests: /dev/kvm is missing".into())]
     );
     assert_eq!(of(&seen, "conditions"), [(Level::Wrong, "n3: DiskLow: 2 GiB left for the log".into())]);
     let mut harmless = seen.nodes[2].conditions["DiskLow"].clone();
@@ -230,7 +239,10 @@ fn simulated_hypervisors_conditions_and_cordons_are_notes() {
         [(Level::Note, "n3: BinaryReplaced: restart the daemon to use it".into())],
         "a hypervisor that cannot work is a fault"
     );
-    assert_eq!(of(&seen, "nodes"), [(Level::Wrong, "n3: answers this command, but not the leader".into())]);
+    assert_eq!(
+        of(&seen, "nodes"),
+        [(Level::Wrong, "n3 responds to this command, but not to the leader".into())]
+    );
     seen.nodes[2].up = true;
     assert_eq!(of(&seen, "nodes"), [(Level::Note, "n3: is cordoned: disk replaced on Friday".into())]);
     for node in &mut seen.nodes {
@@ -238,7 +250,7 @@ fn simulated_hypervisors_conditions_and_cordons_are_notes() {
     }
     assert_eq!(
         of(&seen, "hypervisors"),
-        [(Level::Note, "simulated on n1, n2, n3, no guest runs there: /dev/kvm is missing".into())]
+        [(Level::Note, "VMs on n1, n2, n3 are simulated and run no guests: /dev/kvm is missing".into())]
     );
 }
 
@@ -264,13 +276,13 @@ fn a_fence_that_lasts_although_its_node_answers_is_a_fault() {
     (seen.nodes[2].up, seen.nodes[2].up_changed_at) = (false, at("11:58:00"));
     assert_eq!(
         of(&seen, "failover"),
-        [(Level::Note, "n3: has been fenced for 90s, 2 VMs taken from it".into())]
+        [(Level::Note, "n3 has been fenced for 90s. It lost 2 VMs to failover".into())]
     );
     (seen.nodes[2].up, seen.nodes[2].up_changed_at) = (true, at("11:59:30"));
     assert_eq!(of(&seen, "failover")[0].0, Level::Note, "it has just come back");
     seen.nodes[2].up_changed_at = at("11:58:50");
     let message =
-        "n3: answers, but has been fenced for 90s: it has not confirmed that the VMs taken from it are off";
+        "n3 responds, but has been fenced for 90s. It has not confirmed that its former failover VMs are off";
     assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
 }
 
@@ -287,8 +299,8 @@ fn check_names_the_way_out_when_too_many_nodes_are_silent_to_be_fenced() {
     for node in &mut seen.nodes[1..] {
         (node.up, node.up_changed_at) = (false, at("11:59:20"));
     }
-    let message = "n2, n3 silent for longer than 20 s and not fenced, at most 1 at once: check the \
-                   network; if the machines are off, `holm vm evacuate NAME --confirm-node-off`";
+    let message = "no response from n2, n3 for more than 20 s, but Holm fences at most 1 at a time. Check \
+                   the network. If the machines are off, run `holm vm evacuate NAME --confirm-node-off`";
     assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
     seen.nodes[1].up_changed_at = at("11:59:40");
     seen.nodes[2].up_changed_at = at("11:59:40");
@@ -299,8 +311,9 @@ fn check_names_the_way_out_when_too_many_nodes_are_silent_to_be_fenced() {
 fn check_explains_what_a_freeze_suspends() {
     let mut seen = healthy();
     seen.cluster.as_mut().unwrap().freeze = Some(freeze());
-    let message = "a freeze (new switch) is in force for 18m more: failover VMs keep running without contact, and no \
-                   node is fenced, so the VMs of a machine that dies meanwhile fail over only after the freeze";
+    let message = "the failover freeze (new switch) is active for another 18m. No node is fenced, and \
+                   failover VMs keep running on nodes that lose contact. If a node fails during the freeze, \
+                   its VMs fail over only after the freeze ends";
     assert_eq!(of(&seen, "failover"), [(Level::Note, message.into())]);
 }
 
@@ -315,8 +328,8 @@ fn check_names_nodes_without_a_watchdog_where_others_have_one() {
     }];
     assert_eq!(of(&seen, "failover")[0].0, Level::Ok, "an operator who uses none has decided so");
     seen.nodes[0].capabilities.insert("watchdog".into(), "4 s".into());
-    let message = "no watchdog guards n2: a VM there whose daemon and shim are both stopped by hand outlives its lease; \
-                   enable holm-watchdog, with a --timeout below the margin";
+    let message = "no watchdog is enabled on n2. A failover VM there can outlive its lease if both holmd \
+                   and its shim are suspended. Enable holm-watchdog, with a --timeout below the margin";
     assert_eq!(of(&seen, "failover"), [(Level::Note, message.into())]);
     seen.nodes[1].capabilities.insert("watchdog".into(), "4 s".into());
     assert_eq!(of(&seen, "failover")[0].0, Level::Ok);
@@ -329,7 +342,7 @@ fn failover_takes_three_nodes() {
     assert_eq!(of(&seen, "failover")[0].0, Level::Ok);
     seen.nodes.pop();
     seen.answers.pop();
-    let message = "1 failover VM, but 2 nodes: fencing needs at least 3 nodes";
+    let message = "the cluster has 1 failover VM but only 2 nodes. Failover needs at least 3 nodes";
     assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
 }
 
@@ -337,14 +350,18 @@ fn failover_takes_three_nodes() {
 fn vms_that_wait_after_a_fence_and_those_that_take_too_long_are_named() {
     let mut seen = healthy();
     seen.vms = vec![failing_over()];
-    let message = "1 VM left a node and fit on no other: web; `holm vm explain NAME` says why";
+    let message =
+        "1 VM could not fail over, because no other node fits: web. Run `holm vm explain NAME` to see why";
     assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
     seen.vms[0].refusals.clear();
-    assert_eq!(of(&seen, "failover"), [(Level::Note, "on the way to another node: web".into())]);
+    assert_eq!(
+        of(&seen, "failover"),
+        [(Level::Note, "these VMs are failing over to another node: web".into())]
+    );
 
     seen.vms = vec![leaving()];
     seen.vms[0].recovery.overdue = true;
-    let message = "1 in one step for too long: web; `holm vm show NAME` names the step and the node";
+    let message = "1 overdue: web. Run `holm vm show NAME` to see the step that is taking too long";
     assert_eq!(of(&seen, "vms"), [(Level::Wrong, message.into())]);
 }
 
@@ -352,14 +369,14 @@ fn vms_that_wait_after_a_fence_and_those_that_take_too_long_are_named() {
 fn vms_on_a_node_that_is_not_heard_from_are_not_called_ok() {
     let mut seen = healthy();
     seen.vms = vec![active(), unreachable_and_simulated()];
-    let message = "1 UNREACHABLE, on nodes that do not answer: db";
+    let message = "1 UNREACHABLE, on nodes that do not respond: db";
     assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
 
     seen.vms = vec![active()];
     seen.answers[0].1 = Err("no answer within 3 s".into());
     assert_eq!(of(&seen, "vms")[0].0, Level::Ok, "the cluster hears from its node");
     seen.quorum = Err("no quorum".into());
-    let message = "1 UNREACHABLE, on nodes that do not answer: web";
+    let message = "1 UNREACHABLE, on nodes that do not respond: web";
     assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
 }
 
@@ -375,12 +392,13 @@ fn an_open_cluster_is_a_note_with_the_way_to_close_it() {
     let mut seen = healthy();
     assert_eq!(of(&seen, "access")[0].0, Level::Ok);
     seen.access = Some(access(AccessMode::Open));
-    let message = "open: anyone who reaches a node may do everything, and nothing is encrypted; `holm access close` closes the cluster";
+    let message = "the cluster is open. Anyone who can reach a node has full control, and connections are \
+                   not encrypted. To close it, run `holm access close`";
     assert_eq!(of(&seen, "access"), [(Level::Note, message.into())]);
     for node in &mut seen.nodes {
         node.api_addr = "127.0.0.1:17460".into();
     }
-    assert_eq!(of(&seen, "access"), [(Level::Ok, "open, on this machine only".into())]);
+    assert_eq!(of(&seen, "access"), [(Level::Ok, "open, but reachable only from this machine".into())]);
     seen.access = None;
     assert_eq!(of(&seen, "access"), [], "an older cluster says nothing of it");
 }
@@ -407,7 +425,7 @@ fn check_says_how_nodes_with_new_addresses_find_each_other() {
     }
     let message = quorum(&seen).message;
     assert!(message.contains("`holmd set-address --member NAME=HOST:PORT`"), "{message}");
-    assert!(!message.contains("start holmd on"), "{message}");
+    assert!(!message.contains("Start holmd on"), "{message}");
 }
 
 #[test]

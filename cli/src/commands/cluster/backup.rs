@@ -27,8 +27,11 @@ pub async fn save(cx: &Context, typed: &backup::Backup) -> Result<(), Error> {
     check_mount()?;
     let is_dir = path.is_dir();
     if keep.is_some() && !is_dir {
-        let hint = "name the directory that holds the backups";
-        return Err(Error::usage(format!("--keep: {} is not a directory", path.display()), hint));
+        let hint = "to use --keep, give the directory that contains the backups";
+        return Err(Error::usage(
+            format!("--keep requires a directory, but {} is not a directory", path.display()),
+            hint,
+        ));
     }
     if !is_dir {
         check_is_ours(path)?;
@@ -73,16 +76,16 @@ fn identity(backup: &Backup) -> (String, Uuid) {
 /// Refuses to write where a directory was meant, and over a file that is no backup.
 fn check_is_ours(file: &Path) -> Result<(), Error> {
     if file.as_os_str().as_encoded_bytes().ends_with(b"/") {
-        let hint = "is its disk mounted? Make the directory, or name a file";
-        return Err(Error::usage(format!("there is no directory {}", file.display()), hint));
+        let hint = "check that its disk is mounted. Then create the directory, or give a file name";
+        return Err(Error::usage(format!("the directory {} does not exist", file.display()), hint));
     }
     match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(Error::file("read", file)(error)),
         Ok(bytes) if bytes.is_empty() || holm_backup::is_backup(&bytes) => Ok(()),
         Ok(_) => Err(Error::usage(
-            format!("{} is not a backup, and would be overwritten", file.display()),
-            "name another file",
+            format!("{} already exists and is not a backup, so it was not overwritten", file.display()),
+            "choose another file name",
         )),
     }
 }

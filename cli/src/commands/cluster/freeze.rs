@@ -18,8 +18,8 @@ const LOOK: &str = "holm cluster status";
 pub async fn begin(cx: &Context, time: Duration, reason: Option<String>) -> Result<(), Error> {
     if time > LONGEST {
         return Err(Error::usage(
-            format!("--for: {} is too long", text::span(time)),
-            "at most 24h is allowed",
+            format!("--for must be at most 24h, but is {}", text::span(time)),
+            "to keep failover suspended for longer, run the command again before the freeze ends",
         ));
     }
     let for_ms = u64::try_from(time.as_millis()).expect("a day fits");
@@ -27,8 +27,8 @@ pub async fn begin(cx: &Context, time: Duration, reason: Option<String>) -> Resu
     let freeze: Freeze = cx.client.write(Method::PUT, TARGET, &body, LOOK).await?;
     // Computed from the arguments and the answer: this machine's clock may differ from the cluster's.
     let sentence = format!(
-        "the cluster is frozen for {}, until {}: failover VMs keep running without contact, and no node is fenced, so \
-         the VMs of a machine that dies meanwhile fail over only after the freeze",
+        "the cluster is frozen for {}, until {}. No node is fenced, and failover VMs keep running on nodes \
+         that lose contact. If a node fails during the freeze, its VMs fail over only after the freeze ends",
         text::span(time),
         freeze.until
     );
@@ -46,7 +46,9 @@ pub async fn end(cx: &Context) -> Result<(), Error> {
             cx.output.done(&freeze, &format!("the freeze is {}", freeze_state(&freeze, cx.output.now)))
         }
         // Another freeze began in between.
-        Some(_) => Err(Error::failed("somebody froze the cluster again")),
+        Some(_) => Err(Error::failed(
+            "another request started a new freeze in the meantime. Run the command again to end that freeze",
+        )),
         None => cx.output.nothing("the cluster is not frozen"),
     }
 }

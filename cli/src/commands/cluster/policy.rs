@@ -28,7 +28,7 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
     let policy: ClusterPolicy =
         cx.client.write(Method::PATCH, TARGET, &body, "holm cluster policy show").await?;
     let sentence = format!(
-        "the policy is changed: {}; it applies to each node from its next lease on",
+        "the policy was changed to {}. It applies to each node from its next lease",
         in_words(&policy)
     );
     cx.output.done(&policy, &sentence)
@@ -36,6 +36,6 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
 
 fn ms(duration: Duration) -> Result<u64, Error> {
     u64::try_from(duration.as_millis()).map_err(|_| {
-        Error::usage("the duration is too long", "`holm cluster policy show` lists the allowed ranges")
+        Error::usage("the duration is too long", "run `holm cluster policy show` to see the allowed ranges")
     })
 }

@@ -23,9 +23,9 @@ pub async fn run(cx: &Context, apply: bool, max_moves: u32, min_gain: f64) -> Re
     if begun.refused.is_empty() {
         return Ok(());
     }
-    let mut detail = format!("no longer possible: {}", text::count(begun.refused.len(), "move"));
+    let mut detail = format!("could not start {}:", text::count(begun.refused.len(), "move"));
     for refused in &begun.refused {
         detail += &format!("\n  {}: {}", refused.vm, refused.detail);
     }
-    Err(Error::Failed { detail, hint: Some("plan again".into()) })
+    Err(Error::Failed { detail, hint: Some("run `holm cluster rebalance` to make a new plan".into()) })
 }

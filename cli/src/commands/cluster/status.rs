@@ -22,7 +22,7 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
             }
             cx.output.one(&known)?;
             note(&format!(
-                "this may be out of date: it is the last state that {} has applied",
+                "this output may be out of date. It shows the last state that {} applied",
                 known.node.name
             ));
             return Err(error);

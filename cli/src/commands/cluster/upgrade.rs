@@ -16,14 +16,16 @@ pub async fn run(cx: &Context, settled: Option<Duration>) -> Result<(), Error> {
         let cluster: Cluster = cx.client.get("/v1/cluster").await?;
         let uptimes = if cluster.upgrade.is_some() { uptimes(cx).await? } else { Vec::new() };
         if let Some(why) = waits_for(cluster.upgrade.as_ref(), &uptimes, settled) {
-            let message = format!("cluster {} keeps version {}: {why}", cluster.name, cluster.version);
+            let message = format!("cluster {} stays at version {}: {why}", cluster.name, cluster.version);
             return cx.output.done(&cluster, &message);
         }
     }
     let cluster: Cluster =
         cx.client.write(Method::POST, "/v1/cluster/upgrade", &(), "holm cluster status").await?;
-    let message =
-        format!("cluster {} has version {}, the latest of this release", cluster.name, cluster.version);
+    let message = format!(
+        "cluster {} has version {}, the latest that this release supports",
+        cluster.name, cluster.version
+    );
     cx.output.done(&cluster, &message)
 }
 
@@ -42,16 +44,17 @@ fn waits_for(
     uptimes: &[(String, Option<Duration>)],
     settled: Duration,
 ) -> Option<String> {
-    let Some(next) = next else { return Some("it is the latest of this release".to_owned()) };
+    let Some(next) = next else { return Some("this release supports no later version".to_owned()) };
     if !next.waits_for.is_empty() {
         let laggards: Vec<&str> = next.waits_for.iter().map(|laggard| laggard.message.as_str()).collect();
         return Some(laggards.join("; "));
     }
     let (node, uptime) = uptimes.iter().min_by_key(|(_, uptime)| *uptime)?;
     match uptime {
-        None => Some(format!("{node} does not answer")),
+        None => Some(format!("{node} does not respond")),
         Some(uptime) if *uptime < settled => Some(format!(
-            "{node} has run for {}, and the old release can be put back until every node has for {}",
+            "{node} has been running for only {}. You can go back to the old release until every node has \
+             been running for {}",
             text::span(*uptime),
             text::span(settled)
         )),
@@ -74,15 +77,15 @@ mod tests {
             };
             hours.iter().enumerate().map(uptime).collect()
         };
-        assert_eq!(waits_for(None, &[], day).unwrap(), "it is the latest of this release");
+        assert_eq!(waits_for(None, &[], day).unwrap(), "this release supports no later version");
         let behind = waits_for(Some(&upgrade(vec![laggard()])), &up(&[90, 90]), day).unwrap();
         assert_eq!(behind, "n3 runs an older release: upgrade it");
         let next = upgrade(Vec::new());
         let next = Some(&next);
         let early = waits_for(next, &up(&[90, 3]), day).unwrap();
-        assert!(early.starts_with("n2 has run for 3h,"), "{early}");
+        assert!(early.starts_with("n2 has been running for only 3h."), "{early}");
         let silent = [up(&[90]), vec![("n2".to_owned(), None)]].concat();
-        assert_eq!(waits_for(next, &silent, day).unwrap(), "n2 does not answer");
+        assert_eq!(waits_for(next, &silent, day).unwrap(), "n2 does not respond");
         assert_eq!(waits_for(next, &up(&[90, 24]), day), None);
     }
 }

@@ -17,12 +17,12 @@ const LOG_LINES: usize = 8;
 /// The daemon's binary: `$HOLMD`, beside this program, or on PATH.
 pub fn find() -> Result<PathBuf, Error> {
     let missing = |detail: String| {
-        let hint = "build it with `cargo build -p holm-node`, or name it in the variable HOLMD";
+        let hint = "build it with `cargo build -p holm-node`, or set the variable HOLMD to its path";
         Error::Failed { detail, hint: Some(hint.into()) }
     };
     if let Some(named) = std::env::var_os("HOLMD").filter(|name| !name.is_empty()) {
         let named = PathBuf::from(named);
-        let detail = format!("HOLMD names {}, which is not a file", named.display());
+        let detail = format!("HOLMD is set to {}, which is not a file", named.display());
         return if named.is_file() { Ok(named) } else { Err(missing(detail)) };
     }
     let own = std::env::current_exe().ok();
@@ -33,7 +33,7 @@ pub fn find() -> Result<PathBuf, Error> {
         .into_iter()
         .chain(on_path)
         .find(|candidate| candidate.is_file())
-        .ok_or_else(|| missing("`holmd` is neither beside `holm` nor on PATH".into()))
+        .ok_or_else(|| missing("cannot find `holmd` in the directory of `holm` or on PATH".into()))
 }
 
 /// Runs a command of the daemon to its end.
@@ -81,8 +81,8 @@ pub fn failed(node: &DevNode) -> Error {
     let log = std::fs::read(&node.log).unwrap_or_default();
     let log = String::from_utf8_lossy(&log);
     Error::Failed {
-        detail: format!("the daemon of node {} has ended: {}", node.name, last_lines(&log)),
-        hint: Some(format!("its whole log is {}", node.log.display())),
+        detail: format!("the daemon of node {} has exited: {}", node.name, last_lines(&log)),
+        hint: Some(format!("the full log is in {}", node.log.display())),
     }
 }
 

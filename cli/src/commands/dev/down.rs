@@ -57,16 +57,19 @@ pub async fn run(output: &Output, typed: &Down) -> Result<(), Error> {
         for (pid, command) in &left {
             note(&format!("still running: {pid} {command}"));
         }
-        return say(output, &format!("stopped; the data is kept in {}", dir.display()));
+        return say(output, &format!("the cluster is stopped. Its data is kept in {}", dir.display()));
     }
     if !left.is_empty() {
         let listed: Vec<_> = left.iter().map(|(pid, command)| format!("\n  {pid} {command}")).collect();
         let vms = vms_left.map(|why| format!(" (VMs were not deleted: {why})")).unwrap_or_default();
         return Err(Error::Failed {
-            detail: format!("the daemons are stopped, but these processes are left{vms}:{}", listed.concat()),
+            detail: format!(
+                "the daemons are stopped, but these processes are still running{vms}:{}",
+                listed.concat()
+            ),
             hint: Some(format!(
-                "the data is kept in {}; `holm dev up` uses it again. End the processes of a removed node by \
-                 hand: `kill -9 {}`, then `holm dev down` again",
+                "the data is kept in {}, and `holm dev up` can use it again. To stop the processes of a \
+                 removed node, run `kill -9 {}`. Then run `holm dev down` again",
                 dir.display(),
                 left.iter().map(|(pid, _)| pid.to_string()).collect::<Vec<_>>().join(" ")
             )),
@@ -74,10 +77,10 @@ pub async fn run(output: &Output, typed: &Down) -> Result<(), Error> {
     }
     lock.remove()?;
     let what = match remove(&dir, &cluster)? {
-        true => format!("{} removed", dir.display()),
-        false => format!("the cluster's data removed; other files stay in {}", dir.display()),
+        true => format!("{} was removed", dir.display()),
+        false => format!("its data was removed. Other files remain in {}", dir.display()),
     };
-    say(output, &format!("stopped; {what}"))
+    say(output, &format!("the cluster is stopped, and {what}"))
 }
 
 /// Starts all daemons that ended, if VMs are left on any node: only their own daemon can end those in order, and only a
@@ -123,7 +126,7 @@ async fn delete_vms(cluster: &DevCluster) -> Result<(), Error> {
         if start.elapsed() > VMS_LIMIT {
             let names: Vec<_> = vms.iter().map(|vm| vm.name.as_str()).collect();
             return Err(Error::failed(format!(
-                "VMs not deleted after {}: {}",
+                "these VMs still exist after {}: {}",
                 text::span(VMS_LIMIT),
                 names.join(", ")
             )));
@@ -136,7 +139,7 @@ async fn delete_vms(cluster: &DevCluster) -> Result<(), Error> {
         if vms.iter().all(waits_for_nobody) {
             let names: Vec<_> = vms.iter().map(|vm| vm.name.as_str()).collect();
             return Err(Error::failed(format!(
-                "the daemon of their node does not run: {}",
+                "holmd is not running on the nodes of these VMs: {}",
                 names.join(", ")
             )));
         }
@@ -164,7 +167,7 @@ async fn stopped(node: &DevNode) {
     if process.ended_within(STOP_LIMIT).await {
         return;
     }
-    note(&format!("{} does not stop; killing process {}", node.name, process.pid));
+    note(&format!("{} did not stop in time. Killing process {}", node.name, process.pid));
     process.signal(Signal::SIGKILL);
     process.ended_within(KILL_LIMIT).await;
 }

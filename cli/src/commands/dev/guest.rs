@@ -14,6 +14,6 @@ pub async fn run(output: &Output, typed: &Guest) -> Result<(), Error> {
         ["test-guest".as_ref(), "--variant".as_ref(), variant.get_name().as_ref(), typed.file.as_os_str()];
     daemon::run(&holmd, args).await?;
     let file = typed.file.display();
-    say(output, &format!("{file} is written; import it with: holm image import {file} --name guest"))?;
-    say(output, "this guest ignores the power button: stop it with `holm vm stop --force`")
+    say(output, &format!("wrote {file}. To import it, run: holm image import {file} --name guest"))?;
+    say(output, "this guest ignores the power button, so stop it with `holm vm stop --force`")
 }

@@ -25,8 +25,8 @@ impl Lock {
         match file.try_lock() {
             Ok(()) => Ok(Self { path, _file: file }),
             Err(TryLockError::WouldBlock) => Err(Error::Failed {
-                detail: format!("another `holm dev up` or `down` is running in {}", dir.display()),
-                hint: Some("wait until it has ended".into()),
+                detail: format!("another `holm dev up` or `holm dev down` is running in {}", dir.display()),
+                hint: Some("wait for it to finish, and then run the command again".into()),
             }),
             Err(TryLockError::Error(error)) => Err(Error::file("lock", path)(error)),
         }
@@ -50,7 +50,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let held = Lock::take(dir.path()).unwrap();
         let error = Lock::take(dir.path()).err().unwrap();
-        assert!(error.to_string().starts_with("another `holm dev up` or `down` is running in "), "{error}");
+        assert!(
+            error.to_string().starts_with("another `holm dev up` or `holm dev down` is running in "),
+            "{error}"
+        );
         drop(held);
         Lock::take(dir.path()).unwrap().remove().unwrap();
         assert!(!dir.path().join(FILE).exists());

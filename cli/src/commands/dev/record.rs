@@ -63,15 +63,17 @@ impl DevCluster {
         };
         serde_json::from_slice(&bytes).map(Some).map_err(|error| Error::Failed {
             detail: format!("{} is damaged: {error}", path.display()),
-            hint: Some("stop its daemons by hand, then remove the directory".into()),
+            hint: Some("stop the cluster's daemons manually, and then remove the directory".into()),
         })
     }
 
     /// Reads the cluster in `dir`, or fails with the sentence that there is none.
     pub fn expect(dir: &Path) -> Result<Self, Error> {
         let detail = || format!("there is no local cluster in {}", dir.display());
-        Self::read(dir)?
-            .ok_or_else(|| Error::Failed { detail: detail(), hint: Some("`holm dev up` starts one".into()) })
+        Self::read(dir)?.ok_or_else(|| Error::Failed {
+            detail: detail(),
+            hint: Some("to start one, run `holm dev up`".into()),
+        })
     }
 
     pub fn write(&self, dir: &Path) -> Result<(), Error> {
@@ -86,7 +88,7 @@ impl DevCluster {
         if node.is_running() {
             return Ok(());
         }
-        fs::create_dir_all(&node.run_dir).map_err(Error::file("make", &node.run_dir))?;
+        fs::create_dir_all(&node.run_dir).map_err(Error::file("create", &node.run_dir))?;
         self.nodes[at].process = Some(daemon::start(holmd, node, self.hypervisor)?);
         self.write(dir)
     }

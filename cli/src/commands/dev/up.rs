@@ -35,7 +35,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub async fn run(output: &Output, typed: &Up) -> Result<(), Error> {
     let dir = directory(&typed.dir)?;
     let holmd = daemon::find()?;
-    fs::create_dir_all(&dir).map_err(Error::file("make", &dir))?;
+    fs::create_dir_all(&dir).map_err(Error::file("create", &dir))?;
     let _lock = Lock::take(&dir)?;
     let mut cluster = DevCluster::read(&dir)?.unwrap_or_default();
     let wanted = adopt(&mut cluster, typed)?;
@@ -63,12 +63,12 @@ pub async fn run(output: &Output, typed: &Up) -> Result<(), Error> {
 
 /// Applies the arguments to the cluster, or refuses those that it cannot adopt. Returns the number of nodes.
 fn adopt(cluster: &mut DevCluster, typed: &Up) -> Result<usize, Error> {
-    let hint = "for a new cluster, run `holm dev down` first";
+    let hint = "to create a new cluster, run `holm dev down` first";
     let there = cluster.nodes.len();
     let wanted = match typed.nodes.map(usize::from) {
         Some(wanted) if wanted < there => {
             return Err(Error::usage(
-                format!("--nodes {wanted}: the cluster has {there} nodes already"),
+                format!("--nodes cannot be {wanted}, because the cluster already has {there} nodes"),
                 hint,
             ));
         }
@@ -78,7 +78,10 @@ fn adopt(cluster: &mut DevCluster, typed: &Up) -> Result<usize, Error> {
     };
     if let Some(hypervisor) = typed.hypervisor.filter(|wanted| *wanted != cluster.hypervisor) {
         if cluster.nodes.iter().any(DevNode::is_running) {
-            let detail = format!("--hypervisor: daemons run already, with `{}`", cluster.hypervisor.name());
+            let detail = format!(
+                "--hypervisor cannot be changed while the daemons are running with `{}`",
+                cluster.hypervisor.name()
+            );
             return Err(Error::usage(detail, hint));
         }
         cluster.hypervisor = hypervisor;
@@ -96,7 +99,7 @@ fn plan(cluster: &mut DevCluster, dir: &Path, wanted: usize) -> Result<(), Error
     for number in cluster.nodes.len() + 1..=wanted {
         let mut address = || ports.next().map(|port| format!("127.0.0.1:{port}"));
         let (Some(api), Some(peer)) = (address(), address()) else {
-            return Err(Error::failed("no free ports on 127.0.0.1"));
+            return Err(Error::failed("there are no free ports on 127.0.0.1"));
         };
         let node_dir = dir.join(format!("n{number}"));
         cluster.nodes.push(DevNode {
@@ -135,8 +138,9 @@ fn run_dir(node_dir: &Path, number: usize) -> Result<PathBuf, Error> {
     let unique = uuid::Uuid::new_v4().simple().to_string();
     let short = std::env::temp_dir().join(format!("holm-{}-{number}", &unique[..8]));
     if short.as_os_str().len() > RUN_DIR_MAX {
-        let detail = format!("the paths {} and TMPDIR are too long for Unix sockets", node_dir.display());
-        return Err(Error::usage(detail, "give a shorter --dir"));
+        let detail =
+            format!("both {} and TMPDIR are too long for the path of a Unix socket", node_dir.display());
+        return Err(Error::usage(detail, "choose a shorter path with --dir"));
     }
     Ok(short)
 }
@@ -152,7 +156,7 @@ async fn prepare(cluster: &mut DevCluster, at: usize, dir: &Path, holmd: &Path) 
         if made.exists() {
             fs::remove_dir_all(made).map_err(Error::file("remove", made))?;
         }
-        fs::create_dir_all(made).map_err(Error::file("make", made))?;
+        fs::create_dir_all(made).map_err(Error::file("create", made))?;
     }
     let verb: &[&str] = if at == 0 { &["init", "--cluster", "dev"] } else { &["join"] };
     let mut args: Vec<String> = verb.iter().map(|&word| word.into()).collect();
@@ -175,8 +179,13 @@ async fn ready(node: &DevNode) -> Result<(), Error> {
             // A daemon that begins does not know its name yet.
             Ok(report) if report.health.ready && report.health.node != node.name => {
                 let detail =
-                    format!("{} answers for {}, not for {}", node.api, report.health.node, node.name);
-                return Err(Error::Failed { detail, hint: Some("another daemon uses its port".into()) });
+                    format!("the daemon at {} is {} instead of {}", node.api, report.health.node, node.name);
+                return Err(Error::Failed {
+                    detail,
+                    hint: Some(
+                        "another daemon is using this port. Stop it, and then run the command again".into(),
+                    ),
+                });
             }
             Ok(report) if report.health.ready => return Ok(()),
             Ok(report) => report.health.reason.unwrap_or_default(),
@@ -187,7 +196,10 @@ async fn ready(node: &DevNode) -> Result<(), Error> {
         }
         if start.elapsed() > READY_LIMIT {
             let detail = format!("{} is not ready after {}: {why}", node.name, text::span(READY_LIMIT));
-            return Err(Error::Failed { detail, hint: Some(format!("its log is {}", node.log.display())) });
+            return Err(Error::Failed {
+                detail,
+                hint: Some(format!("see the log in {}", node.log.display())),
+            });
         }
         sleep(PAUSE).await;
     }
@@ -208,10 +220,11 @@ async fn complete(cluster: &DevCluster) -> Result<Vec<Node>, Error> {
             return Ok(nodes);
         }
         if start.elapsed() > READY_LIMIT {
-            let detail = format!("not up after {}: {}", text::span(READY_LIMIT), down.join(", "));
+            let detail =
+                format!("these nodes are not up after {}: {}", text::span(READY_LIMIT), down.join(", "));
             return Err(Error::Failed {
                 detail,
-                hint: Some("`holm dev status` shows the daemons' logs".into()),
+                hint: Some("run `holm dev status` to find the logs of the daemons".into()),
             });
         }
         sleep(PAUSE).await;

@@ -32,8 +32,8 @@ impl Expected {
     pub fn typed(hex: &str) -> Result<Self, Error> {
         Self::new(hex.trim()).ok_or_else(|| {
             Error::usage(
-                "the checksum is not a SHA-256",
-                "give its 64 hex digits, or a file with --checksum-file",
+                "--sha256 is not a valid SHA-256 checksum",
+                "give 64 hexadecimal digits, or use --checksum-file",
             )
         })
     }
@@ -91,8 +91,10 @@ impl Sums {
             return Ok(());
         }
         Err(Error::Failed {
-            detail: format!("the {name} of the file is {got}, not {expected}; nothing was imported"),
-            hint: Some("download it again, and its checksum too: both may have changed".into()),
+            detail: format!(
+                "the {name} of the file is {got}, but {expected} was expected. The image was not imported"
+            ),
+            hint: Some("download the file and its checksum again, because both may have changed".into()),
         })
     }
 }

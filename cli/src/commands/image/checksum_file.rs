@@ -43,15 +43,16 @@ pub fn find(text: &str, names: &[String]) -> Result<Expected, Error> {
     match (found, lines.as_slice()) {
         (Some((_, expected)), _) | (None, [(None, expected)]) => Ok(expected.clone()),
         (None, []) => Err(Error::usage(
-            "the checksum file has no SHA-256 or SHA-512 in it",
-            "give the distribution's SHA256SUMS, SHA512SUMS or CHECKSUM",
+            "the checksum file does not contain a SHA-256 or SHA-512 checksum",
+            "use the distribution's SHA256SUMS, SHA512SUMS or CHECKSUM file",
         )),
         (None, lines) => {
             let name = names.first().map_or("", String::as_str);
             let listed: Vec<_> = lines.iter().filter_map(|(of, _)| *of).take(3).collect();
             Err(Error::usage(
-                format!("the checksum file has no checksum for {name:?}, but for {} …", listed.join(", ")),
-                "check that both are of the same release, and that the file still has its published name",
+                format!("the checksum file has no checksum for {name:?}. It lists {} …", listed.join(", ")),
+                "check that the image and the checksums are from the same release, and that the image still \
+                 has its original file name",
             ))
         }
     }
@@ -98,9 +99,9 @@ mod tests {
         let sha512 = find(&format!("{b}  disk.img"), &["disk.img".into()]).unwrap();
         assert_eq!(sha512, Expected::Sha512("b".repeat(128)));
         let other = find(&format!("{a}  other.img"), &["disk.img".into()]).unwrap_err().to_string();
-        assert!(other.contains("no checksum for \"disk.img\", but for other.img"), "{other}");
+        assert!(other.contains("no checksum for \"disk.img\". It lists other.img"), "{other}");
         let md5 =
             find(&format!("{}  disk.img", "c".repeat(32)), &["disk.img".into()]).unwrap_err().to_string();
-        assert!(md5.contains("no SHA-256 or SHA-512"), "{md5}");
+        assert!(md5.contains("not contain a SHA-256 or SHA-512"), "{md5}");
     }
 }

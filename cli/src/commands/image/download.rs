@@ -119,7 +119,7 @@ impl Download {
                 "use another mirror, or download the file yourself and import it with --sha256 or --checksum-file",
             ),
         };
-        let detail = format!("cannot download {}: {why}. Nothing was imported", self.address.shown);
+        let detail = format!("cannot download {}: {why}. The image was not imported", self.address.shown);
         Some(Error::Failed { detail, hint: Some(hint.into()) })
     }
 

@@ -59,7 +59,7 @@ async fn run_once(cx: &Context, typed: &Import, source: &mut Source) -> Result<(
     let name = match (&typed.name, &source.name) {
         (Some(name), _) => name.clone(),
         (None, Some(file)) => default_name(file),
-        (None, None) => return Err(Error::usage("the image has no name", "give one with --name")),
+        (None, None) => return Err(Error::usage("the image needs a name", "choose a name with --name")),
     };
     let expected = expected(typed, source).await?;
     let image_path = path::of("images", &name, "")?;
@@ -67,12 +67,13 @@ async fn run_once(cx: &Context, typed: &Import, source: &mut Source) -> Result<(
     if let Some(image) = cx.client.find::<Image>(&image_path).await?
         && is_held(cx, &image).await
     {
-        let hint = format!("choose another with --name, or `holm image delete {name}` first");
+        let hint = format!("choose another name with --name, or first run `holm image delete {name}`");
         return Err(Error::Failed { detail: format!("the image name `{name}` is taken"), hint: Some(hint) });
     }
     let image = import(cx, typed, &name, source, expected.as_ref()).await.map_err(|error| match error {
         Error::Problem(mut problem) if typed.name.is_none() && problem.field.as_deref() == Some("name") => {
-            problem.hint = Some("the image is named after its file; give another name with --name".into());
+            problem.hint =
+                Some("the image is named after its file by default. Choose another name with --name".into());
             Error::Problem(problem)
         }
         other => other,
@@ -205,7 +206,10 @@ async fn upload(
     loop {
         let target = path::with_query("/v1/images", &query, &properties);
         let making = cx.client.use_upload(node, &target, &sha256, &look);
-        match show_while(making, |progress| progress.step("uploaded; the node is converting the image")).await
+        match show_while(making, |progress| {
+            progress.step("upload complete, waiting for the node to convert the image")
+        })
+        .await
         {
             // A node of an earlier release knows neither the parameter nor the checks that it turns off.
             Err(Error::Problem(problem))
@@ -229,7 +233,7 @@ async fn read_rest(
     };
     let mut rest = std::pin::pin!(source.stream(size_bytes, sums)?);
     while let Some(chunk) = futures::StreamExt::next(&mut rest).await {
-        chunk.map_err(|error| Error::failed(format!("the file cannot be read: {error}")))?;
+        chunk.map_err(|error| Error::failed(format!("cannot read the file: {error}")))?;
     }
     Ok(())
 }

@@ -146,7 +146,8 @@ impl Source {
                 Ok(Box::new(file))
             }
             Origin::Input => Err(io::Error::other(
-                "the link to the node was cut, and standard input cannot be read again: save it to a file first",
+                "the connection to the node was lost, and standard input cannot be read again. Save the \
+                 image to a file, and import that file",
             )),
             Origin::Address(download) => Ok(Box::new(download.body_from(from))),
             Origin::Kept(store, name, _) => {

@@ -11,7 +11,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let public_key = match &typed.public_key {
         Some(file) => ssh_keys::read(file)?,
         None => ssh_keys::own().ok_or_else(|| {
-            let hint = "make one with `ssh-keygen`, or name its file with --public-key FILE";
+            let hint = "create a key with `ssh-keygen`, or choose a file with --public-key FILE";
             Error::usage("there is no public SSH key in ~/.ssh", hint)
         })?,
     };

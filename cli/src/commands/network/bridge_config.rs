@@ -14,13 +14,13 @@ pub async fn run(cx: &Context, BridgeConfig { device, node }: &BridgeConfig) -> 
     let interface = interfaces.items.iter().find(|interface| interface.name == *device);
     let Some((interface, config)) = interface.and_then(|it| Some((it, it.bridge_config.as_ref()?))) else {
         let detail = match interface.and_then(|interface| interface.manager.as_ref()) {
-            Some(_) => format!("{device} on node `{node}` is a bridge or is in one already"),
+            Some(_) => format!("{device} on node `{node}` is already a bridge or part of a bridge"),
             None => format!(
-                "neither systemd-networkd nor NetworkManager manages an interface {device} on node `{node}`"
+                "node `{node}` has no interface {device} that systemd-networkd or NetworkManager manages"
             ),
         };
         let hint =
-            format!("`holm network create NAME --device {device}` needs no further configuration there");
+            format!("you can run `holm network create NAME --device {device}` without configuring that node");
         return Err(Error::Failed { detail, hint: Some(hint) });
     };
     output::print(&match cx.output.format {

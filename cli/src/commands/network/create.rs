@@ -27,7 +27,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let network: Network = cx.client.write(Method::POST, "/v1/networks", &body, &look).await?;
     output::warn(&network.warnings);
     let addresses = match &network.subnet {
-        Some(subnet) => format!("addresses of {subnet}"),
+        Some(subnet) => format!("addresses from {subnet}"),
         None => "addresses from the site's DHCP".to_owned(),
     };
     cx.output.done(&network, &format!("network {} created: {}, {addresses}", network.name, network.kind))

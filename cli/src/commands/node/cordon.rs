@@ -13,8 +13,8 @@ pub async fn run(cx: &Context, node: &str, enabled: bool, reason: Option<String>
     let patch = PatchNode { enabled: Some(enabled), reason, ..PatchNode::default() };
     let node: Node = cx.client.write(Method::PATCH, &target, &patch, &look).await?;
     let sentence = match enabled {
-        true => format!("node {} takes new VMs again", node.name),
-        false => format!("node {} is cordoned: its VMs keep running, and it gets no new ones", node.name),
+        true => format!("node {} accepts new VMs again", node.name),
+        false => format!("node {} is cordoned. Its VMs keep running, but it accepts no new VMs", node.name),
     };
     cx.output.done(&node, &sentence)
 }

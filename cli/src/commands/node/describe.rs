@@ -92,7 +92,10 @@ fn meets(one: &TaintChange, other: &TaintChange) -> bool {
 }
 
 fn twice(what: &str, name: &str) -> Error {
-    Error::Usage { detail: format!("the {what} `{name}` is given twice: give it once"), hint: None }
+    Error::Usage {
+        detail: format!("the {what} `{name}` is specified twice. Specify it only once"),
+        hint: None,
+    }
 }
 
 fn with_traits(node: &str, mut traits: Vec<String>, changes: &[String]) -> Result<Vec<String>, Error> {
@@ -112,8 +115,11 @@ fn with_traits(node: &str, mut traits: Vec<String>, changes: &[String]) -> Resul
 }
 
 fn absent(node: &str, what: &str, name: &str) -> Error {
-    let hint = Some(format!("`holm node show {node}` lists them"));
-    Error::Failed { detail: format!("no administrator has given node `{node}` a {what} `{name}`"), hint }
+    let hint = Some(format!("run `holm node show {node}` to see its taints and traits"));
+    Error::Failed {
+        detail: format!("node `{node}` has no {what} `{name}` that an administrator added"),
+        hint,
+    }
 }
 
 #[cfg(test)]
@@ -137,15 +143,12 @@ mod tests {
         for contradiction in [set("gpu=no:NoSchedule"), gone(None), gone(Some(Effect::NoSchedule))] {
             let changes = [set("gpu=yes:NoSchedule"), contradiction];
             let refused = tainted("n1", there.clone(), &changes).unwrap_err();
-            assert_eq!(refused.to_string(), "the taint `gpu` is given twice: give it once");
+            assert_eq!(refused.to_string(), "the taint `gpu` is specified twice. Specify it only once");
         }
 
         let other = TaintChange::Remove { key: "gpu".into(), effect: Some(Effect::PreferNoSchedule) };
         assert!(
-            tainted("n1", there, &[other])
-                .unwrap_err()
-                .to_string()
-                .contains("has given node `n1` a taint `gpu`")
+            tainted("n1", there, &[other]).unwrap_err().to_string().contains("node `n1` has no taint `gpu`")
         );
     }
 
@@ -156,6 +159,6 @@ mod tests {
         assert_eq!(with_traits("n1", there, &changes).unwrap(), ["CUSTOM_B"]);
         assert!(with_traits("n1", vec![], &["CUSTOM_A-".to_owned()]).is_err());
         let twice = ["CUSTOM_B", "CUSTOM_B-"].map(str::to_owned);
-        assert!(with_traits("n1", vec![], &twice).unwrap_err().to_string().contains("given twice"));
+        assert!(with_traits("n1", vec![], &twice).unwrap_err().to_string().contains("specified twice"));
     }
 }

@@ -44,7 +44,7 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
             answer => answer?,
         };
         let sentence = format!(
-            "the drain of {0} is cancelled; the node stays cordoned, `holm node uncordon {0}` opens it",
+            "the drain of {0} is cancelled. The node stays cordoned until you run `holm node uncordon {0}`",
             node.name
         );
         return cx.output.done(&node, &sentence);
@@ -73,8 +73,8 @@ pub async fn maintenance(cx: &Context, typed: &Maintenance) -> Result<(), Error>
     let look = format!("holm node show {}", typed.node);
     if typed.switch == Switch::Off {
         if typed.reason.is_some() || typed.how.timeout.is_some() || typed.how.pinned.is_some() {
-            let hint = format!("write `holm node maintenance {} off`", typed.node);
-            return Err(Error::usage("--reason, --timeout and --pinned apply to `on` only", hint));
+            let hint = format!("run `holm node maintenance {} off` without these options", typed.node);
+            return Err(Error::usage("--reason, --timeout and --pinned can be used only with `on`", hint));
         }
         let node = match cx.client.write::<Node>(Method::DELETE, &target, &(), &look).await {
             Err(refusal) if refusal.is_wrong_state() => {
@@ -89,7 +89,8 @@ pub async fn maintenance(cx: &Context, typed: &Maintenance) -> Result<(), Error>
             answer => answer?,
         };
         let sentence = format!(
-            "maintenance of {} is over: the node takes VMs again, and starts the VMs that its drain stopped",
+            "the maintenance of {} has ended. The node accepts new VMs again, and starts the VMs that the \
+             drain stopped",
             node.name
         );
         return cx.output.done(&node, &sentence);
@@ -140,14 +141,14 @@ async fn with_a_word_on_pinned<T>(
                 return ask(DrainOptions { pinned: Some(said), ..how }).await;
             }
             let detail = format!(
-                "{} on {node} {} pinned: nothing was changed, choose what happens to {}{}",
+                "the drain did not start, because {} on {node} {} pinned. Use --pinned to stop or keep {}:{}",
                 text::count(vms.len(), "VM"),
                 if vms.len() == 1 { "is" } else { "are" },
                 if vms.len() == 1 { "it" } else { "them" },
                 names(&vms),
             );
-            let hint = "--pinned stop shuts them down until the node is uncordoned; --pinned keep keeps them running, so \
-                        the machine cannot be switched off";
+            let hint = "`--pinned stop` shuts pinned VMs down until the node is uncordoned. `--pinned keep` \
+                        leaves them running, so the machine must stay on";
             Err(Error::Failed { detail, hint: Some(hint.into()) })
         }
         outcome => outcome,
@@ -167,7 +168,7 @@ fn chosen(vms: &[Vm]) -> Result<Option<Pinned>, Error> {
     }
     write!(
         stderr,
-        "These VMs are pinned:{}\n(s)top them, (k)eep them running, or neither [Enter]? ",
+        "These VMs are pinned:{}\nType s to stop them, k to keep them running, or press Enter to cancel: ",
         names(vms)
     )?;
     let mut line = String::new();
@@ -191,9 +192,14 @@ async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result<(),
         _ = tokio::signal::ctrl_c() => "you interrupted the wait".into(),
     };
     Err(Error::OutcomeUnknown {
-        detail: format!("drain of {}: {ended}; {}", last.node, left_in_words(&last)),
+        detail: format!(
+            "the drain of {} has not finished, and {ended} ({})",
+            last.node,
+            left_in_words(&last)
+        ),
         hint: Some(format!(
-            "the drain continues: `holm node drain {0}` waits for it again, `holm node drain {0} --cancel` cancels it",
+            "the drain continues. To wait for it again, run `holm node drain {0}`. To cancel it, run `holm \
+             node drain {0} --cancel`",
             last.node
         )),
     })
@@ -226,9 +232,12 @@ async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
             Err(Error::Unreachable { .. }) if heard.elapsed() < LOST => {}
             Err(Error::Unreachable { detail, .. }) => {
                 return Err(Error::OutcomeUnknown {
-                    detail: format!("drain of {}: lost contact with the cluster: {detail}", last.node),
+                    detail: format!(
+                        "lost contact with the cluster during the drain of {}: {detail}",
+                        last.node
+                    ),
                     hint: Some(format!(
-                        "the drain continues; `holm node drain {}` waits for it again",
+                        "the drain continues. To wait for it again, run `holm node drain {}`",
                         last.node
                     )),
                 });
@@ -241,39 +250,39 @@ async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
 
 fn drained(last: &DrainProgress, took: Duration) -> String {
     let kept = match last.left.len() {
-        0 => "no VM runs there any more".to_owned(),
+        0 => "No VMs are running on it".to_owned(),
         n => format!(
-            "{} pinned {} there, as you chose",
+            "{} pinned {} on it, as you requested",
             n,
             if n == 1 { "VM keeps running" } else { "VMs keep running" }
         ),
     };
     let opens = match last.maintenance {
-        true => format!("`holm node maintenance {} off` ends the maintenance", last.node),
-        false => format!("`holm node uncordon {}` opens it", last.node),
+        true => format!("you run `holm node maintenance {} off`", last.node),
+        false => format!("you run `holm node uncordon {}`", last.node),
     };
-    let stays = if last.maintenance { "is in maintenance" } else { "stays cordoned" };
+    let stays = if last.maintenance { "stays in maintenance" } else { "stays cordoned" };
     let (node, took) = (&last.node, text::short(took));
-    format!("node {node} is drained after {took}: {kept}; it {stays}, {opens}")
+    format!("node {node} is drained after {took}. {kept}. It {stays} until {opens}")
 }
 
 fn called_off(node: &str) -> Error {
-    let hint = Some(format!("see `holm node show {node}` and `holm events`"));
-    Error::Failed { detail: format!("somebody cancelled the drain of {node}"), hint }
+    let hint = Some(format!("run `holm node show {node}` and `holm events` for details"));
+    Error::Failed { detail: format!("another request cancelled the drain of {node}"), hint }
 }
 
 fn nowhere_to_go(last: &DrainProgress) -> Error {
     let stuck = last.left.iter().filter(|left| left.next == DrainAction::Stuck);
     let mut detail = format!("node {} is not empty: {}", last.node, left_in_words(last));
     for left in stuck {
-        detail += &format!("\n  {} fits on no other node and keeps running", left.name);
+        detail += &format!("\n  {} does not fit on any other node and keeps running", left.name);
         for host in &left.refusals {
             detail += &format!("\n    {}: {}: {}", host.node, host.by, host.message);
         }
     }
     let hint = format!(
-        "the drain continues when another node has room: free some capacity, then `holm node drain {0}` waits for it again; \
-         `holm node drain {0} --cancel` cancels it",
+        "the drain continues when another node has capacity. Free some capacity, and then run `holm node \
+         drain {0}` to wait again. To cancel the drain, run `holm node drain {0} --cancel`",
         last.node
     );
     Error::Failed { detail, hint: Some(hint) }
@@ -282,12 +291,13 @@ fn nowhere_to_go(last: &DrainProgress) -> Error {
 fn node_down(last: &DrainProgress) -> Error {
     Error::OutcomeUnknown {
         detail: format!(
-            "node {} is down: its drain continues when it is back; {}",
+            "node {} is down. Its drain will continue when it returns ({})",
             last.node,
             left_in_words(last)
         ),
         hint: Some(format!(
-            "if the machine is off, `holm vm evacuate --node {} --confirm-node-off` starts its pinned VMs elsewhere",
+            "if the machine is off, run `holm vm evacuate --node {} --confirm-node-off` to start its pinned \
+             VMs on other nodes",
             last.node
         )),
     }

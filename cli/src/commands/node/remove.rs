@@ -24,7 +24,8 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let lost = match lost.as_slice() {
         [] => String::new(),
         names => format!(
-            "; lost with its disks: {}. `holm vm start` rebuilds such a VM from its image, `holm vm restore` from a backup",
+            ". These VMs lost their disks: {}. Use `holm vm start` to rebuild a VM from its image, or `holm \
+             vm restore` to restore a backup",
             names.join(", ")
         ),
     };

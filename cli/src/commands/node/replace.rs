@@ -73,20 +73,21 @@ pub async fn run(cx: &Context, typed: &Replace) -> Result<(), Error> {
     cx.output.done(&prepared, &lines.join("\n"))?;
     if cx.output.format == Format::Table {
         let lost = match prepared.lost_vms.len() {
-            0 => "No VM is lost.".to_owned(),
+            0 => "No VMs will be lost.".to_owned(),
             n => format!(
-                "The replacement loses {}, including local disks: {}.",
+                "You will lose {}, including local disks: {}.",
                 text::count(n, "VM"),
                 prepared.lost_vms.join(", ")
             ),
         };
         let paste = if prepared.token.is_some() {
-            ", and paste the second line when it asks for the token"
+            ", and paste the second line when it prompts for the token"
         } else {
             ""
         };
         note(&format!(
-            "Type this on the new machine, where `holmd` is installed{paste}. Until it joins, nothing changes. {lost}"
+            "Install `holmd` on the new machine, run this command there{paste}. The old node stays in the \
+             cluster until the new machine joins. {lost}"
         ));
     }
     Ok(())
@@ -97,20 +98,22 @@ fn check(old: &Node, lost: &[String], confirm_node_off: bool) -> Result<(), Erro
     let name = &old.name;
     if old.up {
         return Err(Error::Failed {
-            detail: format!("node {name} is up: only a machine that is off for good is replaced"),
-            hint: Some(format!("to take it out, `holm node drain {name}`, then `holm node remove {name}`")),
+            detail: format!("node {name} is up. You can replace only a node that is permanently off"),
+            hint: Some(format!(
+                "to remove a working node, run `holm node drain {name}` and then `holm node remove {name}`"
+            )),
         });
     }
     if !lost.is_empty() && !confirm_node_off {
         return Err(Error::Failed {
             detail: format!(
-                "replacing node {name} loses {}, including local disks: {}",
+                "replacing node {name} would lose {}, including local disks: {}",
                 text::count(lost.len(), "VM"),
                 lost.join(", ")
             ),
             hint: Some(
-                "if the machine is off for good, add --confirm-node-off; `holm vm evacuate NAME --confirm-node-off` before \
-                 that starts a VM elsewhere"
+                "if the machine is permanently off, add --confirm-node-off. To start a VM on another node \
+                 first, run `holm vm evacuate NAME --confirm-node-off`"
                     .to_owned(),
             ),
         });

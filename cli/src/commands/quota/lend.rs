@@ -24,12 +24,12 @@ pub async fn run(cx: &Context, typed: Lend) -> Result<(), Error> {
         lent > amount.unwrap_or(0)
     };
     let until = match body.amounts.iter().any(held) {
-        true => "; the former share counts as used until the cell has confirmed this",
+        true => ". The previous share counts as used until the cell confirms the change",
         false => "",
     };
     let (cell, project) = (&typed.cell, &quota.project);
     cx.output.done(
         &quota,
-        &format!("cell {cell} gets this share of the quota of project {project}: {amounts}{until}"),
+        &format!("cell {cell} now has this share of the quota of project {project}: {amounts}{until}"),
     )
 }

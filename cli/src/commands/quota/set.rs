@@ -19,7 +19,8 @@ pub async fn run(cx: &Context, typed: Set) -> Result<(), Error> {
         if let Some(limit) = of.limit.filter(|limit| of.used > *limit) {
             let used = of.used;
             output::note(&format!(
-                "warning: {class}: {used} in use, {limit} allowed: existing VMs keep their resources, new VMs are refused"
+                "warning: the project already uses {used} {class}, which exceeds the limit of {limit}. \
+                 Existing VMs keep their resources, but new VMs are refused"
             ));
         }
     }
@@ -28,5 +29,5 @@ pub async fn run(cx: &Context, typed: Set) -> Result<(), Error> {
         None => format!("{class} unlimited"),
     };
     let limits = body.limits.keys().map(limit).collect::<Vec<_>>().join(", ");
-    cx.output.done(&quota, &format!("the quota of project {} is changed: {limits}", quota.project))
+    cx.output.done(&quota, &format!("the quota of project {} was changed: {limits}", quota.project))
 }

@@ -29,8 +29,7 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     });
     let times = times.collect::<String>();
     let understood = times.strip_suffix(", ").map(|times| format!(": {times}")).unwrap_or_default();
-    let sentence =
-        format!("the scheduler's policy is changed{understood}; it applies from the next decision on");
+    let sentence = format!("the scheduler policy was changed{understood}. It applies to later placements");
     let losses = replaced.take().map(|before| removed(&before, &policy, typed)).unwrap_or_default();
     cx.output.done_with_losses(&policy, &sentence, &losses)
 }
@@ -54,13 +53,13 @@ fn changed(policy: &SchedulerPolicy, typed: &Set) -> Result<SetSchedulerPolicy, 
     once(typed.enable.iter().chain(&typed.disable).map(|name| (name.clone(), ())))?;
     let mut filters = typed.filters.clone().unwrap_or_else(|| policy.filters.clone());
     if let Some(name) = typed.enable.iter().find(|name| policy.always_filters.contains(name)) {
-        let hint = "every placement must pass this filter, so it needs no switching on";
-        return Err(Error::usage(format!("the filter `{name}` is always in use"), hint));
+        let hint = "every placement must pass this filter, so you do not need to enable it";
+        return Err(Error::usage(format!("the filter `{name}` is always enabled"), hint));
     }
     for name in &typed.disable {
         if policy.required_filters.contains(name) {
-            let hint = format!("these cannot: {}", policy.required_filters.join(", "));
-            return Err(Error::usage(format!("the filter `{name}` cannot be switched off"), hint));
+            let hint = format!("these filters are required: {}", policy.required_filters.join(", "));
+            return Err(Error::usage(format!("the filter `{name}` cannot be disabled"), hint));
         }
         if !policy.known_filters.contains_key(name) {
             // The cluster refuses this name, as it would an unknown filter.
@@ -68,8 +67,8 @@ fn changed(policy: &SchedulerPolicy, typed: &Set) -> Result<SetSchedulerPolicy, 
             continue;
         }
         if !filters.contains(name) {
-            let hint = format!("the filters in use are {}", filters.join(", "));
-            return Err(Error::usage(format!("the filter `{name}` is not in use"), hint));
+            let hint = format!("the enabled filters are {}", filters.join(", "));
+            return Err(Error::usage(format!("the filter `{name}` is not enabled"), hint));
         }
         filters.retain(|filter| filter != name);
     }
@@ -160,7 +159,7 @@ mod tests {
         ] {
             assert_eq!(
                 set(&args).unwrap_err().to_string(),
-                format!("`{named}` is given twice: give it once")
+                format!("`{named}` is specified twice. Specify it only once")
             );
         }
     }
@@ -168,8 +167,8 @@ mod tests {
     #[test]
     fn required_filters_cannot_be_switched_on_or_off() {
         let refused = |args: &[&str]| set(args).unwrap_err().to_string();
-        assert!(refused(&["--disable", "PciDevices"]).contains("`PciDevices` cannot be switched off"));
-        assert!(refused(&["--disable", "Capacity"]).contains("`Capacity` cannot be switched off"));
-        assert!(refused(&["--enable", "PciDevices"]).contains("`PciDevices` is always in use"));
+        assert!(refused(&["--disable", "PciDevices"]).contains("`PciDevices` cannot be disabled"));
+        assert!(refused(&["--disable", "Capacity"]).contains("`Capacity` cannot be disabled"));
+        assert!(refused(&["--enable", "PciDevices"]).contains("`PciDevices` is always enabled"));
     }
 }

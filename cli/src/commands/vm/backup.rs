@@ -40,7 +40,7 @@ pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
     let typed_vms = || typed.vms.iter().map(|vm| Chosen { key: vm.clone(), shown: vm.clone() }).collect();
     let vms = if typed.all { all(cx, typed.all_projects).await? } else { typed_vms() };
     if vms.is_empty() {
-        return cx.output.nothing("there are no VMs");
+        return cx.output.nothing("there are no VMs to back up");
     }
     // A store that cannot be used is reported before any guest is paused.
     let probed = Arc::clone(&store);
@@ -56,15 +56,14 @@ pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
                 signals.clean_up(&store).await;
                 failed.inspect(|earlier| earlier.print(cx.output.format));
                 let hint = Some("run the command again".to_owned());
-                return Err(Error::Failed { detail: format!("interrupted: VM {name} was not saved"), hint });
+                return Err(Error::Failed { detail: format!("the command was interrupted, and VM {name} was not saved"), hint });
             }
         };
         let error = match saved {
             Ok((saved, not_pruned)) => {
-                saved
-                    .left_out
-                    .iter()
-                    .for_each(|what| output::note(&format!("warning: VM {name}: not in its backup: {what}")));
+                saved.left_out.iter().for_each(|what| {
+                    output::note(&format!("warning: not included in the backup of VM {name}: {what}"))
+                });
                 cx.output.done(&saved, &saved.sentence())?;
                 let Some(error) = not_pruned else { continue };
                 error.about(&format!("VM {name} was saved, but --keep failed"))

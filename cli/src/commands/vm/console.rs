@@ -46,7 +46,7 @@ pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
     let (mut from_guest, mut to_guest) = cx.client.upgrade(&target, CONSOLE_PROTOCOL).await?;
     let terminal = io::stdin().is_terminal();
     if terminal {
-        note(&format!("connected to {}; Ctrl-] or Ctrl-Q Ctrl-Q detaches", typed.vm));
+        note(&format!("connected to {}. To detach, press Ctrl-] once or Ctrl-Q twice", typed.vm));
     }
     let raw = RawTerminal::enter().map_err(Error::Output)?;
     let end = attach(&mut from_guest, &mut to_guest, terminal).await;
@@ -133,7 +133,7 @@ async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> 
                 return Ok(());
             }
             if !sent {
-                note("standard input is empty; `holm vm log --follow` prints a guest's output");
+                note("standard input is empty. To print the guest's output, run `holm vm log --follow`");
                 return Ok(());
             }
             heard.set(Instant::now());

@@ -165,9 +165,9 @@ fn refusals(created: &CreatedVms) -> Option<Error> {
     if created.refused.is_empty() {
         return None;
     }
-    let mut detail = format!("not created: {}", text::count(created.refused.len(), "VM"));
+    let mut detail = format!("could not create {}:", text::count(created.refused.len(), "VM"));
     for refused in &created.refused {
         detail += &format!("\n  {}: {}", refused.name, refused.detail);
     }
-    Some(Error::Failed { detail, hint: Some("with --atomic all are created or none".into()) })
+    Some(Error::Failed { detail, hint: Some("to create either all VMs or none, add --atomic".into()) })
 }

@@ -15,7 +15,7 @@ use crate::error::Error;
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     let start = Instant::now();
     let limit = typed.wait.limit();
-    let vms = named::all(cx, "vms", &typed.vms, typed.missing, "nothing was deleted").await?;
+    let vms = named::all(cx, "vms", &typed.vms, typed.missing, "no VMs were deleted").await?;
     let mut accepted: Vec<(&str, Deleted)> = Vec::new();
     let mut refused = None;
     // A refusal does not stop the other deletions: each error is printed, the last one at the end.
@@ -38,7 +38,8 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
         // Look the VM up by id: another VM may have the name by now.
         if let Some(vm) = cx.client.find::<Vm>(&path::of("vms", &deleted.id, "")?).await? {
             if let Some(cell) = vm.cell.as_ref().filter(|_| typed.when_back && vm.node_up == Some(false)) {
-                cx.output.done(&deleted, &format!("VM {name} is deleted when its cell {cell} is back"))?;
+                cx.output
+                    .done(&deleted, &format!("VM {name} will be deleted when its cell {cell} reconnects"))?;
                 continue;
             }
             let left = limit.unwrap_or_default().saturating_sub(start.elapsed());

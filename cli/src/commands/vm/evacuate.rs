@@ -52,7 +52,7 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
 async fn which(cx: &Context, typed: &Evacuate) -> Result<Vec<Found>, Error> {
     let Some(node) = &typed.node else {
         let missing = IfExists { if_exists: false };
-        return named::all(cx, "vms", &typed.vms, missing, "nothing was evacuated").await;
+        return named::all(cx, "vms", &typed.vms, missing, "no VMs were evacuated").await;
     };
     let query = VmListQuery { node: Some(node.clone()), all_projects: true, ..VmListQuery::default() };
     let vms: Vec<Vm> = cx.client.list("/v1/vms", &query).await?;
@@ -60,8 +60,8 @@ async fn which(cx: &Context, typed: &Evacuate) -> Result<Vec<Found>, Error> {
     let found: Vec<_> =
         pinned.map(|vm| Found { id: vm.id.to_string(), name: vm.name.clone(), project: None }).collect();
     if found.is_empty() {
-        let hint = Some(format!("`holm vm list --node {node}` lists its VMs"));
-        return Err(Error::Failed { detail: format!("no pinned VM is on {node}"), hint });
+        let hint = Some(format!("run `holm vm list --node {node}` to see its VMs"));
+        return Err(Error::Failed { detail: format!("node {node} has no pinned VMs"), hint });
     }
     Ok(found)
 }
@@ -70,5 +70,5 @@ pub async fn reset_state(cx: &Context, typed: &Target) -> Result<(), Error> {
     let target = path::of("vms", &typed.vm, "/reset-state")?;
     let look = format!("holm vm show {}", typed.vm);
     let vm: Vm = cx.client.write(Method::POST, &target, &(), &look).await?;
-    cx.output.done(&vm, &format!("VM {} is {} until the next report of its node", vm.name, vm.status))
+    cx.output.done(&vm, &format!("VM {} is {} until its node sends the next report", vm.name, vm.status))
 }

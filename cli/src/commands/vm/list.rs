@@ -47,7 +47,7 @@ fn parse_status(text: &str) -> Result<VmStatus, Error> {
     let known = VmStatus::ALL.into_iter().find(|status| status.as_str().eq_ignore_ascii_case(text));
     known.ok_or_else(|| {
         let all = VmStatus::ALL.map(VmStatus::as_str).join(", ");
-        Error::usage(format!("--status: `{text}` is not a status"), format!("one of {all}"))
+        Error::usage(format!("--status `{text}` is not a valid VM status"), format!("use one of {all}"))
     })
 }
 
@@ -65,7 +65,7 @@ async fn watch(cx: &Context, query: &VmListQuery) -> Result<(), Error> {
                 print(&format!("\x1b[H\x1b[2J{}", output.render_list(&vms)))?;
             }
             Ok(vms) => print(&changes(cx.output.format, &mut shown, vms))?,
-            Err(Error::Unreachable { detail, .. }) => note(&format!("{detail}; trying again")),
+            Err(Error::Unreachable { detail, .. }) => note(&format!("{detail}. Trying again")),
             Err(error) => return Err(error),
         }
         let changed = async {
@@ -134,7 +134,7 @@ mod tests {
         assert_eq!(parse_status("shutoff").unwrap(), VmStatus::Shutoff);
         let error = parse_status("running").unwrap_err();
         assert_eq!(error.exit_code(), 2);
-        assert_eq!(error.to_string(), "--status: `running` is not a status");
+        assert_eq!(error.to_string(), "--status `running` is not a valid VM status");
     }
 
     #[test]

@@ -21,13 +21,13 @@ pub async fn run(cx: &Context, typed: &Move) -> Result<(), Error> {
     let Some(limit) = typed.wait.limit() else {
         let next =
             format!("`{look}` shows the progress, and any address or port that the VM could not keep.");
-        return cx.output.done(&vm, &format!("VM {} moves to cell {}\n{next}", vm.name, typed.cell));
+        return cx.output.done(&vm, &format!("VM {} is moving to cell {}\n{next}", vm.name, typed.cell));
     };
     let vm = wait::until(cx, vm, Goal::Moved, limit).await?;
     output::warn(&changes(&before, &vm));
     let cell = vm.cell.as_deref().unwrap_or(&typed.cell);
     let took = text::short(begin.elapsed());
-    cx.output.done(&vm, &format!("VM {} is in cell {cell} after {took}, and {}", vm.name, vm.status))
+    cx.output.done(&vm, &format!("VM {} is in cell {cell} after {took}, and is {}", vm.name, vm.status))
 }
 
 /// The settings that the VM lost in its move. A top before cluster version 6 does not record them, so the VM's network settings

@@ -93,7 +93,7 @@ async fn patch(cx: &Context, typed: &Set, target: &str, before: &Vm, look: &str)
         Ok(vm) => Ok(Changed { vm, left_networks: Vec::new() }),
         Err(Error::Problem(problem)) if problem.code == Code::MethodNotAllowed => Err(Error::Failed {
             detail: "this node's release does not support --publish-add and --unpublish".to_owned(),
-            hint: Some("upgrade the node, or give all ports of the VM with --publish".to_owned()),
+            hint: Some("upgrade the node, or list all of the VM's ports with --publish".to_owned()),
         }),
         Err(error) => Err(error),
     }

@@ -20,7 +20,7 @@ pub async fn run(cx: &Context, typed: &PortForward) -> Result<(), Error> {
         let address = SocketAddr::new(typed.address, *local);
         let listener = TcpListener::bind(address).await.map_err(|error| cannot_listen(address, &error))?;
         note(&format!(
-            "{} is forwarded to port {guest} of {}; Ctrl-C ends it",
+            "{} is forwarded to port {guest} of {}. Press Ctrl-C to stop",
             listener.local_addr()?,
             typed.vm
         ));
@@ -34,9 +34,11 @@ pub async fn run(cx: &Context, typed: &PortForward) -> Result<(), Error> {
 
 fn cannot_listen(address: SocketAddr, error: &io::Error) -> Error {
     let hint = match error.kind() {
-        io::ErrorKind::AddrInUse => "choose another local port, or 0 for any",
-        io::ErrorKind::PermissionDenied => "ports below 1024 need root: choose a higher one, as in 8080:80",
-        io::ErrorKind::AddrNotAvailable => "--address takes an address of this machine",
+        io::ErrorKind::AddrInUse => "choose another local port, or use 0 for any free port",
+        io::ErrorKind::PermissionDenied => {
+            "only root can use ports below 1024. Choose a higher local port, for example 8080:80"
+        }
+        io::ErrorKind::AddrNotAvailable => "--address must be an address of this machine",
         _ => "check --address and the local port",
     };
     Error::Failed { detail: format!("cannot listen on {address}: {error}"), hint: Some(hint.into()) }

@@ -56,7 +56,7 @@ async fn ask(
         }
         Err(refusal) => match already(cx, vm, verb, goal, &refusal).await? {
             Some(vm) if wait::is_at(&vm, goal) == Some(true) => {
-                return cx.output.done(&vm, &format!("VM {} is {} already", vm.name, vm.status));
+                return cx.output.done(&vm, &format!("VM {} is already {}", vm.name, vm.status));
             }
             Some(vm) => vm,
             None => return Err(refusal),
@@ -77,7 +77,8 @@ async fn ask(
         && cx.output.format == Format::Table
     {
         output::note(&format!(
-            "VM {} took longer than {} to stop, so its node has probably cut the power",
+            "VM {} took longer than {} to stop, so its node probably powered it off before the guest had \
+             shut down",
             vm.name,
             text::span(grace)
         ));
@@ -87,7 +88,7 @@ async fn ask(
 
 /// The time-out that was typed, as it was understood.
 fn understood(timeout: Option<Duration>) -> String {
-    timeout.map(|time| format!("; its guest has {} to shut down", text::span(time))).unwrap_or_default()
+    timeout.map(|time| format!(". The guest has {} to shut down", text::span(time))).unwrap_or_default()
 }
 
 /// The VM, if `refusal` only means that it is in the requested state already, or on its way there: a script that runs
@@ -115,5 +116,5 @@ async fn already(
 /// Whole seconds, rounded up, as the API counts.
 pub fn seconds(duration: Duration) -> Result<u32, Error> {
     u32::try_from(duration.as_millis().div_ceil(1000))
-        .map_err(|_| Error::usage("the duration is too long", "at most 1h is allowed"))
+        .map_err(|_| Error::usage("the duration is too long", "the maximum is 1h"))
 }

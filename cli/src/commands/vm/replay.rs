@@ -13,8 +13,8 @@ pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
     if replay.same {
         return Ok(());
     }
-    let detail = format!("the repeated decision about `{}` has a different result", typed.vm);
-    let hint = "another version of holmd may decide differently; if the version is the same, compare the states of the nodes \
-                with `holm check`";
+    let detail = format!("replaying the decision for `{}` gave a different result", typed.vm);
+    let hint = "the original decision may have been made by another version of holmd. If the version is the \
+                same, run `holm check` to compare the state of the nodes";
     Err(Error::Failed { detail, hint: Some(hint.into()) })
 }

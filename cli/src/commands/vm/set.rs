@@ -60,12 +60,12 @@ pub fn request(keep: &Keep) -> Result<PatchVm, Error> {
 fn sentence(vm: &Vm) -> String {
     match vm.availability_in_force {
         Some(now) if now != vm.availability => format!(
-            "VM {} changed; it is {} until its node has bound the running VM to its lease",
+            "VM {} changed. It stays {} until its node has applied the new availability to the running VM",
             vm.name,
             now.as_str()
         ),
         _ => match start_order(vm) {
-            Some(order) => format!("VM {} changed: after a boot of its host, start order {order}", vm.name),
+            Some(order) => format!("VM {} changed. Its start order is {order}", vm.name),
             None => format!("VM {} changed", vm.name),
         },
     }

@@ -22,10 +22,13 @@ pub async fn run(cx: &Context, typed: &Ssh) -> Result<(), Error> {
     let vm: Vm = cx.client.get(&path::of("vms", &typed.vm, "")?).await?;
     if matches!(vm.status, VmStatus::Shutoff | VmStatus::Error | VmStatus::Paused | VmStatus::Deleting) {
         let hint = match vm.status {
-            VmStatus::Shutoff => format!("start it: `holm vm start {}`", vm.name),
-            _ => format!("`holm vm show {}` says more", vm.name),
+            VmStatus::Shutoff => format!("to start it, run `holm vm start {}`", vm.name),
+            _ => format!("run `holm vm show {}` for details", vm.name),
         };
-        return Err(Error::Failed { detail: format!("`{}` is {}", vm.name, vm.status), hint: Some(hint) });
+        return Err(Error::Failed {
+            detail: format!("cannot log in to VM `{}`, because it is {}", vm.name, vm.status),
+            hint: Some(hint),
+        });
     }
     let user = match &typed.user {
         Some(user) => Some(user.clone()),
@@ -44,7 +47,7 @@ pub async fn run(cx: &Context, typed: &Ssh) -> Result<(), Error> {
     let error = ssh.exec();
     Err(match error.kind() {
         io::ErrorKind::NotFound => Error::Failed {
-            detail: "there is no `ssh` on this machine".into(),
+            detail: "`ssh` is not installed on this machine".into(),
             hint: Some("install an OpenSSH client".into()),
         },
         _ => Error::failed(format!("cannot start ssh: {error}")),
@@ -57,7 +60,8 @@ async fn login_name(cx: &Context, vm: &Vm) -> Result<Option<String>, Error> {
     let user = image.and_then(|image| image.properties.get(LOGIN_PROPERTY).cloned());
     if user.is_none() {
         note(&format!(
-            "image `{}` does not name a user to log in as, so ssh chooses; `--user NAME` sets one",
+            "image `{}` does not specify a login user, so ssh uses its default. To choose a user, add \
+             --user NAME",
             vm.image.name
         ));
     }

@@ -53,7 +53,7 @@ async fn open_when_ready(
                 if problem.code == Code::GuestUnreachable && Instant::now() < deadline =>
             {
                 if !told {
-                    note(&format!("{}; waiting, because the guest may still be booting", problem.detail));
+                    note(&format!("{}. Waiting, because the guest may still be booting", problem.detail));
                     told = true;
                 }
                 sleep(PAUSE).await;

@@ -15,15 +15,15 @@ use crate::output;
 pub fn read(file: &Path) -> Result<String, Error> {
     let name = file.display();
     let bytes = if file == Path::new("-") { bytes(std::io::stdin()) } else { open(file) };
-    let bytes = bytes
-        .map_err(|error| Error::usage(format!("cannot read {name}: {error}"), "name a readable text file"))?;
+    let bytes = bytes.map_err(|error| {
+        Error::usage(format!("cannot read {name}: {error}"), "--user-data requires a readable text file")
+    })?;
     // Lines that end with a carriage return alone would be one long comment for the checks and for a shell.
     let bytes = match bytes.contains(&b'\n') {
         true => bytes,
         false => bytes.into_iter().map(|byte| if byte == b'\r' { b'\n' } else { byte }).collect(),
     };
-    let hint =
-        "cloud-init documents the formats: https://docs.cloud-init.io/en/latest/explanation/format.html";
+    let hint = "for the supported formats, see https://docs.cloud-init.io/en/latest/explanation/format.html";
     let read = user_data::read(&bytes).map_err(|error| Error::usage(format!("{name}: {error}"), hint))?;
     output::warn(&read.warnings);
     if read.text.trim().is_empty() {

@@ -86,13 +86,13 @@ async fn bounded(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Op
     };
     let explain = if last.status == VmStatus::Build { "explain" } else { "show" };
     let next = if fits_nowhere(&last) {
-        "the VM stays queued, and starts only if a node gets room for it"
+        "the VM stays in the queue, and starts when a node has capacity for it"
     } else {
-        "the cluster still carries out the request"
+        "the cluster is still working on the request"
     };
     Err(Error::OutcomeUnknown {
-        detail: format!("VM `{}`: {ended}; its present state: {pending}", last.name),
-        hint: Some(format!("{next}; check with `holm vm {explain} {}`", last.name)),
+        detail: format!("VM `{}`: {ended}. Its current state is {pending}", last.name),
+        hint: Some(format!("{next}. Run `holm vm {explain} {}` to check", last.name)),
     })
 }
 
@@ -118,7 +118,7 @@ async fn watch(cx: &Context, last: &mut Vm, goal: Goal) -> Result<Option<Vm>, Er
         if reports_queue && fits_nowhere(last) {
             reports_queue = false;
             note(&format!(
-                "VM {0} waits: {1}; `holm vm explain {0}` says what would help",
+                "VM {0} is waiting: {1}. Run `holm vm explain {0}` for advice",
                 last.name,
                 pending(last)
             ));
@@ -148,7 +148,7 @@ async fn watch(cx: &Context, last: &mut Vm, goal: Goal) -> Result<Option<Vm>, Er
             Ok(Some(vm)) => (*last, heard) = (vm, Instant::now()),
             Ok(None) => return Ok(None),
             Err(Error::Unreachable { detail, .. }) if heard.elapsed() < LOST => {
-                progress.step(&format!("{}: {detail}; trying again", last.name));
+                progress.step(&format!("{}: {detail}. Trying again", last.name));
             }
             Err(Error::Unreachable { detail, .. }) => {
                 return Err(Error::OutcomeUnknown {
@@ -157,7 +157,10 @@ async fn watch(cx: &Context, last: &mut Vm, goal: Goal) -> Result<Option<Vm>, Er
                         last.name,
                         status(last)
                     ),
-                    hint: Some(format!("look with `holm vm show {}` when a node answers", last.name)),
+                    hint: Some(format!(
+                        "when the cluster is reachable again, run `holm vm show {}`",
+                        last.name
+                    )),
                 });
             }
             Err(error) => return Err(error),
@@ -185,20 +188,22 @@ fn node_down(vm: &Vm) -> Error {
     if let Some(cell) = vm.cell.as_ref().filter(|_| vm.cell_up != Some(true)) {
         return Error::OutcomeUnknown {
             detail: format!(
-                "VM `{}`: its cell {cell} does not answer; the request is kept, and carried out when it is back",
+                "VM `{}` is in cell {cell}, which is disconnected. The request is queued until the cell \
+                 reconnects",
                 vm.name
             ),
-            hint: Some("`holm cell list` shows when the cell last answered".to_owned()),
+            hint: Some("run `holm cell list` to see the last contact with the cell".to_owned()),
         };
     }
     let node = vm.node.as_deref().unwrap_or("?");
     Error::OutcomeUnknown {
         detail: format!(
-            "VM `{}`: its node {node} is down; the request is kept, and carried out when {node} is back",
+            "VM `{}` is on node {node}, which is down. The request is queued until {node} returns",
             vm.name
         ),
         hint: Some(format!(
-            "if that machine is off, `holm vm evacuate {} --confirm-node-off` starts it elsewhere, without its disk",
+            "if the machine is off, run `holm vm evacuate {} --confirm-node-off` to start the VM on another \
+             node. The VM then loses its root disk",
             vm.name
         )),
     }
@@ -212,11 +217,13 @@ fn missed(vm: &Vm, why: &str) -> Error {
         }
     }
     for step in what_helps(&vm.advice).lines() {
-        detail += &format!("\n  what helps: {step}");
+        detail += &format!("\n  advice: {step}");
     }
     let look = match vm.node {
-        Some(_) => format!("see `holm vm show {0}` and `holm vm log {0}`", vm.name),
-        None => format!("see `holm vm explain {0}`; `holm vm start {0}` tries again", vm.name),
+        Some(_) => format!("run `holm vm show {0}` and `holm vm log {0}` for details", vm.name),
+        None => {
+            format!("run `holm vm explain {0}` for details. To try again, run `holm vm start {0}`", vm.name)
+        }
     };
     Error::Failed { detail, hint: Some(look) }
 }
@@ -231,7 +238,7 @@ fn judge(vm: &Vm, goal: Goal) -> Verdict {
             Some(moving) if moving.under_way => {
                 Verdict::Pending(format!("moving to cell {}: {}", moving.to, moving.message))
             }
-            Some(moving) => Verdict::Missed(format!("stays where it was: {}", moving.message)),
+            Some(moving) => Verdict::Missed(format!("was not moved: {}", moving.message)),
         };
     }
     match (goal, vm.status, vm.task_state) {
@@ -256,7 +263,7 @@ fn pending(vm: &Vm) -> String {
         text += &format!(" on {}", place(vm));
     }
     if vm.node_up == Some(false) {
-        text += ", which does not answer";
+        text += ", which does not respond";
     }
     // The observed step of an earlier run does not describe this one.
     let step = vm.observed.as_ref().filter(|observed| observed.run == vm.run).and_then(|o| o.step.as_ref());
@@ -264,7 +271,7 @@ fn pending(vm: &Vm) -> String {
         text += &format!(": {step}");
     }
     if fits_nowhere(vm) {
-        text += &format!(", no host fits yet ({})", hosts(&vm.refusals).replace('\n', "; "));
+        text += &format!(", no node fits yet ({})", hosts(&vm.refusals).replace('\n', "; "));
     } else if let (VmStatus::Build, Some(fault)) = (vm.status, &vm.fault) {
         text += &format!(": {}", fault.message);
     }

@@ -48,8 +48,8 @@ fn waiting_fails_with_the_reason_when_a_vm_cannot_reach_the_goal() {
 fn a_pending_vm_is_described_by_its_step_and_its_hindrance() {
     assert_eq!(
         pending(&building()),
-        "scheduling, no host fits yet (n1: Capacity: MEMORY_MB: 528 wanted, 100 free of 4096; \
-         n2: ComputeStatus: the node is down)"
+        "scheduling, no node fits yet (n1: Capacity: MEMORY_MB: 528 wanted, 100 free of 4096; n2: \
+         ComputeStatus: the node is down)"
     );
     let observed = Observed {
         state: ObservedState::Progress,
@@ -63,7 +63,7 @@ fn a_pending_vm_is_described_by_its_step_and_its_hindrance() {
     let of_an_earlier_run = Vm { run: 2, ..spawning };
     assert_eq!(pending(&of_an_earlier_run), "spawning on n1");
     let lost = Vm { task_state: Some(TaskState::PoweringOff), ..unreachable_and_simulated() };
-    assert_eq!(pending(&lost), "powering-off on n3, which does not answer");
+    assert_eq!(pending(&lost), "powering-off on n3, which does not respond");
 }
 
 /// A server whose VM is `before` until an event stream was opened, then `after`.
@@ -134,7 +134,7 @@ async fn a_wait_that_ends_early_describes_the_vm() {
     assert!(
         error
             .to_string()
-            .starts_with("VM `web`: the wait timed out after 300 ms; its present state: scheduling"),
+            .starts_with("VM `web`: the wait timed out after 300 ms. Its current state is scheduling"),
         "{error}"
     );
 }

@@ -19,9 +19,13 @@ impl Record for AccessStatus {
 
     fn detail(&self, _now: Now) -> String {
         let mode = match self.mode {
-            AccessMode::Open => "open: anyone who reaches a node may do everything, and nothing is encrypted",
-            AccessMode::Switching => "switching: still open; `holm access close` finishes closing it",
-            AccessMode::Closed => "closed: connections are encrypted, and everybody needs a token",
+            AccessMode::Open => {
+                "open: anyone who can reach a node has full control, and connections are not encrypted"
+            }
+            AccessMode::Switching => {
+                "switching: the cluster is still open. Run `holm access close` to finish closing it"
+            }
+            AccessMode::Closed => "closed: connections are encrypted, and users need a token",
         };
         let fields = table::fields(&[
             field("Mode", mode),
@@ -99,7 +103,7 @@ impl Record for AuditRecord {
         let status = self.status.map_or_else(|| "no answer".to_owned(), |status| status.to_string());
         let reason = self.reason.iter().map(|reason| format!(": {reason}"));
         let left_out = Some(self.left_out).filter(|left_out| *left_out > 0);
-        let left_out = left_out.map(|left_out| format!(" ({left_out} more like it)"));
+        let left_out = left_out.map(|left_out| format!(" (and {left_out} similar requests)"));
         vec![
             self.at.to_string(),
             self.node.clone(),

@@ -82,7 +82,7 @@ impl Record for Content {
             field("Nodes", self.nodes.join(", ")),
             field("VMs", self.vms),
             field("Networks", self.networks),
-            field("Images", format!("{} (records; not the images themselves)", self.images)),
+            field("Images", format!("{} (records only, without the image data)", self.images)),
             field("Projects", self.projects),
         ])
     }

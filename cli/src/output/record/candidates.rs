@@ -42,8 +42,8 @@ impl Record for AllocationCandidates {
             let more = text::count(self.more as usize, "node");
             let by: Vec<_> = self.refused.iter().map(|(by, count)| format!("{count} × {by}")).collect();
             let by =
-                if by.is_empty() { String::new() } else { format!("; refusals in total: {}", by.join(", ")) };
-            text += &format!("\nnot shown because of --limit: {more} more nodes that would take it{by}\n");
+                if by.is_empty() { String::new() } else { format!(". Refusals in total: {}", by.join(", ")) };
+            text += &format!("\n--limit hides some nodes. The VM fits on {more} not shown above{by}\n");
         }
         if !self.advice.is_empty() {
             text += &format!("\nWhat helps:\n{}", indented(&what_helps(&self.advice)));

@@ -33,7 +33,7 @@ impl Record for Cell {
             field("Status", status(self, now)),
             optional("Drain waits", self.drain_waits_for.as_ref()),
             field("Nodes", nodes(self)),
-            field("VMs", format!("{}, and {} on their way there", self.vms, self.vms_coming)),
+            field("VMs", format!("{}, and {} being handed over", self.vms, self.vms_coming)),
             field("Joined", format!("{} ago ({})", now.age(&self.joined_at), self.joined_at)),
             field("Revision", self.revision),
         ]);
@@ -51,7 +51,7 @@ impl Record for Cell {
     fn footer(cells: &[Self]) -> Vec<String> {
         match cells.iter().any(|cell| !cell.up) {
             true => vec![
-                "The VMs of an unreachable cell keep running; lists show their last reported state.".into(),
+                "The VMs of a disconnected cell keep running. Lists show their last reported state.".into(),
             ],
             false => Vec::new(),
         }

@@ -64,17 +64,24 @@ impl Record for Cluster {
 fn version(cluster: &Cluster) -> String {
     match &cluster.upgrade {
         None => cluster.version.to_string(),
-        Some(next) => format!("{}; {}", cluster.version, upgrade_state(next)),
+        Some(next) => format!("{} ({})", cluster.version, upgrade_state(next)),
     }
 }
 
 /// The members that hold up the upgrade to the next version.
 pub fn upgrade_state(next: &Upgrade) -> String {
     match next.waits_for.as_slice() {
-        [] => format!("every node knows {}: `holm cluster upgrade` ends the upgrade", next.version),
+        [] => format!(
+            "Every node supports version {}. Run `holm cluster upgrade` to finish the upgrade",
+            next.version
+        ),
         laggards => {
             let laggards: Vec<&str> = laggards.iter().map(|laggard| laggard.message.as_str()).collect();
-            format!("{} comes when every node knows it: {}", next.version, laggards.join("; "))
+            format!(
+                "Version {} becomes available when every node supports it: {}",
+                next.version,
+                laggards.join("; ")
+            )
         }
     }
 }

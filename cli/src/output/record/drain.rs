@@ -49,9 +49,9 @@ impl Record for DrainProgress {
 
 fn state(drain: &DrainProgress) -> String {
     match () {
-        () if drain.dry_run => "dry run: nothing was changed".into(),
+        () if drain.dry_run => "dry run: the node was not changed".into(),
         () if drain.done => "done".into(),
-        () if !drain.node_up => format!("waits for the node, which is down; {}", left_in_words(drain)),
+        () if !drain.node_up => format!("waiting for the node, which is down ({})", left_in_words(drain)),
         () => left_in_words(drain),
     }
 }
@@ -69,10 +69,10 @@ pub fn left_in_words(drain: &DrainProgress) -> String {
     let of = |next| drain.left.iter().filter(|left| left.next == next).count();
     let words = |next| match next {
         DrainAction::Leaving => "leaving",
-        DrainAction::Moves => "to leave",
+        DrainAction::Moves => "waiting to move",
         DrainAction::Stopping => "shutting down",
-        DrainAction::Stops => "to shut down",
-        DrainAction::Stuck => "that fits on no other node",
+        DrainAction::Stops => "waiting to shut down",
+        DrainAction::Stuck => "without capacity on another node",
         DrainAction::Kept => "kept",
     };
     let counts = ALL.map(|next| (of(next), words(next)));
@@ -80,21 +80,21 @@ pub fn left_in_words(drain: &DrainProgress) -> String {
         counts.iter().filter(|(count, _)| *count > 0).map(|(count, words)| format!("{count} {words}"));
     let counts: Vec<_> = counts.collect();
     match counts.is_empty() {
-        true => "nothing is left".into(),
+        true => "no VMs left".into(),
         false => format!("{} left: {}", text::count(drain.left.len(), "VM"), counts.join(", ")),
     }
 }
 
 fn next(left: &RemainingVm) -> String {
     match left.next {
-        DrainAction::Leaving => "is leaving".into(),
+        DrainAction::Leaving => "moving".into(),
         DrainAction::Moves => match &left.to {
-            Some(to) => format!("waits for its turn to leave; {to} has room"),
-            None => "waits for its turn to leave".into(),
+            Some(to) => format!("waiting to move to {to}"),
+            None => "waiting to move".into(),
         },
-        DrainAction::Stuck => "fits on no other node, and keeps running".into(),
-        DrainAction::Stopping => "is shutting down".into(),
-        DrainAction::Stops => "waits for its turn to be shut down".into(),
-        DrainAction::Kept => "runs on".into(),
+        DrainAction::Stuck => "keeps running, because it does not fit on any other node".into(),
+        DrainAction::Stopping => "shutting down".into(),
+        DrainAction::Stops => "waiting to shut down".into(),
+        DrainAction::Kept => "keeps running".into(),
     }
 }

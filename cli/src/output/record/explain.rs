@@ -154,7 +154,7 @@ fn grouped(explained: &Explanation) -> String {
         text += &each(&fit[..fit.len().min(BEST_MAX)]);
     }
     if let Some(more) = fit.len().checked_sub(BEST_MAX).filter(|more| *more > 0) {
-        text += &format!("and {} more that would take it\n", text::count(more, "node"));
+        text += &format!("and {} more where the VM fits\n", text::count(more, "node"));
     }
     let mut filters: BTreeMap<&str, Vec<&HostVerdict>> = BTreeMap::new();
     for host in &refuse {
@@ -173,7 +173,7 @@ fn grouped(explained: &Explanation) -> String {
         text += &format!("{}{}", if text.is_empty() { "" } else { "\n" }, table.render());
     }
     let each = if explained.dry_run { "-o json" } else { "--all" };
-    text + &format!("\nAll nodes: {each}\n")
+    text + &format!("\nTo list all nodes, add {each}\n")
 }
 
 /// The node that each VM of a batch would get, or the reason why it would get none.
@@ -215,7 +215,8 @@ fn why(host: &HostVerdict) -> String {
     let refusal: Vec<_> = refusal.into_iter().flatten().collect();
     if !refusal.is_empty() {
         let also: Vec<_> = host.also.iter().map(|further| further.by.as_str()).collect();
-        let also = if also.is_empty() { String::new() } else { format!("; also {}", also.join(", ")) };
+        let also =
+            if also.is_empty() { String::new() } else { format!(" (also refused by {})", also.join(", ")) };
         return refusal.join(": ") + &also;
     }
     let counts = host.weights.iter().filter(|weight| weight.score != 0.0);

@@ -54,7 +54,7 @@ impl Record for Node {
             field("Conditions", conditions.join("\n")),
             field("Limits", limits(self).join("\n")),
             field("Role", self.role),
-            optional("Witness", self.witness.then_some("it votes, and holds no VMs")),
+            optional("Witness", self.witness.then_some("yes (votes, but runs no VMs)")),
             field("VMs", self.vms),
             field("Zone", &self.availability_zone),
             field("Aggregates", self.aggregates.join(", ")),
@@ -94,7 +94,7 @@ impl Record for Node {
     fn footer(records: &[Self]) -> Vec<String> {
         let trouble = records.iter().flat_map(|node| {
             let drain = node.drain.as_ref().map(|drain| format!("{}: drain: {}", node.name, left(drain)));
-            let fence = node.fence.as_ref().map(|fence| format!("{}: fenced: {}", node.name, lost(fence)));
+            let fence = node.fence.as_ref().map(|fence| format!("{} is fenced. {}", node.name, lost(fence)));
             fence.into_iter().chain(drain)
         });
         let conditions = records.iter().flat_map(|node| {
@@ -129,7 +129,7 @@ fn measured(load: f64, age_s: Option<u64>) -> String {
 }
 
 fn fenced(fence: &Fence, now: Now) -> String {
-    format!("{} ago; {}", now.age(&fence.since), lost(fence))
+    format!("{} ago. {}", now.age(&fence.since), lost(fence))
 }
 
 /// VMs that a fenced node lost: `it lost web and db`.
@@ -137,8 +137,8 @@ fn lost(fence: &Fence) -> String {
     let names: Vec<_> =
         fence.lost.iter().map(|vm| vm.name.clone().unwrap_or_else(|| vm.id.to_string())).collect();
     match names.is_empty() {
-        true => "no VM was taken from it".into(),
-        false => format!("taken from it: {}", names.join(", ")),
+        true => "It had no failover VMs".into(),
+        false => format!("These failover VMs were moved off it: {}", names.join(", ")),
     }
 }
 
@@ -147,7 +147,7 @@ fn drained(drain: &NodeDrain, now: Now) -> String {
         DrainPinned::Stop => "pinned VMs are stopped",
         DrainPinned::Keep => "pinned VMs are kept",
     };
-    format!("for {}; {pinned}\n{}", now.age(&drain.since), left(drain))
+    format!("for {} ({pinned})\n{}", now.age(&drain.since), left(drain))
 }
 
 /// VMs left on a node that is being drained: `left: 2 failover (a, b), 1 pinned (c)`.
@@ -159,7 +159,7 @@ fn left(drain: &NodeDrain) -> String {
     let pinned = some("pinned", &drain.left_pinned);
     let left: Vec<_> = failover.into_iter().chain(pinned).collect();
     match (left.is_empty(), drain.done) {
-        (true, _) => "done, no VM runs there".into(),
+        (true, _) => "done, no VMs are running on the node".into(),
         (false, true) => format!("done, kept: {}", left.join(", ")),
         (false, false) => format!("left: {}", left.join(", ")),
     }

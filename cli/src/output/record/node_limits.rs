@@ -7,14 +7,14 @@ use holm_api::Node;
 pub fn limits(node: &Node) -> Vec<String> {
     let has = |capability: &str| node.capabilities.get(capability).map(String::as_str);
     let firmware = (has("firmware") == Some("none")).then(|| {
-        "disk images do not boot without the firmware CLOUDHV.fd: install Debian's package cloudhv-efi-x86-64, or save \
+        "disk images cannot boot, because the firmware CLOUDHV.fd is missing. Install the Debian package \
+         cloudhv-efi-x86-64, or save \
          https://github.com/cloud-hypervisor/edk2/releases/latest/download/CLOUDHV.fd in \
          /usr/local/share/cloud-hypervisor/"
             .to_owned()
     });
     let landlock = has("landlock").filter(|landlock| *landlock != "yes");
-    let landlock = landlock.map(|why| {
-        format!("Cloud Hypervisor runs without Landlock, confined by seccomp alone: Landlock {why}")
-    });
+    let landlock =
+        landlock.map(|why| format!("Cloud Hypervisor is confined only by seccomp, because Landlock {why}"));
     firmware.into_iter().chain(landlock).collect()
 }

@@ -33,14 +33,23 @@ impl Record for ClusterPolicy {
             numbers.row(vec![name.into(), span(of.value), may_be, means.into()]);
         };
         row("lease-ttl", &self.lease_ttl_ms, "a node without contact stops its failover VMs after this long");
-        row("margin", &self.margin_ms, "how much longer the cluster waits before it starts them elsewhere");
-        let autostart = "a node that booted waits this long for the cluster before it starts its pinned VMs";
+        row(
+            "margin",
+            &self.margin_ms,
+            "the cluster waits this much longer before it starts them on other nodes",
+        );
+        let autostart =
+            "after booting, a node waits this long for the cluster before it starts its pinned VMs";
         row("autostart-wait", &self.autostart_wait_ms, autostart);
         let fencing = match self.failover_possible {
             true => {
-                format!("after {} of silence, at most {} per ttl", span(self.fence_after_ms), nodes(self))
+                format!(
+                    "after {} without contact, at most {} per lease-ttl",
+                    span(self.fence_after_ms),
+                    nodes(self)
+                )
             }
-            false => "not possible: fencing needs three nodes".into(),
+            false => "not possible, because fencing needs at least three nodes".into(),
         };
         let fields = table::fields(&[field("Fencing", fencing), field("Revision", self.revision)]);
         format!("{}\n{fields}", numbers.render())
@@ -95,14 +104,15 @@ pub fn freeze_state(freeze: &Freeze, now: Now) -> String {
     let left = left_ms.map(|ms| text::span(Duration::from_millis(ms)));
     match (freeze.over, left) {
         (false, Some(left)) => format!(
-            "in force for {left} more: failover VMs keep running without contact, and no node is fenced, so the \
-             VMs of a machine that dies meanwhile fail over only after the freeze"
+            "active for another {left}. No node is fenced, and failover VMs keep running on nodes that lose \
+             contact. If a node fails during the freeze, its VMs fail over only after the freeze ends"
         ),
         (true, Some(left)) => {
             format!(
-                "ended early; no node is fenced before the leases granted during it have ended, {left} at most"
+                "cancelled. Fencing resumes in at most {left}, when the leases granted during the freeze \
+                 have expired"
             )
         }
-        (_, None) => "over; no node is fenced before the last leases granted during it have ended".into(),
+        (_, None) => "over. Fencing resumes when the leases granted during the freeze have expired".into(),
     }
 }

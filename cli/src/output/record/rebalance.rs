@@ -20,14 +20,15 @@ impl Record for Rebalance {
     fn detail(&self, _now: Now) -> String {
         let planned = text::count(self.planned as usize, "move");
         let moves = match (self.planned, self.applied) {
-            (0, _) => "no move gains enough".to_owned(),
-            (_, false) => format!("{planned}, none begun (`--apply` begins them, a few at a time)"),
-            (all, true) if self.moves.len() as u64 == all => format!("{planned} begun"),
+            (0, _) => "no move would improve the balance enough".to_owned(),
+            (_, false) => format!("{planned}, not started (add --apply to start them, a few at a time)"),
+            (all, true) if self.moves.len() as u64 == all => format!("{planned} started"),
             (_, true) if self.moves.is_empty() && self.under_way == 0 => format!(
-                "{planned}, none begun: VMs that wait for a host need the free room first (`holm vm list`)"
+                "{planned}, not started, because waiting VMs need the free capacity first (see `holm vm \
+                 list`)"
             ),
             (_, true) => format!(
-                "{} of {planned} begun; repeat the command when these moves are done",
+                "{} of {planned} started. Run the command again when these moves have finished",
                 self.moves.len()
             ),
         };
@@ -37,7 +38,7 @@ impl Record for Rebalance {
                 format!("{} points now, {} after", points(self.imbalance), points(self.imbalance_after)),
             ),
             field("Plan", moves),
-            field("Under way", format!("{} begun by earlier commands", self.under_way)),
+            field("Under way", format!("{} started by earlier commands", self.under_way)),
             field("Revision", self.revision),
         ]);
         if !self.moves.is_empty() {

@@ -23,11 +23,11 @@ impl Record for SchedulerPolicy {
         let mut filters = Table::new(&["FILTER", "STATE"]);
         for name in &self.filters {
             let required = self.required_filters.contains(name);
-            let state = if required { "on, cannot be switched off" } else { "on" };
+            let state = if required { "on, required" } else { "on" };
             filters.row(vec![name.clone(), state.into()]);
         }
         for name in &self.always_filters {
-            filters.row(vec![name.clone(), "always asked".into()]);
+            filters.row(vec![name.clone(), "always on".into()]);
         }
         for name in self.known_filters.keys().filter(|name| !self.filters.contains(name)) {
             filters.row(vec![name.clone(), "off".into()]);
@@ -67,8 +67,10 @@ fn keeps(after_s: u32) -> String {
 fn n_plus_one(asked: NPlusOne) -> &'static str {
     match asked {
         NPlusOne::Off => "off",
-        NPlusOne::Warn => "warn: failover VMs that break it are created with a warning",
-        NPlusOne::Refuse => "refuse: VMs that break it, or take the room that it needs, are refused",
+        NPlusOne::Warn => {
+            "warn: requests that leave too little capacity for failover are accepted with a warning"
+        }
+        NPlusOne::Refuse => "refuse: requests that leave too little capacity for failover are refused",
     }
 }
 

@@ -60,14 +60,14 @@ impl Record for Vm {
                 self.recovery
                     .stopped_for_drain_of
                     .as_ref()
-                    .map(|node| format!("the drain of {node}; it is started when that node is uncordoned")),
+                    .map(|node| format!("the drain of {node}. The VM starts when that node is uncordoned")),
             ),
             optional(
                 "Moved to",
                 self.recovery
                     .moved_to
                     .as_ref()
-                    .map(|node| format!("{node}, if it fits there when it is started")),
+                    .map(|node| format!("{node}, if that node has capacity when the VM starts")),
             ),
             optional("Cell", self.cell.as_ref()),
             optional("Move", self.cell_move.as_ref().map(moving)),
@@ -97,7 +97,10 @@ impl Record for Vm {
             field("With one of", asked.same_host.join(", ")),
             optional("Near", asked.near.as_ref()),
             optional("Priority", Some(asked.priority).filter(|priority| *priority != 0)),
-            optional("Preemptible", asked.preemptible.then_some("yes, its disks with it")),
+            optional(
+                "Preemptible",
+                asked.preemptible.then_some("yes (the VM loses its disk if it is evicted)"),
+            ),
             optional("Decision", self.decision.as_ref().map(|made| decision(made, now))),
             optional("Observed", observed(self, now)),
             field("Refusals", hosts(&self.refusals)),
@@ -184,15 +187,15 @@ pub fn decision(made: &Decision, now: Now) -> String {
     let of = text::count(made.candidates as usize, "node");
     let withheld = match made.withheld.as_slice() {
         [] => String::new(),
-        nodes => format!("\nnodes left out because they did not answer: {}", nodes.join(", ")),
+        nodes => format!("\nnodes skipped because they did not respond: {}", nodes.join(", ")),
     };
     let withheld = match made.evicted.as_slice() {
         [] => withheld,
-        vms => format!("{withheld}\nVMs evicted for it: {}", vms.join(", ")),
+        vms => format!("{withheld}\nevicted VMs: {}", vms.join(", ")),
     };
     let chosen = match made.chosen {
-        Some(_) => format!("{chosen} of {of} that fitted{others}"),
-        None => "no node would take it".to_owned(),
+        Some(_) => format!("{chosen} of {of} with capacity{others}"),
+        None => "every node was refused".to_owned(),
     };
     format!(
         "{chosen}{withheld}\ndecided {} ago from cluster state revision {} with policy revision {}",
@@ -221,14 +224,16 @@ pub fn status(vm: &Vm) -> String {
 fn reason(vm: &Vm) -> String {
     if let (Some(cell), Some(false)) = (&vm.cell, vm.cell_up) {
         let fault = vm.fault.as_ref().map(|fault| format!("\n{}", fault.message)).unwrap_or_default();
-        return format!("its cell {cell} does not answer; this is the last known status{fault}");
+        return format!("its cell {cell} is disconnected, so this is the last known status{fault}");
     }
     match &vm.fault {
         Some(fault) => match &fault.node {
             Some(node) => format!("{} (on {node})", fault.message),
             None => fault.message.clone(),
         },
-        None if vm.node_up == Some(false) => "its node does not answer; this is the last known status".into(),
+        None if vm.node_up == Some(false) => {
+            "its node does not respond, so this is the last known status".into()
+        }
         None => String::new(),
     }
 }
@@ -237,7 +242,7 @@ fn reason(vm: &Vm) -> String {
 fn in_step(vm: &Vm, now: Now) -> Option<String> {
     let since = vm.recovery.task_since.as_ref()?;
     let late = match (&vm.recovery.task_deadline, vm.recovery.overdue) {
-        (_, true) => ", longer than expected; its node keeps trying".to_owned(),
+        (_, true) => ", which is longer than expected. The node keeps trying".to_owned(),
         (Some(deadline), false) => format!(", overdue at {deadline}"),
         (None, false) if vm.recovery.failing_over => ", without a time limit".to_owned(),
         (None, false) => String::new(),
@@ -249,14 +254,14 @@ fn in_step(vm: &Vm, now: Now) -> Option<String> {
 fn availability(vm: &Vm) -> String {
     let asked = vm.availability.as_str();
     let failing_over = match (&vm.recovery.lost_host, vm.recovery.failing_over) {
-        (Some(why), true) => format!("; it waits for another node: {why}"),
-        (None, true) => "; it lost its node and waits for another".to_owned(),
+        (Some(why), true) => format!(", waiting for another node: {why}"),
+        (None, true) => ", waiting for another node after losing its own".to_owned(),
         (_, false) => String::new(),
     };
     match vm.availability_in_force {
         Some(now) if now != vm.availability => {
             format!(
-                "{asked} requested; {} until its node has bound the running VM to its lease",
+                "{asked} requested, but {} until its node has applied the change to the running VM",
                 now.as_str()
             )
         }
@@ -283,7 +288,7 @@ pub fn start_order(vm: &Vm) -> Option<String> {
     match (vm.start_order, vm.start_delay_s) {
         (0, 0) => None,
         (order, 0) => Some(order.to_string()),
-        (order, delay_s) => Some(format!("{order}, {delay_s} s after the VMs of lower order")),
+        (order, delay_s) => Some(format!("{order}, with a delay of {delay_s} s")),
     }
 }
 

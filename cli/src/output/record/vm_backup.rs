@@ -30,11 +30,11 @@ impl SavedVm {
         let ms = |ms| short(Duration::from_millis(ms));
         let disk = match (self.disk_bytes, self.saved_bytes) {
             (Some(disk), Some(saved)) => format!("{} for a disk of {}", bytes(saved), bytes(disk)),
-            _ => "it has no disk".to_owned(),
+            _ => "no disk".to_owned(),
         };
         let Self { vm, place, took_ms, paused_ms, .. } = self;
         format!(
-            "VM {vm} saved to {place} in {}: {disk}; its guest was paused for {}",
+            "VM {vm} saved to {place} in {} ({disk}). The guest was paused for {}",
             ms(*took_ms),
             ms(*paused_ms)
         )

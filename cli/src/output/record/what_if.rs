@@ -58,16 +58,16 @@ impl Record for WhatIf {
 /// How a VM leaves its node, or why it stays.
 fn how(asked: &WhatIf, moved: &Move) -> &'static str {
     match moved.stays {
-        Some(StayReason::Off) => "it is off",
-        Some(StayReason::StopsOrKept) => "stopped or kept, as `--pinned` of the drain says",
-        Some(StayReason::Stops) => "the drain stops it",
-        Some(StayReason::Kept) => "the drain keeps it",
-        Some(StayReason::Leaving) => "it is leaving already",
+        Some(StayReason::Off) => "powered off",
+        Some(StayReason::StopsOrKept) => "stopped or kept, depending on the drain's --pinned option",
+        Some(StayReason::Stops) => "stopped by the drain",
+        Some(StayReason::Kept) => "kept running by the drain",
+        Some(StayReason::Leaving) => "already moving",
         None if !moved.by_itself => "only if an administrator moves it",
         None if asked.drain.contains(&moved.from) && moved.to.is_none() => {
-            "it keeps running until a node has room"
+            "keeps running until another node has capacity"
         }
-        None if asked.drain.contains(&moved.from) => "the drain moves it",
+        None if asked.drain.contains(&moved.from) => "moved by the drain",
         None => "fails over",
     }
 }

@@ -91,7 +91,7 @@ impl Client {
             }
             if pause == FIRST_PAUSE {
                 output::note(&format!(
-                    "warning: {endpoint}: {}; retrying for up to {}",
+                    "warning: {endpoint}: {}. Retrying for up to {}",
                     failure.text,
                     text::short(limit)
                 ));

@@ -48,7 +48,7 @@ impl Failure {
         let code = quote(&xml::text(body, "Code").unwrap_or_default());
         // A gateway in front of the store responds with HTML or plain text.
         let message = quote(&xml::text(body, "Message").unwrap_or_else(|| without_tags(body)));
-        let mut text = format!("the store refuses ({})", format!("{status} {code}").trim_end());
+        let mut text = format!("the store refused the request ({})", format!("{status} {code}").trim_end());
         if !message.is_empty() {
             text += &format!(": \"{message}\"");
         }

@@ -21,10 +21,13 @@ pub fn client(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result
         names.iter().find_map(|name| variable(name).filter(|value| !value.trim().is_empty()))
     };
     let bad = |why: String| {
-        Error::usage(why, "write s3://BUCKET/FOLDER, and the address of the store in AWS_ENDPOINT_URL")
+        Error::usage(
+            why,
+            "give the location as s3://BUCKET/FOLDER, and set AWS_ENDPOINT_URL to the address of the store",
+        )
     };
     if bucket.is_empty() {
-        return Err(bad("the place names no bucket".to_owned()));
+        return Err(bad("the S3 location does not include a bucket".to_owned()));
     }
     let region = first(&["AWS_REGION", "AWS_DEFAULT_REGION"]).unwrap_or_else(|| "us-east-1".to_owned());
     let endpoint = first(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]);
@@ -33,16 +36,17 @@ pub fn client(bucket: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result
     let bucket = rusty_s3::Bucket::new(endpoint, UrlStyle::Path, bucket.to_owned(), region);
     let bucket = bucket.map_err(|error| bad(format!("AWS_ENDPOINT_URL: {error}")))?;
     let Some((key, secret)) = first(&["AWS_ACCESS_KEY_ID"]).zip(first(&["AWS_SECRET_ACCESS_KEY"])) else {
-        let hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; Holm does not store them";
-        return Err(Error::usage("there are no credentials for the store", hint));
+        let hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Holm does not store them";
+        return Err(Error::usage("the credentials for the S3 store are missing", hint));
     };
     let credentials = match first(&["AWS_SESSION_TOKEN"]) {
         Some(token) => Credentials::new_with_token(key, secret, token),
         None => Credentials::new(key, secret),
     };
     let retry_for = first(&["HOLM_S3_RETRY_FOR"]).map_or(Ok(RETRY_FOR), |typed| duration(&typed));
-    let retry_for =
-        retry_for.map_err(|why| Error::usage(format!("HOLM_S3_RETRY_FOR: {why}"), "for example, 10m"))?;
+    let retry_for = retry_for.map_err(|why| {
+        Error::usage(format!("HOLM_S3_RETRY_FOR: {why}"), "set it to a duration such as 10m")
+    })?;
     let roots =
         first(&["AWS_CA_BUNDLE"]).map_or(Ok(RootCerts::PlatformVerifier), |path| authorities(&path))?;
     let config = Agent::config_builder()
@@ -62,7 +66,7 @@ fn authorities(path: &str) -> Result<RootCerts, Error> {
     let bad = |why: String| {
         Error::usage(
             format!("AWS_CA_BUNDLE: {path}: {why}"),
-            "name a PEM file with the certificate of the store's authority",
+            "set it to a PEM file that contains the certificate of the store's certificate authority",
         )
     };
     let pem = std::fs::read(path).map_err(|error| bad(error.to_string()))?;

@@ -251,7 +251,7 @@ fn errors_name_the_store_and_quote_it() {
         let (server, bucket) = store([reply]);
         assert_eq!(
             bucket.list("").unwrap_err().to_string(),
-            format!("{}: the store refuses {expected}", server.endpoint)
+            format!("{}: the store refused the request {expected}", server.endpoint)
         );
     }
 }

@@ -90,12 +90,13 @@ impl Address {
     /// The error for a failed request.
     pub fn failed(&self, error: &ureq::Error) -> Error {
         let hint = match error {
-            ureq::Error::StatusCode(404) => "check the address: the server has no such file",
+            ureq::Error::StatusCode(404) => "the server does not have this file. Check the address",
             ureq::Error::StatusCode(401 | 403) => {
-                "the server or the proxy refuses access. Check the user and the password in the address, or download the file yourself and import it"
+                "the server or the proxy denied access. Check the user and the password in the address, or \
+                 download the file yourself and import it"
             }
             ureq::Error::StatusCode(407) => {
-                "the proxy requires a login: set http_proxy=http://USER:PASSWORD@HOST:PORT"
+                "the proxy requires a login. Set http_proxy=http://USER:PASSWORD@HOST:PORT"
             }
             ureq::Error::Tls(_) | ureq::Error::Rustls(_) => {
                 "check this machine's clock, and that its certificates are installed (package ca-certificates)"

@@ -53,7 +53,7 @@ pub async fn save(
         let query = ProjectListQuery { all_projects, ..ProjectListQuery::default() };
         let here: Vec<Image> = cx.client.list("/v1/images", &query).await?;
         let same = here.iter().find(|here| here.sha256 == image.sha256);
-        let same = same.ok_or_else(|| Error::failed(format!("image {} is gone", image.name)))?;
+        let same = same.ok_or_else(|| Error::failed(format!("image {} no longer exists", image.name)))?;
         let target = path::of("images", &same.id.to_string(), "/data")?;
         let mut body = cx.client.open(&target).await?.into_body();
         let (progress, mut done) = (Progress::new(), 0);
@@ -76,7 +76,10 @@ pub async fn save(
         let saved = writer.end(received.is_ok()).await?;
         received?;
         if saved.is_none_or(|saved| saved.sha256 != image.sha256) {
-            return Err(Error::failed(format!("image {} arrived damaged", image.name)));
+            return Err(Error::failed(format!(
+                "image {} was damaged during the transfer. Run the command again",
+                image.name
+            )));
         }
     }
     Ok(())

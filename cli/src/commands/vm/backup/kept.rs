@@ -82,7 +82,7 @@ impl Kept {
         let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, error);
         let Format { format } = serde_json::from_slice(&text).map_err(invalid)?;
         if format > backup::FORMAT {
-            let reason = "a later release of Holm made it: use that release";
+            let reason = "this backup was made by a later release of Holm. Use that release to read it";
             return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
         }
         serde_json::from_slice(&text).map_err(invalid)

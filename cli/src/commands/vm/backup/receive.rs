@@ -57,7 +57,7 @@ async fn read(
         while let Some(part) = parts.next_part().map_err(Error::failed)? {
             match part {
                 BackupPart::News(BackupProgress::Copying { done_bytes, total_bytes }) => {
-                    progress.bar(&format!("{vm}: its node copies the disk"), done_bytes, total_bytes);
+                    progress.bar(&format!("{vm}: copying the disk on its node"), done_bytes, total_bytes);
                 }
                 BackupPart::News(BackupProgress::Vm(found)) => {
                     let (listed, named) = (Arc::clone(store), found.clone());
@@ -81,11 +81,11 @@ async fn read(
                     return Err(Error::Failed { detail, hint });
                 }
                 BackupPart::News(BackupProgress::End) => {
-                    return received.ok_or_else(|| Error::failed("the node sent no record of the VM"));
+                    return received.ok_or_else(|| Error::failed("the node did not send the VM's settings"));
                 }
                 BackupPart::Disk(bytes) => {
                     let Some(writer) = writer else {
-                        return Err(Error::failed("the node sent the disk before the record"));
+                        return Err(Error::failed("the node sent the disk before the VM's settings"));
                     };
                     if !writer.takes(bytes).await {
                         return Err(cut_off());
