@@ -28,23 +28,23 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
-use self::attempts::{Answer, Call};
+use self::attempts::{ApiResponse, Call};
 pub use self::endpoint::Endpoint;
 use crate::error::Error;
 
 /// How long one request is tried before the command reports an error.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_LIMIT: Duration = Duration::from_secs(10);
 
 /// How long the client waits for a node's answer.
 #[derive(Clone, Copy)]
-struct Pace {
+struct Timeouts {
     /// Time for a node to answer, or to say why it cannot read. With other nodes to ask, a write gets no more either.
     answer: Duration,
     /// Extra time for the answer to arrive.
     grace: Duration,
 }
 
-const PACE: Pace = Pace { answer: Duration::from_secs(3), grace: Duration::from_secs(2) };
+const TIMEOUTS: Timeouts = Timeouts { answer: Duration::from_secs(3), grace: Duration::from_secs(2) };
 
 /// How often a change is made again because somebody else changed the record meanwhile.
 const AMEND_TRIES: u32 = 10;
@@ -56,8 +56,8 @@ pub struct Client {
     current: AtomicUsize,
     /// The newest revision an answer carried; 0 before the first.
     revision: AtomicU64,
-    patience: Duration,
-    pace: Pace,
+    retry_limit: Duration,
+    timeouts: Timeouts,
     stale: bool,
     has_login_endpoints: bool,
     /// Sent with every request when it is not the default one.
@@ -75,8 +75,8 @@ impl Client {
             endpoints,
             current: AtomicUsize::new(0),
             revision: AtomicU64::new(0),
-            patience: PATIENCE,
-            pace: PACE,
+            retry_limit: RETRY_LIMIT,
+            timeouts: TIMEOUTS,
             stale: false,
             has_login_endpoints: false,
             project: None,
@@ -103,15 +103,15 @@ impl Client {
         Self { project: name.map(str::to_owned), ..self }
     }
 
-    /// The same client, but each request fails after `patience`.
-    pub fn with_patience(self, patience: Duration) -> Self {
-        Self { patience, ..self }
+    /// The same client, but each request fails after `retry_limit`.
+    pub fn with_retry_limit(self, retry_limit: Duration) -> Self {
+        Self { retry_limit, ..self }
     }
 
     /// The same client with shorter waits for nodes, so that tests with a hanging node are short.
     #[cfg(test)]
-    fn with_pace(self, answer: Duration, grace: Duration) -> Self {
-        Self { pace: Pace { answer, grace }, ..self }
+    fn with_timeouts(self, answer: Duration, grace: Duration) -> Self {
+        Self { timeouts: Timeouts { answer, grace }, ..self }
     }
 
     /// All endpoints, in the order written.
@@ -191,8 +191,8 @@ impl Client {
     /// As [`Client::get`].
     pub async fn open(&self, target: &str) -> Result<Response<Incoming>, Error> {
         match self.exchange(Call { open: true, ..Call::read(target) }).await? {
-            Answer::Open(response) => Ok(response),
-            Answer::Whole { .. } => unreachable!("an opened call is answered by an open body"),
+            ApiResponse::Open(response) => Ok(response),
+            ApiResponse::Whole { .. } => unreachable!("an opened call is answered by an open body"),
         }
     }
 
@@ -257,8 +257,8 @@ impl Client {
         self.parse(&answer)
     }
 
-    fn parse<T: DeserializeOwned>(&self, answer: &Answer) -> Result<T, Error> {
-        let Answer::Whole { endpoint, bytes } = answer else {
+    fn parse<T: DeserializeOwned>(&self, answer: &ApiResponse) -> Result<T, Error> {
+        let ApiResponse::Whole { endpoint, bytes } = answer else {
             unreachable!("only opened calls leave the body unread");
         };
         serde_json::from_slice(bytes).map_err(|error| Error::Unreachable {

@@ -77,12 +77,12 @@ impl Context {
     ) -> Result<(), Error> {
         let query = ProjectListQuery { all_projects: typed.all_projects, ..ProjectListQuery::default() };
         let mut records = self.client.list(path, &query).await?;
-        self.tell_apart(typed.all_projects, &mut records, names);
+        self.qualify_names(typed.all_projects, &mut records, names);
         self.output.list(&records)
     }
 
     /// Adds the project to names in a table of several projects.
-    fn tell_apart<T>(&self, of_all: bool, records: &mut [T], names: fn(&mut T) -> (&str, &mut String)) {
+    fn qualify_names<T>(&self, of_all: bool, records: &mut [T], names: fn(&mut T) -> (&str, &mut String)) {
         if of_all && self.output.format == Format::Table {
             for (project, name) in records.iter_mut().map(names) {
                 *name = name_among_all(project, name);
@@ -128,7 +128,7 @@ pub async fn run(cli: Cli) -> Result<(), Error> {
         }
         noun => {
             let cx = Context::new(&global)?;
-            let outcome = Box::pin(ask_cluster(&cx, noun)).await;
+            let outcome = Box::pin(run_with_cluster(&cx, noun)).await;
             login::follow_authority(cx.context.as_deref(), &cx.client);
             if outcome.is_ok() {
                 if global.stale && global.output == Format::Table {
@@ -144,7 +144,7 @@ pub async fn run(cli: Cli) -> Result<(), Error> {
     }
 }
 
-async fn ask_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
+async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
     match noun {
         Noun::Vm(verb) => Box::pin(vm::run(cx, verb)).await,
         Noun::Node(verb) => node::run(cx, verb).await,

@@ -43,7 +43,7 @@ pub enum Error {
 
 /// A failure as printed with `-o json`: the API's problem, with further codes for failures of the command itself.
 #[derive(Serialize)]
-struct Shown<'a> {
+struct Report<'a> {
     #[serde(rename = "type")]
     kind: String,
     title: &'a str,
@@ -120,12 +120,12 @@ impl Error {
         if self.exit_code() == 0 {
             return String::new();
         }
-        let shown = self.shown();
+        let report = self.report();
         if format == Format::Json {
-            return serde_json::to_string_pretty(&shown).expect("strings and numbers are JSON") + "\n";
+            return serde_json::to_string_pretty(&report).expect("strings and numbers are JSON") + "\n";
         }
-        let mut text = format!("error: {}\n", shown.detail);
-        let rows = [("field", shown.field), ("hint", shown.hint), ("request", shown.request_id)];
+        let mut text = format!("error: {}\n", report.detail);
+        let rows = [("field", report.field), ("hint", report.hint), ("request", report.request_id)];
         for (label, value) in rows {
             if let Some(value) = value {
                 text += &format!("  {label}: {value}\n");
@@ -134,8 +134,8 @@ impl Error {
         text
     }
 
-    fn shown(&self) -> Shown<'_> {
-        let own = |code: &'static str, title: &'static str, hint: Option<&'static str>| Shown {
+    fn report(&self) -> Report<'_> {
+        let own = |code: &'static str, title: &'static str, hint: Option<&'static str>| Report {
             kind: format!("urn:holm:problem:{code}"),
             title,
             status: None,
@@ -148,7 +148,7 @@ impl Error {
             exit_code: self.exit_code(),
         };
         match self {
-            Self::Problem(problem) => Shown {
+            Self::Problem(problem) => Report {
                 kind: problem.kind.clone(),
                 title: &problem.title,
                 status: Some(problem.status),
@@ -160,13 +160,13 @@ impl Error {
                 quota: problem.quota.as_ref(),
                 exit_code: self.exit_code(),
             },
-            Self::Failed { hint, .. } => Shown { hint: hint.as_deref(), ..own("failed", "Failed", None) },
-            Self::Usage { hint, .. } => Shown { hint: hint.as_deref(), ..own("usage", "Wrong usage", None) },
+            Self::Failed { hint, .. } => Report { hint: hint.as_deref(), ..own("failed", "Failed", None) },
+            Self::Usage { hint, .. } => Report { hint: hint.as_deref(), ..own("usage", "Wrong usage", None) },
             Self::Unreachable { hint, .. } => {
-                Shown { hint: hint.as_deref(), ..own("unreachable", "No node is reachable", None) }
+                Report { hint: hint.as_deref(), ..own("unreachable", "No node is reachable", None) }
             }
             Self::OutcomeUnknown { hint, .. } => {
-                Shown { hint: hint.as_deref(), ..own("outcome_unknown", "The outcome is not known", None) }
+                Report { hint: hint.as_deref(), ..own("outcome_unknown", "The outcome is not known", None) }
             }
             Self::File { .. } => own("file", "A file cannot be used", None),
             Self::Output(_) => own("output", "The output cannot be written", None),

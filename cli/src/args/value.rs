@@ -111,16 +111,16 @@ pub fn decimal(text: &str) -> Result<f64, String> {
 
 /// A number to set, or `reported` for what the node reports.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Said<T> {
-    Is(T),
+pub enum Override<T> {
+    Value(T),
     Reported,
 }
 
-impl<T> Said<T> {
+impl<T> Override<T> {
     /// The number to set; none for `reported`.
     pub fn number(self) -> Option<T> {
         match self {
-            Self::Is(number) => Some(number),
+            Self::Value(number) => Some(number),
             Self::Reported => None,
         }
     }
@@ -145,12 +145,12 @@ pub fn amount(option: &str, class: &str, text: &str) -> Result<Option<u64>, Erro
     })
 }
 
-fn ratio(text: &str) -> Result<Said<f64>, String> {
+fn ratio(text: &str) -> Result<Override<f64>, String> {
     if text == REPORTED {
-        return Ok(Said::Reported);
+        return Ok(Override::Reported);
     }
     decimal(text)
-        .map(Said::Is)
+        .map(Override::Value)
         .map_err(|why| format!("{why}. Use `{REPORTED}` to restore the value that the node reports"))
 }
 
@@ -169,7 +169,7 @@ pub struct InventoryOptions {
     pub reserved: Option<String>,
     /// The overcommit ratio. 1 means no overcommit, and 4 allows four times the real amount.
     #[arg(long, value_name = "RATIO", value_parser = ratio, group = "change")]
-    pub ratio: Option<Said<f64>>,
+    pub ratio: Option<Override<f64>>,
     /// The minimum amount that one VM can request.
     #[arg(long, value_name = "N", group = "change")]
     pub min_unit: Option<String>,
@@ -272,7 +272,7 @@ mod tests {
         assert_eq!(read("VCPU", "4").unwrap(), Some(4));
         assert_eq!(read("MEMORY_MB", "64G").unwrap(), Some(65_536));
         assert_eq!(read("VCPU", "reported").unwrap(), None);
-        assert_eq!(ratio("1.5"), Ok(Said::Is(1.5)));
+        assert_eq!(ratio("1.5"), Ok(Override::Value(1.5)));
         for text in ["", "-1", "1.5", "default"] {
             let error = read("VCPU", text).unwrap_err();
             assert_eq!(

@@ -136,7 +136,7 @@ pub struct Create {
     #[command(flatten)]
     pub guest: Guest,
     #[command(flatten)]
-    pub keep: Keep,
+    pub keep: Recovery,
     #[command(flatten)]
     pub scheduling: Scheduling,
     /// Create this many VMs, named NAME-1, NAME-2 and so on.
@@ -202,7 +202,7 @@ pub struct Networks {
 #[derive(Clone, Copy, Debug, Args)]
 #[command(next_help_heading = "Availability and restarts")]
 #[group(id = "keep")]
-pub struct Keep {
+pub struct Recovery {
     /// Whether the VM restarts on another node if its node fails [default: pinned].
     #[arg(long, value_enum)]
     pub availability: Option<Availability>,
@@ -238,7 +238,7 @@ pub struct Set {
     #[arg(long, value_name = "PORT", conflicts_with_all = ["names", "no_network", "ip", "mac", "publish"])]
     pub unpublish: Vec<String>,
     #[command(flatten)]
-    pub keep: Keep,
+    pub keep: Recovery,
 }
 
 #[derive(Debug, Args)]

@@ -46,7 +46,7 @@ pub(super) struct Call {
 }
 
 /// A daemon's answer.
-pub(super) enum Answer {
+pub(super) enum ApiResponse {
     Whole { endpoint: String, bytes: Bytes },
     Open(Response<Incoming>),
 }
@@ -131,14 +131,14 @@ pub(super) fn idempotent(mut request: Builder, key: Option<&str>, seen: Option<u
 
 /// The failures of one request, the latest of each endpoint.
 #[derive(Default)]
-pub(super) struct Trouble {
+pub(super) struct FailureLog {
     /// Whether this is a read, which can have changed nothing even if it got no answer.
     read: bool,
     failures: Vec<(String, Failure)>,
     may_have_happened: bool,
 }
 
-impl Trouble {
+impl FailureLog {
     pub fn add(&mut self, endpoint: &Endpoint, failure: Failure) {
         self.may_have_happened |= failure.may_have_happened();
         let endpoint = endpoint.to_string();
@@ -235,44 +235,47 @@ fn why_not_running(endpoint: &str) -> Option<String> {
 
 impl Client {
     /// Repeats `call` until a node answers it or the time is over.
-    pub(super) async fn exchange(&self, call: Call) -> Result<Answer, Error> {
+    pub(super) async fn exchange(&self, call: Call) -> Result<ApiResponse, Error> {
         path::check(&call.target)?;
         let start = Instant::now();
         let mut seen = call.key.as_ref().and_then(|_| self.revision());
-        let mut trouble = Trouble { read: call.key.is_none(), ..Trouble::default() };
+        let mut failures = FailureLog { read: call.key.is_none(), ..FailureLog::default() };
         let mut pause = PAUSE.0;
         loop {
-            let mut hopeless = true;
+            let mut is_permanent = true;
             for at in self.order() {
-                let left = self.patience.saturating_sub(start.elapsed());
-                if left.is_zero() && !trouble.failures.is_empty() {
-                    return Err(trouble.into_error(&call.look));
+                let left = self.retry_limit.saturating_sub(start.elapsed());
+                if left.is_zero() && !failures.failures.is_empty() {
+                    return Err(failures.into_error(&call.look));
                 }
                 // The wait is long enough for a node to say why it cannot answer, and no longer if there are other
                 // nodes.
-                let wait =
-                    if self.endpoints.len() > 1 { self.pace.answer } else { left.max(self.pace.answer) };
+                let wait = if self.endpoints.len() > 1 {
+                    self.timeouts.answer
+                } else {
+                    left.max(self.timeouts.answer)
+                };
                 match self.attempt(&self.endpoints[at], &call, &mut seen, wait).await {
                     Ok(Ok(answer)) => {
                         self.current.store(at, Ordering::Relaxed);
                         return Ok(answer);
                     }
                     // The key is too old to tell whether an earlier attempt took effect.
-                    Ok(Err(problem)) if problem.code == Code::Expired && trouble.may_have_happened => {
-                        return Err(trouble.into_error(&call.look));
+                    Ok(Err(problem)) if problem.code == Code::Expired && failures.may_have_happened => {
+                        return Err(failures.into_error(&call.look));
                     }
                     Ok(Err(problem)) => return Err(Error::Problem(problem)),
                     Err(failure) => {
-                        hopeless &= !failure.may_pass();
-                        trouble.add(&self.endpoints[at], failure);
+                        is_permanent &= !failure.is_transient();
+                        failures.add(&self.endpoints[at], failure);
                     }
                 }
             }
             // No server listens, and no earlier attempt may have happened: further waiting would only delay the error.
-            let settled = hopeless && !trouble.may_have_happened;
-            let left = self.patience.saturating_sub(start.elapsed());
+            let settled = is_permanent && !failures.may_have_happened;
+            let left = self.retry_limit.saturating_sub(start.elapsed());
             if settled || left.is_zero() {
-                return Err(trouble.into_error(&call.look));
+                return Err(failures.into_error(&call.look));
             }
             sleep(pause.min(left)).await;
             pause = (pause * 2).min(PAUSE.1);
@@ -291,27 +294,27 @@ impl Client {
         call: &Call,
         seen: &mut Option<u64>,
         wait: Duration,
-    ) -> Attempt<Answer> {
-        let (start, limit) = (Instant::now(), wait + self.pace.grace);
+    ) -> Attempt<ApiResponse> {
+        let (start, limit) = (Instant::now(), wait + self.timeouts.grace);
         let mut connection = Connection::open(endpoint).await?;
         if call.key.is_some() && seen.is_none() {
-            match self.ask_health(&mut connection, endpoint, limit).await? {
+            match self.request_health(&mut connection, endpoint, limit).await? {
                 Ok(report) => *seen = Some(report.health.revision),
                 Err(problem) => return Ok(Err(problem)),
             }
         }
         let left = limit.saturating_sub(start.elapsed()).max(Duration::from_millis(100));
-        let request = call.request(self, endpoint, *seen, left.saturating_sub(self.pace.grace));
+        let request = call.request(self, endpoint, *seen, left.saturating_sub(self.timeouts.grace));
         let response = connection.send(request, left).await?;
         self.learn_from(response.headers());
         let status = response.status();
         if call.open && (status.is_success() || status == StatusCode::SWITCHING_PROTOCOLS) {
-            return Ok(Ok(Answer::Open(response)));
+            return Ok(Ok(ApiResponse::Open(response)));
         }
         let headers = response.headers().clone();
         let bytes = read(response, left).await?;
-        judge(status, &headers, &bytes)
-            .map(|verdict| verdict.map(|()| Answer::Whole { endpoint: endpoint.to_string(), bytes }))
+        classify(status, &headers, &bytes)
+            .map(|verdict| verdict.map(|()| ApiResponse::Whole { endpoint: endpoint.to_string(), bytes }))
     }
 }
 
@@ -325,7 +328,7 @@ pub(super) async fn read(response: Response<Incoming>, limit: Duration) -> Resul
 }
 
 /// Judges an answer: the request is done, refused, or has to be tried again.
-pub(super) fn judge(status: StatusCode, headers: &HeaderMap, bytes: &[u8]) -> Attempt<()> {
+pub(super) fn classify(status: StatusCode, headers: &HeaderMap, bytes: &[u8]) -> Attempt<()> {
     if status.is_success() {
         return Ok(Ok(()));
     }

@@ -20,9 +20,11 @@ fn impatient_client(addresses: &[SocketAddr]) -> Client {
     client_with_patience(addresses, Duration::from_secs(4))
 }
 
-fn client_with_patience(addresses: &[SocketAddr], patience: Duration) -> Client {
+fn client_with_patience(addresses: &[SocketAddr], retry_limit: Duration) -> Client {
     let endpoints = addresses.iter().map(|address| Endpoint::parse(&address.to_string()).unwrap());
-    Client::new(endpoints.collect()).with_patience(patience).with_pace(patience, Duration::from_millis(500))
+    Client::new(endpoints.collect())
+        .with_retry_limit(retry_limit)
+        .with_timeouts(retry_limit, Duration::from_millis(500))
 }
 
 async fn write(client: &Client) -> Result<Value, Error> {

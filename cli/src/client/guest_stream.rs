@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use tokio_util::io::ReaderStream;
 
 use super::Client;
-use super::attempts::{Answer, Call};
+use super::attempts::{ApiResponse, Call};
 use crate::error::Error;
 
 /// A stream in frames without any frame for this long is broken, even if TCP reports no error.
@@ -27,7 +27,7 @@ const READ_BYTES: usize = 32 * 1024;
 
 /// Why a stream ended although neither the guest nor the user ended it.
 #[derive(Debug, thiserror::Error)]
-pub enum Cut {
+pub enum Disconnect {
     #[error("the connection was closed unexpectedly")]
     Closed,
     #[error("the node sent no data for {} s", SILENCE_LIMIT.as_secs())]
@@ -36,7 +36,7 @@ pub enum Cut {
     Failed(io::Error),
 }
 
-impl Cut {
+impl Disconnect {
     /// The error for the user. `what` is the stream, such as "the console".
     pub fn into_error(self, what: &str, vm: &str) -> Error {
         Error::Unreachable {
@@ -49,7 +49,7 @@ impl Cut {
     }
 }
 
-impl From<io::Error> for Cut {
+impl From<io::Error> for Disconnect {
     fn from(error: io::Error) -> Self {
         if error.kind() == io::ErrorKind::UnexpectedEof { Self::Closed } else { Self::Failed(error) }
     }
@@ -102,7 +102,8 @@ impl Client {
     }
 
     async fn open_framed(&self, call: Call) -> Result<(Response<Incoming>, Option<Decoder>), Error> {
-        let Answer::Open(response) = self.exchange(Call { open: true, framed: true, ..call }).await? else {
+        let ApiResponse::Open(response) = self.exchange(Call { open: true, framed: true, ..call }).await?
+        else {
             unreachable!("an opened call is answered by an open body");
         };
         let decoder = response.headers().contains_key(FRAMING).then(Decoder::default);
@@ -120,13 +121,14 @@ impl FromGuest {
     ///
     /// # Errors
     /// When the connection is cut.
-    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Cut> {
+    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Disconnect> {
         let Some(decoder) = &mut self.decoder else {
             return Ok(self.received.next().await.transpose()?.map(Vec::from));
         };
         while !decoder.has_ended() {
-            let received = timeout(SILENCE_LIMIT, self.received.next()).await.map_err(|_| Cut::Silent)?;
-            let data = decoder.push(&received.ok_or(Cut::Closed)??);
+            let received =
+                timeout(SILENCE_LIMIT, self.received.next()).await.map_err(|_| Disconnect::Silent)?;
+            let data = decoder.push(&received.ok_or(Disconnect::Closed)??);
             if !data.is_empty() {
                 return Ok(Some(data));
             }
@@ -138,7 +140,10 @@ impl FromGuest {
     ///
     /// # Errors
     /// When the connection is cut.
-    pub async fn copy_to(&mut self, local: &mut (impl AsyncWrite + Unpin)) -> Result<io::Result<()>, Cut> {
+    pub async fn copy_to(
+        &mut self,
+        local: &mut (impl AsyncWrite + Unpin),
+    ) -> Result<io::Result<()>, Disconnect> {
         while let Some(data) = self.next().await? {
             if let Err(error) = local.write_all(&data).await.and(local.flush().await) {
                 return Ok(Err(error));
@@ -153,7 +158,7 @@ impl ToGuest {
     ///
     /// # Errors
     /// When the connection is cut.
-    pub async fn send(&mut self, data: &[u8]) -> Result<(), Cut> {
+    pub async fn send(&mut self, data: &[u8]) -> Result<(), Disconnect> {
         match self.is_framed {
             true => self.write(&frame::encode(data)).await,
             false => self.write(data).await,
@@ -164,7 +169,7 @@ impl ToGuest {
     ///
     /// # Errors
     /// When the connection is cut.
-    pub async fn keep_alive_during<T>(&mut self, work: impl Future<Output = T>) -> Result<T, Cut> {
+    pub async fn keep_alive_during<T>(&mut self, work: impl Future<Output = T>) -> Result<T, Disconnect> {
         let mut work = pin!(work);
         loop {
             match timeout(frame::KEEP_ALIVE_AFTER, &mut work).await {
@@ -179,19 +184,22 @@ impl ToGuest {
     ///
     /// # Errors
     /// When the connection is cut.
-    pub async fn copy_from(&mut self, local: &mut (impl AsyncRead + Unpin)) -> Result<io::Result<()>, Cut> {
+    pub async fn copy_from(
+        &mut self,
+        local: &mut (impl AsyncRead + Unpin),
+    ) -> Result<io::Result<()>, Disconnect> {
         let mut buffer = vec![0; READ_BYTES];
         loop {
             match self.keep_alive_during(local.read(&mut buffer)).await? {
                 Ok(0) if self.is_framed => return self.write(&frame::END).await.map(Ok),
-                Ok(0) => return self.connection.shutdown().await.map(Ok).map_err(Cut::from),
+                Ok(0) => return self.connection.shutdown().await.map(Ok).map_err(Disconnect::from),
                 Ok(length) => self.send(&buffer[..length]).await?,
                 Err(error) => return Ok(Err(error)),
             }
         }
     }
 
-    async fn write(&mut self, bytes: &[u8]) -> Result<(), Cut> {
+    async fn write(&mut self, bytes: &[u8]) -> Result<(), Disconnect> {
         self.connection.write_all(bytes).await?;
         Ok(self.connection.flush().await?)
     }

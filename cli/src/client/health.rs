@@ -8,7 +8,7 @@ use holm_api::Health;
 use hyper::header::DATE;
 use hyper::{HeaderMap, Method};
 
-use super::attempts::{Attempt, judge, read};
+use super::attempts::{Attempt, classify, read};
 use super::transport::{Connection, Failure, whole};
 use super::{Client, Endpoint};
 
@@ -21,7 +21,7 @@ pub struct Report {
 
 impl Client {
     /// Asks the daemon behind `connection` for its health, and learns its revision.
-    pub(super) async fn ask_health(
+    pub(super) async fn request_health(
         &self,
         connection: &mut Connection,
         endpoint: &Endpoint,
@@ -38,7 +38,7 @@ impl Client {
         let (status, headers) = (response.status(), response.headers().clone());
         let bytes = read(response, limit).await.map_err(unsent)?;
         let Ok(health) = serde_json::from_slice::<Health>(&bytes) else {
-            return match judge(status, &headers, &bytes) {
+            return match classify(status, &headers, &bytes) {
                 // A closed cluster refuses every request on an unencrypted connection.
                 Ok(Err(problem)) => Ok(Err(problem)),
                 _ => Err(Failure::NotHolm("the server uses HTTP, but is not a Holm node".into())),
@@ -60,6 +60,6 @@ fn date(headers: &HeaderMap) -> Option<String> {
 pub async fn of(endpoint: &Endpoint, limit: Duration) -> Result<Report, String> {
     let client = Client::new(vec![endpoint.clone()]);
     let mut connection = Connection::open(endpoint).await.map_err(|failure| failure.to_string())?;
-    let answer = client.ask_health(&mut connection, endpoint, limit).await;
+    let answer = client.request_health(&mut connection, endpoint, limit).await;
     answer.map_err(|failure| failure.to_string())?.map_err(|problem| problem.detail)
 }

@@ -56,7 +56,7 @@ impl Failure {
     }
 
     /// Whether trying again soon may help.
-    pub fn may_pass(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         !matches!(self, Self::NoConnection(_) | Self::NotHolm(_) | Self::Foreign(_))
     }
 }

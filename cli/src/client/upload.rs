@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::{interval, sleep};
 use uuid::Uuid;
 
-use super::attempts::{Answer, Attempt, Trouble, idempotent, judge, read};
+use super::attempts::{ApiResponse, Attempt, FailureLog, classify, idempotent, read};
 use super::transport::{Body, Connection, Failure, whole};
 use super::{Client, Endpoint, path};
 use crate::error::Error;
@@ -57,7 +57,7 @@ impl Client {
         upload: &Upload,
         mut part: impl FnMut(u64) -> Result<Body, Error>,
     ) -> Result<usize, Error> {
-        let mut trouble = Trouble::default();
+        let mut failures = FailureLog::default();
         for at in self.order() {
             let endpoint = &self.endpoints[at];
             let (mut most, mut moved) = (0, Instant::now());
@@ -75,15 +75,15 @@ impl Client {
                     (most, moved) = (sent, Instant::now());
                 }
                 // No server has ever listened there.
-                let hopeless = most == 0 && !failure.may_pass();
-                trouble.add(endpoint, failure);
-                if hopeless || moved.elapsed() > CUT_LIMIT {
+                let is_permanent = most == 0 && !failure.is_transient();
+                failures.add(endpoint, failure);
+                if is_permanent || moved.elapsed() > CUT_LIMIT {
                     break;
                 }
                 sleep(PAUSE).await;
             }
         }
-        Err(trouble.into_error(""))
+        Err(failures.into_error(""))
     }
 
     /// Asks `endpoint` how many bytes it has, and sends the rest.
@@ -114,7 +114,7 @@ impl Client {
             request = request.header(CONTENT_LENGTH, size_bytes.saturating_sub(received));
         }
         let sent =
-            while_it_moves(&upload.sent_bytes, upload.size_bytes, self.once(endpoint, request, body)).await;
+            with_stall_limit(&upload.sent_bytes, upload.size_bytes, self.once(endpoint, request, body)).await;
         Ok(sent
             .map(|answer| match answer {
                 // The connection was lost on the way: continue the upload.
@@ -132,15 +132,15 @@ impl Client {
         endpoint: &Endpoint,
         request: hyper::http::request::Builder,
         body: Body,
-    ) -> Attempt<Answer> {
+    ) -> Attempt<ApiResponse> {
         let request: Request<Body> = request.body(body).expect("targets are encoded and headers are ASCII");
         let mut connection = Connection::open(endpoint).await?;
         let response = connection.send(request, MAKING_LIMIT).await?;
         self.learn_from(response.headers());
         let (status, headers) = (response.status(), response.headers().clone());
-        let bytes = read(response, self.patience).await?;
-        judge(status, &headers, &bytes)
-            .map(|verdict| verdict.map(|()| Answer::Whole { endpoint: endpoint.to_string(), bytes }))
+        let bytes = read(response, self.retry_limit).await?;
+        classify(status, &headers, &bytes)
+            .map(|verdict| verdict.map(|()| ApiResponse::Whole { endpoint: endpoint.to_string(), bytes }))
     }
 
     /// Has the node `at` use an upload, which `target` names. `look` is the command that shows whether that happened.
@@ -156,17 +156,17 @@ impl Client {
     ) -> Result<T, Error> {
         path::check(target)?;
         let (endpoint, key, seen) = (&self.endpoints[at], Uuid::new_v4().to_string(), self.revision());
-        let mut trouble = Trouble::default();
+        let mut failures = FailureLog::default();
         for _ in 0..3 {
             let request = self.request(&Method::POST, target, endpoint).header(header::SHA256, sha256);
             match self.once(endpoint, idempotent(request, Some(&key), seen), whole(Bytes::new())).await {
                 Ok(Ok(answer)) => return self.parse(&answer),
                 Ok(Err(problem)) => return Err(Error::Problem(problem)),
-                Err(failure) => trouble.add(endpoint, failure),
+                Err(failure) => failures.add(endpoint, failure),
             }
             sleep(PAUSE).await;
         }
-        Err(trouble.into_error(look))
+        Err(failures.into_error(look))
     }
 
     /// Sends `body` of `size_bytes`, which are counted in `sent_bytes`, to `target`, in one request to the node that answered last.
@@ -185,24 +185,24 @@ impl Client {
         let endpoint = self.answered();
         let request = self.request(&Method::PUT, target, endpoint).header(header::SHA256, sha256);
         let request = request.header(CONTENT_TYPE, "application/octet-stream");
-        match while_it_moves(sent_bytes, Some(size_bytes), self.once(endpoint, request, body)).await {
+        match with_stall_limit(sent_bytes, Some(size_bytes), self.once(endpoint, request, body)).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(problem)) => Err(Error::Problem(problem)),
             Err(failure) => {
-                let mut trouble = Trouble::default();
-                trouble.add(endpoint, failure);
-                Err(trouble.into_error(""))
+                let mut failures = FailureLog::default();
+                failures.add(endpoint, failure);
+                Err(failures.into_error(""))
             }
         }
     }
 
     /// Has the node that answered last delete an upload that was not finished.
-    pub async fn give_up_unfinished(&self, upload: &Upload) {
-        self.give_up(self.current.load(Ordering::Relaxed), upload).await;
+    pub async fn delete_unfinished_upload(&self, upload: &Upload) {
+        self.delete_upload(self.current.load(Ordering::Relaxed), upload).await;
     }
 
     /// Has the node `at` delete an upload. Without this, the node deletes it after an hour.
-    pub async fn give_up(&self, at: usize, upload: &Upload) {
+    pub async fn delete_upload(&self, at: usize, upload: &Upload) {
         let endpoint = &self.endpoints[at];
         let request = self.request(&Method::DELETE, &upload.target(), endpoint);
         let _ = self.once(endpoint, request, whole(Bytes::new())).await;
@@ -224,7 +224,7 @@ pub fn counted(
 
 /// Waits for `answer` as long as bytes of the upload move. All `size_bytes` may be on their way to the disk of the node, which moves
 /// none.
-async fn while_it_moves<T>(
+async fn with_stall_limit<T>(
     sent_bytes: &AtomicU64,
     size_bytes: Option<u64>,
     answer: impl Future<Output = Result<T, Failure>>,

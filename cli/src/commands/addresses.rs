@@ -12,7 +12,7 @@ use crate::contexts::{self, Contexts};
 
 const PERIOD: Duration = Duration::from_secs(24 * 3600);
 /// Longest time that this adds to a command.
-const PATIENCE: Duration = Duration::from_secs(2);
+const RETRY_LIMIT: Duration = Duration::from_secs(2);
 /// Greatest number of addresses in a context. One that is up is enough.
 const MOST: usize = 5;
 
@@ -43,7 +43,8 @@ pub async fn follow(cx: &Context) {
 /// Asks the cluster for the addresses of its nodes, and stores them in the context.
 pub async fn refresh(cx: &Context) {
     if cx.context.is_some()
-        && let Ok(Ok(cluster)) = tokio::time::timeout(PATIENCE, cx.client.get::<Cluster>("/v1/cluster")).await
+        && let Ok(Ok(cluster)) =
+            tokio::time::timeout(RETRY_LIMIT, cx.client.get::<Cluster>("/v1/cluster")).await
     {
         store(cx, &cluster);
     }

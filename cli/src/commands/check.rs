@@ -1,10 +1,10 @@
-//! `holm check`: queries all nodes, judges their answers, and prints a line for each check. Exit code 1 if any fails.
-//! `gather` queries, `judge` judges and is pure.
+//! `holm check`: queries all nodes, evaluates their responses, and prints a line for each check. Exit code 1 if any fails.
+//! `collect` sends the requests, and `evaluate` is pure.
 
+pub mod collect;
+mod evaluate;
 mod failover;
-pub mod gather;
 mod install;
-mod judge;
 mod recovery;
 mod restores;
 
@@ -69,18 +69,18 @@ const START_LIMIT: Duration = Duration::from_secs(10);
 
 pub async fn run(cx: &Context) -> Result<(), Error> {
     let begun = Instant::now();
-    let mut seen = gather::all(&cx.client).await?;
-    while seen.awaits_nodes() && begun.elapsed() < START_LIMIT {
+    let mut observed = collect::all(&cx.client).await?;
+    while observed.awaits_nodes() && begun.elapsed() < START_LIMIT {
         sleep(Duration::from_millis(250)).await;
-        seen = gather::all(&cx.client).await?;
+        observed = collect::all(&cx.client).await?;
     }
-    if let Some(cluster) = seen.cluster.as_ref().filter(|_| seen.quorum.is_ok()) {
+    if let Some(cluster) = observed.cluster.as_ref().filter(|_| observed.quorum.is_ok()) {
         addresses::store(cx, cluster);
         if cx.client.has_login_endpoints() {
-            seen.forget_former_members();
+            observed.forget_former_members();
         }
     }
-    let findings = judge::all(&seen);
+    let findings = evaluate::all(&observed);
     let wrong: Vec<_> = findings.iter().filter(|finding| finding.level == Level::Wrong).cloned().collect();
     if cx.output.format == Format::Name {
         cx.output.list(&wrong)?;
@@ -88,7 +88,7 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
         cx.output.list(&findings)?;
     }
     if cx.output.format == Format::Table {
-        crate::output::print(&install::instructions(&seen.nodes))?;
+        crate::output::print(&install::instructions(&observed.nodes))?;
     }
     match wrong.len() {
         0 => Ok(()),

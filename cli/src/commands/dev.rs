@@ -43,6 +43,6 @@ fn directory(typed: &Dir) -> Result<PathBuf, Error> {
 }
 
 /// Prints a sentence for people; programs get the records.
-fn say(output: &Output, text: &str) -> Result<(), Error> {
+fn print_for_people(output: &Output, text: &str) -> Result<(), Error> {
     if output.format == Format::Table { crate::output::print(&format!("{text}\n")) } else { Ok(()) }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use holm_api::PatchInventory;
 
-use crate::args::value::{self, InventoryOptions, Said};
+use crate::args::value::{self, InventoryOptions, Override};
 use crate::error::Error;
 use crate::output::text;
 
@@ -19,7 +19,7 @@ pub fn change(typed: &InventoryOptions) -> Result<BTreeMap<String, Option<PatchI
     let change = PatchInventory {
         total: amount("--total", &typed.total)?,
         reserved: amount("--reserved", &typed.reserved)?,
-        allocation_ratio: typed.ratio.map(Said::number),
+        allocation_ratio: typed.ratio.map(Override::number),
         min_unit: amount("--min-unit", &typed.min_unit)?,
         max_unit: amount("--max-unit", &typed.max_unit)?,
         step_size: amount("--step-size", &typed.step_size)?,
@@ -38,12 +38,12 @@ pub fn in_words(change: &BTreeMap<String, Option<PatchInventory>>) -> String {
             ("max-unit", change.max_unit),
             ("step-size", change.step_size),
         ];
-        let amounts = amounts.map(|(name, said)| (name, said.map(|n| n.map(|n| text::amount(class, n)))));
+        let amounts = amounts.map(|(name, value)| (name, value.map(|n| n.map(|n| text::amount(class, n)))));
         let ratio = ("ratio", change.allocation_ratio.map(|ratio| ratio.map(|ratio| ratio.to_string())));
-        let said = amounts.into_iter().chain([ratio]).filter_map(|(name, said)| {
-            Some(format!("{name} {}", said?.unwrap_or_else(|| "as reported".into())))
+        let value = amounts.into_iter().chain([ratio]).filter_map(|(name, value)| {
+            Some(format!("{name} {}", value?.unwrap_or_else(|| "as reported".into())))
         });
-        format!("{class} {}", said.collect::<Vec<_>>().join(", "))
+        format!("{class} {}", value.collect::<Vec<_>>().join(", "))
     };
     change.iter().map(class).collect()
 }

@@ -13,7 +13,7 @@ use crate::output::note;
 
 /// A record that a command names: its id, name and project.
 #[derive(Debug, Deserialize)]
-pub struct Found {
+pub struct ResolvedName {
     pub id: String,
     pub name: String,
     /// None for records that belong to no project.
@@ -21,7 +21,7 @@ pub struct Found {
     pub project: Option<String>,
 }
 
-impl Found {
+impl ResolvedName {
     /// Whether the record belongs to `project`, or was typed by its id. A name also finds records that project
     /// `default` shares with all, but a command changes them only by their id.
     fn is_of(&self, project: &str, typed: &str) -> bool {
@@ -46,7 +46,7 @@ impl Found {
 
 impl IfExists {
     /// Whether `error` only means that somebody else was faster.
-    pub fn forgives(self, error: &Error) -> bool {
+    pub fn ignores(self, error: &Error) -> bool {
         self.if_exists && matches!(error, Error::Problem(problem) if problem.code == Code::NotFound)
     }
 }
@@ -61,11 +61,11 @@ pub async fn all(
     names: &[String],
     missing: IfExists,
     consequence: &str,
-) -> Result<Vec<Found>, Error> {
-    let mut found: Vec<Found> = Vec::with_capacity(names.len());
+) -> Result<Vec<ResolvedName>, Error> {
+    let mut found: Vec<ResolvedName> = Vec::with_capacity(names.len());
     let mut unknown: Vec<Problem> = Vec::new();
     for name in names {
-        match cx.client.get::<Found>(&path::of(collection, name, "")?).await {
+        match cx.client.get::<ResolvedName>(&path::of(collection, name, "")?).await {
             Ok(record) if !record.is_of(&cx.project, name) => {
                 unknown.push(record.of_another_project(&cx.project));
             }
@@ -104,7 +104,7 @@ pub async fn delete(cx: &Context, collection: &str, noun: &str, typed: &Delete) 
         let look = format!("holm {noun} show {}", found.name);
         match cx.client.write::<Deleted>(Method::DELETE, &target, &(), &look).await {
             Ok(deleted) => cx.output.done(&deleted, &format!("{noun} {} deleted", found.name))?,
-            Err(error) if typed.missing.forgives(&error) => {}
+            Err(error) if typed.missing.ignores(&error) => {}
             Err(error) => {
                 if let Some(earlier) = refused.replace(error) {
                     earlier.print(cx.output.format);

@@ -1,10 +1,9 @@
-//! Judges what would keep the VMs of a lost machine from running again: fences, freezes, too few nodes for a quorum,
-//! VMs that wait for a host. Pure, as `judge`.
+//! Findings about obstacles to failover: fences, freezes, too few nodes, and VMs that do not fit on another node. Pure.
 
 use holm_api::{Availability, Node, VmStatus};
 
-use super::gather::Seen;
-use super::judge::listed;
+use super::collect::Observations;
+use super::evaluate::listed;
 use super::{Finding, Level};
 use crate::output::record::policy::freeze_state;
 use crate::output::text::{self, count};
@@ -18,13 +17,14 @@ const WATCHDOG: &str = "watchdog";
 /// Fencing needs a majority, also after the loss of any one node.
 const NODES_MIN: usize = 3;
 
-pub fn all(seen: &Seen) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = seen.nodes.iter().filter_map(|node| fenced(seen, node)).collect();
-    findings.extend(silent(seen));
-    findings.extend(frozen(seen));
-    findings.extend(too_few(seen));
-    findings.extend(waiting(seen));
-    findings.extend(unguarded(seen));
+pub fn all(observed: &Observations) -> Vec<Finding> {
+    let mut findings: Vec<Finding> =
+        observed.nodes.iter().filter_map(|node| fenced(observed, node)).collect();
+    findings.extend(silent(observed));
+    findings.extend(frozen(observed));
+    findings.extend(too_few(observed));
+    findings.extend(waiting(observed));
+    findings.extend(unguarded(observed));
     if findings.is_empty() {
         findings.push(finding(Level::Ok, "no node is fenced, and no VM is waiting to fail over"));
     }
@@ -35,17 +35,17 @@ fn finding(level: Level, message: impl Into<String>) -> Finding {
     Finding::new("failover", level, message)
 }
 
-fn since_ms(seen: &Seen, at: &holm_api::Timestamp) -> i64 {
-    text::unix_ms(at).map_or(0, |at| seen.now.0 - at)
+fn since_ms(observed: &Observations, at: &holm_api::Timestamp) -> i64 {
+    text::unix_ms(at).map_or(0, |at| observed.now.0 - at)
 }
 
 /// A fence of a silent node is only a note, since the silence is reported already. A fence of a node that answers
 /// should end soon.
-fn fenced(seen: &Seen, node: &Node) -> Option<Finding> {
+fn fenced(observed: &Observations, node: &Node) -> Option<Finding> {
     let fence = node.fence.as_ref()?;
-    let since = seen.now.age(&fence.since);
+    let since = observed.now.age(&fence.since);
     let lost = count(fence.lost.len(), "VM");
-    Some(match node.up && since_ms(seen, &node.up_changed_at) > LIFTED_MS {
+    Some(match node.up && since_ms(observed, &node.up_changed_at) > LIFTED_MS {
         true => finding(
             Level::Wrong,
             format!(
@@ -62,18 +62,18 @@ fn fenced(seen: &Seen, node: &Node) -> Option<Finding> {
 }
 
 /// When many nodes fall silent together, the network is the likelier cause: an operator must decide the rest.
-fn silent(seen: &Seen) -> Option<Finding> {
-    let policy = seen.policy.as_ref().filter(|policy| policy.failover_possible)?;
-    if seen.quorum.is_err() || frozen(seen).is_some() {
+fn silent(observed: &Observations) -> Option<Finding> {
+    let policy = observed.policy.as_ref().filter(|policy| policy.failover_possible)?;
+    if observed.quorum.is_err() || frozen(observed).is_some() {
         return None;
     }
     let fence_after_ms = i64::try_from(policy.fence_after_ms).unwrap_or(i64::MAX).saturating_add(SLACK_MS);
-    let names: Vec<&str> = seen
+    let names: Vec<&str> = observed
         .nodes
         .iter()
         .filter(|node| !node.up && node.fence.is_none() && node.maintenance.is_none())
-        .filter(|node| holds_failover(seen, node))
-        .filter(|node| since_ms(seen, &node.up_changed_at) > fence_after_ms)
+        .filter(|node| holds_failover(observed, node))
+        .filter(|node| since_ms(observed, &node.up_changed_at) > fence_after_ms)
         .map(|node| node.name.as_str())
         .collect();
     if names.is_empty() {
@@ -89,19 +89,19 @@ fn silent(seen: &Seen) -> Option<Finding> {
     Some(finding(Level::Wrong, message))
 }
 
-fn frozen(seen: &Seen) -> Option<Finding> {
-    let freeze = seen.cluster.as_ref()?.freeze.as_ref()?;
+fn frozen(observed: &Observations) -> Option<Finding> {
+    let freeze = observed.cluster.as_ref()?.freeze.as_ref()?;
     let reason = freeze.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
-    let state = freeze_state(freeze, seen.now);
+    let state = freeze_state(freeze, observed.now);
     Some(finding(Level::Note, format!("the failover freeze{reason} is {state}")))
 }
 
-fn too_few(seen: &Seen) -> Option<Finding> {
-    let failover = seen.vms.iter().filter(|vm| vm.availability == Availability::Failover).count();
-    if failover == 0 || seen.nodes.is_empty() || seen.nodes.len() >= NODES_MIN {
+fn too_few(observed: &Observations) -> Option<Finding> {
+    let failover = observed.vms.iter().filter(|vm| vm.availability == Availability::Failover).count();
+    if failover == 0 || observed.nodes.is_empty() || observed.nodes.len() >= NODES_MIN {
         return None;
     }
-    let (vms, nodes) = (count(failover, "failover VM"), count(seen.nodes.len(), "node"));
+    let (vms, nodes) = (count(failover, "failover VM"), count(observed.nodes.len(), "node"));
     Some(finding(
         Level::Wrong,
         format!("the cluster has {vms} but only {nodes}. Failover needs at least {NODES_MIN} nodes"),
@@ -110,12 +110,12 @@ fn too_few(seen: &Seen) -> Option<Finding> {
 
 /// Shim and daemon enforce leases. If somebody stops both, or a VMM is stuck in the kernel, only a watchdog ends it in
 /// time.
-fn unguarded(seen: &Seen) -> Option<Finding> {
+fn unguarded(observed: &Observations) -> Option<Finding> {
     let guarded = |node: &&Node| node.capabilities.contains_key(WATCHDOG);
-    let runs_failover = |node: &&Node| holds_failover(seen, node);
+    let runs_failover = |node: &&Node| holds_failover(observed, node);
     // Operators without any watchdog have decided so; those with some may have forgotten other nodes.
-    seen.nodes.iter().find(guarded)?;
-    let names: Vec<&str> = seen
+    observed.nodes.iter().find(guarded)?;
+    let names: Vec<&str> = observed
         .nodes
         .iter()
         .filter(|node| !guarded(node) && runs_failover(node))
@@ -131,15 +131,16 @@ fn unguarded(seen: &Seen) -> Option<Finding> {
     })
 }
 
-fn holds_failover(seen: &Seen, node: &Node) -> bool {
-    seen.vms
+fn holds_failover(observed: &Observations, node: &Node) -> bool {
+    observed
+        .vms
         .iter()
         .any(|vm| vm.node_id == Some(node.id) && vm.availability_in_force == Some(Availability::Failover))
 }
 
-fn waiting(seen: &Seen) -> Vec<Finding> {
+fn waiting(observed: &Observations) -> Vec<Finding> {
     let waiting = |refused: bool| {
-        let which = seen.vms.iter().filter(move |vm| {
+        let which = observed.vms.iter().filter(move |vm| {
             vm.status == VmStatus::Build
                 && vm.node.is_none()
                 && vm.recovery.failing_over

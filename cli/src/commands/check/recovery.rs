@@ -2,18 +2,18 @@
 
 use holm_api::Vm;
 
-use super::gather::Seen;
-use super::judge::listed;
+use super::collect::Observations;
+use super::evaluate::listed;
 use super::{Finding, Level};
 use crate::output::text::count;
 
 const CHECK: &str = "recovery";
 
 /// The steps that remain after a recovery. A cluster that has completed them has no such line.
-pub fn all(seen: &Seen) -> Vec<Finding> {
-    let Some(recovery) = seen.recovery() else { return Vec::new() };
+pub fn all(observed: &Observations) -> Vec<Finding> {
+    let Some(recovery) = observed.recovery() else { return Vec::new() };
     let vms = |which: &dyn Fn(&Vm) -> bool| {
-        let names: Vec<_> = seen.vms.iter().filter(|vm| which(vm)).map(|vm| vm.name.as_str()).collect();
+        let names: Vec<_> = observed.vms.iter().filter(|vm| which(vm)).map(|vm| vm.name.as_str()).collect();
         (!names.is_empty()).then(|| (count(names.len(), "VM"), listed(&names)))
     };
     let mut findings = Vec::new();

@@ -1,10 +1,10 @@
 //! Finds VMs that cannot start because their restore is unfinished.
 
-use super::gather::Seen;
+use super::collect::Observations;
 use super::{Finding, Level};
 
-pub fn unfinished(seen: &Seen) -> Vec<Finding> {
-    let findings = seen.vms.iter().filter_map(|vm| {
+pub fn unfinished(observed: &Observations) -> Vec<Finding> {
+    let findings = observed.vms.iter().filter_map(|vm| {
         let restore = vm.awaited_restore()?;
         // A move between cells continues by itself.
         let level = if restore.place.is_some() { Level::Wrong } else { Level::Note };

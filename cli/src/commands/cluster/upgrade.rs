@@ -6,7 +6,7 @@ use holm_api::{AccessStatus, Cluster, ListQuery, Node, Upgrade};
 use hyper::Method;
 
 use crate::commands::Context;
-use crate::commands::check::gather;
+use crate::commands::check::collect;
 use crate::error::Error;
 use crate::output::text;
 
@@ -33,9 +33,9 @@ pub async fn run(cx: &Context, settled: Option<Duration>) -> Result<(), Error> {
 async fn uptimes(cx: &Context) -> Result<Vec<(String, Option<Duration>)>, Error> {
     let nodes: Vec<Node> = cx.client.list("/v1/nodes", &ListQuery::default()).await?;
     let access: Option<AccessStatus> = cx.client.get("/v1/access").await.ok();
-    let answers = gather::answers(&cx.client, &nodes, access.as_ref()).await;
-    let uptime = |answer: gather::Answer| Duration::from_secs(answer.health.uptime_s);
-    Ok(answers.into_iter().map(|(node, answer)| (node, answer.ok().map(uptime))).collect())
+    let responses = collect::responses(&cx.client, &nodes, access.as_ref()).await;
+    let uptime = |answer: collect::NodeResponse| Duration::from_secs(answer.health.uptime_s);
+    Ok(responses.into_iter().map(|(node, answer)| (node, answer.ok().map(uptime))).collect())
 }
 
 /// What the upgrade waits for, if it is not due yet. A daemon keeps its program for as long as it runs.

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::lock::Lock;
 use super::record::{DevCluster, DevNode};
-use super::{daemon, directory, process, say};
+use super::{daemon, directory, print_for_people, process};
 use crate::args::dev::Down;
 use crate::client::{Client, path};
 use crate::error::Error;
@@ -39,7 +39,7 @@ pub async fn run(output: &Output, typed: &Down) -> Result<(), Error> {
     let mut vms_left = None;
     if !typed.keep {
         progress.step("deleting VMs");
-        revive(&mut cluster, &dir);
+        restart_stopped(&mut cluster, &dir);
         vms_left = delete_vms(&cluster).await.err().map(|error| error.to_string());
     }
     progress.step("stopping the daemons");
@@ -57,7 +57,10 @@ pub async fn run(output: &Output, typed: &Down) -> Result<(), Error> {
         for (pid, command) in &left {
             note(&format!("still running: {pid} {command}"));
         }
-        return say(output, &format!("the cluster is stopped. Its data is kept in {}", dir.display()));
+        return print_for_people(
+            output,
+            &format!("the cluster is stopped. Its data is kept in {}", dir.display()),
+        );
     }
     if !left.is_empty() {
         let listed: Vec<_> = left.iter().map(|(pid, command)| format!("\n  {pid} {command}")).collect();
@@ -80,12 +83,12 @@ pub async fn run(output: &Output, typed: &Down) -> Result<(), Error> {
         true => format!("{} was removed", dir.display()),
         false => format!("its data was removed. Other files remain in {}", dir.display()),
     };
-    say(output, &format!("the cluster is stopped, and {what}"))
+    print_for_people(output, &format!("the cluster is stopped, and {what}"))
 }
 
 /// Starts all daemons that ended, if VMs are left on any node: only their own daemon can end those in order, and only a
 /// quorum can order it to. Daemons that do not start are found by the processes that they leave.
-fn revive(cluster: &mut DevCluster, dir: &Path) {
+fn restart_stopped(cluster: &mut DevCluster, dir: &Path) {
     let Ok(holmd) = daemon::find() else { return };
     let daemons: Vec<_> = cluster.nodes.iter().filter_map(|node| Some(node.process?.pid)).collect();
     if left(dir, cluster).iter().all(|(pid, _)| daemons.contains(pid)) {
@@ -108,7 +111,7 @@ async fn delete_vms(cluster: &DevCluster) -> Result<(), Error> {
     }
     let (client, start) = (cluster.client(), Instant::now());
     // Daemons that were just started need a moment to find a leader.
-    let may_pass = |error: &Error| {
+    let is_transient = |error: &Error| {
         let running = cluster.nodes.iter().filter(|node| node.is_running()).count();
         matches!(error, Error::Unreachable { .. } | Error::OutcomeUnknown { .. })
             && running > cluster.nodes.len() / 2
@@ -117,7 +120,7 @@ async fn delete_vms(cluster: &DevCluster) -> Result<(), Error> {
     let every = VmListQuery { all_projects: true, ..VmListQuery::default() };
     loop {
         let vms: Vec<Vm> = match client.list("/v1/vms", &every).await {
-            Err(error) if may_pass(&error) => continue,
+            Err(error) if is_transient(&error) => continue,
             other => other?,
         };
         if vms.is_empty() {
@@ -131,12 +134,12 @@ async fn delete_vms(cluster: &DevCluster) -> Result<(), Error> {
                 names.join(", ")
             )));
         }
-        let waits_for_nobody = |vm: &Vm| {
+        let is_on_stopped_node = |vm: &Vm| {
             let runs =
                 |name: &String| cluster.nodes.iter().any(|node| node.name == *name && node.is_running());
             vm.status == VmStatus::Deleting && vm.node.as_ref().is_some_and(|name| !runs(name))
         };
-        if vms.iter().all(waits_for_nobody) {
+        if vms.iter().all(is_on_stopped_node) {
             let names: Vec<_> = vms.iter().map(|vm| vm.name.as_str()).collect();
             return Err(Error::failed(format!(
                 "holmd is not running on the nodes of these VMs: {}",
@@ -145,7 +148,7 @@ async fn delete_vms(cluster: &DevCluster) -> Result<(), Error> {
         }
         for vm in vms.iter().filter(|vm| vm.status != VmStatus::Deleting) {
             match delete(&client, vm).await {
-                Err(error) if may_pass(&error) => break,
+                Err(error) if is_transient(&error) => break,
                 other => other?,
             }
         }

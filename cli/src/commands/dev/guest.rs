@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 
-use super::{daemon, say};
+use super::{daemon, print_for_people};
 use crate::args::dev::Guest;
 use crate::error::Error;
 use crate::output::Output;
@@ -14,6 +14,9 @@ pub async fn run(output: &Output, typed: &Guest) -> Result<(), Error> {
         ["test-guest".as_ref(), "--variant".as_ref(), variant.get_name().as_ref(), typed.file.as_os_str()];
     daemon::run(&holmd, args).await?;
     let file = typed.file.display();
-    say(output, &format!("wrote {file}. To import it, run: holm image import {file} --name guest"))?;
-    say(output, "this guest ignores the power button, so stop it with `holm vm stop --force`")
+    print_for_people(
+        output,
+        &format!("wrote {file}. To import it, run: holm image import {file} --name guest"),
+    )?;
+    print_for_people(output, "this guest ignores the power button, so stop it with `holm vm stop --force`")
 }

@@ -18,7 +18,7 @@ pub async fn run(output: &Output, typed: &Dir) -> Result<(), Error> {
     let cluster = DevCluster::expect(&dir)?;
     let statuses = join_all(cluster.nodes.iter().map(of)).await;
     output.list(&statuses)?;
-    super::say(output, &format!("export HOLM_ENDPOINTS={}", cluster.endpoints()))
+    super::print_for_people(output, &format!("export HOLM_ENDPOINTS={}", cluster.endpoints()))
 }
 
 async fn of(node: &DevNode) -> DevStatus {

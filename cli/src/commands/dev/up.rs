@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::lock::Lock;
 use super::record::{DevCluster, DevNode};
-use super::{daemon, directory, say};
+use super::{daemon, directory, print_for_people};
 use crate::args::dev::Up;
 use crate::client::health;
 use crate::error::Error;
@@ -58,7 +58,7 @@ pub async fn run(output: &Output, typed: &Up) -> Result<(), Error> {
     let nodes = complete(&cluster).await?;
     drop(progress);
     output.list(&nodes)?;
-    say(output, &format!("\nexport HOLM_ENDPOINTS={}", cluster.endpoints()))
+    print_for_people(output, &format!("\nexport HOLM_ENDPOINTS={}", cluster.endpoints()))
 }
 
 /// Applies the arguments to the cluster, or refuses those that it cannot adopt. Returns the number of nodes.

@@ -40,13 +40,13 @@ impl Expected {
 }
 
 /// Checksums of the bytes that were read so far.
-pub struct Sums {
+pub struct Checksums {
     read_bytes: u64,
     sha256: Sha256,
     sha512: Option<Sha512>,
 }
 
-impl Sums {
+impl Checksums {
     /// SHA-512 takes long, so it is computed only if it is expected.
     pub fn new(expected: Option<&Expected>) -> Self {
         let sha512 = matches!(expected, Some(Expected::Sha512(_))).then(Sha512::new);
@@ -99,9 +99,9 @@ impl Sums {
     }
 }
 
-impl fmt::Debug for Sums {
+impl fmt::Debug for Checksums {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Sums of {} bytes", self.read_bytes)
+        write!(f, "Checksums of {} bytes", self.read_bytes)
     }
 }
 
@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_checksum_counts_bytes_that_are_read_again_once() {
-        let mut sums = Sums::new(None);
+        let mut sums = Checksums::new(None);
         sums.add(0, b"hello");
         sums.add(2, b"llo wor");
         sums.add(0, b"he");

@@ -143,7 +143,7 @@ impl Download {
             error => Interruption::Retrying(error.to_string()),
         })?;
         let later = Version::new(&url, response.status(), response.headers());
-        match self.version.judge(&later, at, self.has_checksum) {
+        match self.version.compare(&later, at, self.has_checksum) {
             Verdict::Continues => Ok((Box::new(response.into_body().into_reader()), later.size_bytes)),
             Verdict::Replaced => Err(Interruption::Replaced),
             Verdict::Unproven(why) => Err(Interruption::NotResumable(why)),

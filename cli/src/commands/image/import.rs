@@ -8,7 +8,7 @@ use holm_api::{CreateImageQuery, Image, ImageKind, ListQuery, Node};
 use parking_lot::Mutex;
 use tokio::time::interval;
 
-use super::checksum::{Expected, Sums};
+use super::checksum::{Checksums, Expected};
 use super::download::Download;
 use super::source::Source;
 use super::{checksum_file, kind};
@@ -162,7 +162,7 @@ async fn upload(
     source: &mut Source,
     expected: Option<&Expected>,
 ) -> Result<Image, Error> {
-    let sums = Arc::new(Mutex::new(Sums::new(expected)));
+    let sums = Arc::new(Mutex::new(Checksums::new(expected)));
     let upload = Upload {
         id: source.id(name),
         size_bytes: source.size_bytes,
@@ -181,7 +181,7 @@ async fn upload(
         Ok(node) => node,
         // A failed download breaks the upload, but the node is not to blame.
         Err((error, Some(failure))) if !matches!(error, Error::Problem(_)) => {
-            cx.client.give_up_unfinished(&upload).await;
+            cx.client.delete_unfinished_upload(&upload).await;
             return Err(failure);
         }
         Err((error, _)) => return Err(error),
@@ -190,7 +190,7 @@ async fn upload(
     read_rest(source, &sums, upload.size_bytes).await?;
     let compared = expected.map_or(Ok(()), |expected| sums.lock().compare(expected));
     if let Err(error) = compared {
-        cx.client.give_up(node, &upload).await;
+        cx.client.delete_upload(node, &upload).await;
         return Err(error);
     }
     let mut query = CreateImageQuery {
@@ -225,7 +225,7 @@ async fn upload(
 /// Reads the bytes that `sums` does not include yet.
 async fn read_rest(
     source: &mut Source,
-    sums: &Arc<Mutex<Sums>>,
+    sums: &Arc<Mutex<Checksums>>,
     size_bytes: Option<u64>,
 ) -> Result<(), Error> {
     let Some(size_bytes) = size_bytes.filter(|size_bytes| sums.lock().read_bytes() < *size_bytes) else {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
-use super::checksum::Sums;
+use super::checksum::Checksums;
 use super::download::Download;
 use super::kind;
 use crate::error::Error;
@@ -165,7 +165,7 @@ impl Source {
     pub fn stream(
         &mut self,
         from: u64,
-        sums: &Arc<Mutex<Sums>>,
+        sums: &Arc<Mutex<Checksums>>,
     ) -> Result<impl Stream<Item = io::Result<Bytes>> + Send + use<>, Error> {
         if let Some(failure) =
             self.download().filter(|download| download.has_ended()).and_then(Download::failure)

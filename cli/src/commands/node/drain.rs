@@ -51,12 +51,12 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     }
     let dry =
         if typed.dry_run { path::with_query(&target, &DrainQuery { dry_run: true }, &[]) } else { target };
-    let ask = async |how: DrainOptions| {
+    let send = async |how: DrainOptions| {
         let body =
             DrainNode { timeout_s: how.timeout.map(seconds).transpose()?, pinned: how.pinned.map(pinned) };
         cx.client.write::<DrainProgress>(Method::POST, &dry, &body, &look).await
     };
-    let begun = with_a_word_on_pinned(cx, &typed.node, typed.how, ask).await?;
+    let begun = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     if typed.dry_run {
         return cx.output.one(&begun);
     }
@@ -95,7 +95,7 @@ pub async fn maintenance(cx: &Context, typed: &Maintenance) -> Result<(), Error>
         );
         return cx.output.done(&node, &sentence);
     }
-    let ask = async |how: DrainOptions| {
+    let send = async |how: DrainOptions| {
         let body = BeginMaintenance {
             reason: typed.reason.clone(),
             timeout_s: how.timeout.map(seconds).transpose()?,
@@ -103,14 +103,14 @@ pub async fn maintenance(cx: &Context, typed: &Maintenance) -> Result<(), Error>
         };
         cx.client.write::<Node>(Method::PUT, &target, &body, &look).await
     };
-    let node = with_a_word_on_pinned(cx, &typed.node, typed.how, ask).await?;
+    let node = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     let Some(limit) = typed.wait.up_to(LIMIT) else {
         return cx.output.done(&node, &format!("node {} is in maintenance, and is being drained", node.name));
     };
     let target = path::of("nodes", &node.id.to_string(), "/drain")?;
     match cx.client.find::<DrainProgress>(&target).await? {
         Some(progress) => wait(cx, progress, limit).await,
-        None => Err(called_off(&node.name)),
+        None => Err(cancelled(&node.name)),
     }
 }
 
@@ -123,13 +123,13 @@ fn pinned(typed: Pinned) -> DrainPinned {
 
 /// Sends the request. If the cluster needs a choice for pinned VMs, lists them, and asks the operator if there is a
 /// terminal.
-async fn with_a_word_on_pinned<T>(
+async fn send_with_pinned_choice<T>(
     cx: &Context,
     node: &str,
     how: DrainOptions,
-    ask: impl AsyncFn(DrainOptions) -> Result<T, Error>,
+    send: impl AsyncFn(DrainOptions) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    match ask(how).await {
+    match send(how).await {
         Err(Error::Problem(problem))
             if problem.code == Code::MissingField && problem.field.as_deref() == Some("pinned") =>
         {
@@ -137,8 +137,8 @@ async fn with_a_word_on_pinned<T>(
                 VmListQuery { node: Some(node.to_owned()), all_projects: true, ..VmListQuery::default() };
             let mut vms: Vec<Vm> = cx.client.list("/v1/vms", &query).await?;
             vms.retain(|vm| vm.availability == Availability::Pinned && vm.power == Power::On);
-            if let Some(said) = chosen(&vms)? {
-                return ask(DrainOptions { pinned: Some(said), ..how }).await;
+            if let Some(choice) = prompt_for_pinned(&vms)? {
+                return send(DrainOptions { pinned: Some(choice), ..how }).await;
             }
             let detail = format!(
                 "the drain did not start, because {} on {node} {} pinned. Use --pinned to stop or keep {}:{}",
@@ -161,7 +161,7 @@ fn names(vms: &[Vm]) -> String {
 }
 
 /// The choice of an operator at the terminal.
-fn chosen(vms: &[Vm]) -> Result<Option<Pinned>, Error> {
+fn prompt_for_pinned(vms: &[Vm]) -> Result<Option<Pinned>, Error> {
     let mut stderr = std::io::stderr();
     if !std::io::stdin().is_terminal() || !stderr.is_terminal() {
         return Ok(None);
@@ -217,7 +217,7 @@ async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
                 return Err(node_down(last));
             }
             if last.left.iter().all(|left| matches!(left.next, DrainAction::Stuck | DrainAction::Kept)) {
-                return Err(nowhere_to_go(last));
+                return Err(no_capacity(last));
             }
         }
         sleep(PAUSE).await;
@@ -228,7 +228,7 @@ async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
                 }
                 (*last, heard) = (now, Instant::now());
             }
-            Ok(None) => return Err(called_off(&last.node)),
+            Ok(None) => return Err(cancelled(&last.node)),
             Err(Error::Unreachable { .. }) if heard.elapsed() < LOST => {}
             Err(Error::Unreachable { detail, .. }) => {
                 return Err(Error::OutcomeUnknown {
@@ -266,12 +266,12 @@ fn drained(last: &DrainProgress, took: Duration) -> String {
     format!("node {node} is drained after {took}. {kept}. It {stays} until {opens}")
 }
 
-fn called_off(node: &str) -> Error {
+fn cancelled(node: &str) -> Error {
     let hint = Some(format!("run `holm node show {node}` and `holm events` for details"));
     Error::Failed { detail: format!("another request cancelled the drain of {node}"), hint }
 }
 
-fn nowhere_to_go(last: &DrainProgress) -> Error {
+fn no_capacity(last: &DrainProgress) -> Error {
     let stuck = last.left.iter().filter(|left| left.next == DrainAction::Stuck);
     let mut detail = format!("node {} is not empty: {}", last.node, left_in_words(last));
     for left in stuck {

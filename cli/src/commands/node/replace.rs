@@ -18,7 +18,7 @@ const SEEDS: usize = 3;
 
 /// What a program is told.
 #[derive(Serialize)]
-struct Prepared {
+struct Replacement {
     node: String,
     /// VMs that are lost with their local disks when the new machine joins.
     lost_vms: Vec<String>,
@@ -28,7 +28,7 @@ struct Prepared {
     token: Option<String>,
 }
 
-impl Record for Prepared {
+impl Record for Replacement {
     const COLUMNS: &'static [&'static str] = &["NODE", "LOST VMS", "COMMAND"];
 
     fn name(&self) -> String {
@@ -67,20 +67,20 @@ pub async fn run(cx: &Context, typed: &Replace) -> Result<(), Error> {
         let nodes: Vec<Node> = cx.client.list("/v1/nodes", &ListQuery::default()).await?;
         (command_for_open(&old, &nodes, typed.confirm_node_off), None)
     };
-    let prepared = Prepared { node: old.name.clone(), lost_vms, command, token };
+    let replacement = Replacement { node: old.name.clone(), lost_vms, command, token };
     let lines: Vec<&str> =
-        [&prepared.command].into_iter().chain(&prepared.token).map(String::as_str).collect();
-    cx.output.done(&prepared, &lines.join("\n"))?;
+        [&replacement.command].into_iter().chain(&replacement.token).map(String::as_str).collect();
+    cx.output.done(&replacement, &lines.join("\n"))?;
     if cx.output.format == Format::Table {
-        let lost = match prepared.lost_vms.len() {
+        let lost = match replacement.lost_vms.len() {
             0 => "No VMs will be lost.".to_owned(),
             n => format!(
                 "You will lose {}, including local disks: {}.",
                 text::count(n, "VM"),
-                prepared.lost_vms.join(", ")
+                replacement.lost_vms.join(", ")
             ),
         };
-        let paste = if prepared.token.is_some() {
+        let paste = if replacement.token.is_some() {
             ", and paste the second line when it prompts for the token"
         } else {
             ""

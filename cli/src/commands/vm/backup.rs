@@ -37,7 +37,7 @@ use crate::store::{self, Store};
 pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
     let (place, allow_unmounted) = (typed.to.clone(), typed.allow_unmounted);
     let store = blocking(move || store::open_target(&place, allow_unmounted)).await?;
-    let typed_vms = || typed.vms.iter().map(|vm| Chosen { key: vm.clone(), shown: vm.clone() }).collect();
+    let typed_vms = || typed.vms.iter().map(|vm| SelectedVm { key: vm.clone(), shown: vm.clone() }).collect();
     let vms = if typed.all { all(cx, typed.all_projects).await? } else { typed_vms() };
     if vms.is_empty() {
         return cx.output.nothing("there are no VMs to back up");
@@ -78,7 +78,7 @@ pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
 }
 
 /// A VM that is to be saved.
-struct Chosen {
+struct SelectedVm {
     /// Its name in the project of the command, or its id.
     key: String,
     /// Its name, for people.
@@ -86,11 +86,11 @@ struct Chosen {
 }
 
 /// All VMs that have a node, of the project or of all.
-async fn all(cx: &Context, all_projects: bool) -> Result<Vec<Chosen>, Error> {
+async fn all(cx: &Context, all_projects: bool) -> Result<Vec<SelectedVm>, Error> {
     let query = VmListQuery { all_projects, ..VmListQuery::default() };
     let mut vms: Vec<Vm> = cx.client.list("/v1/vms", &query).await?;
     vms.retain(|vm| vm.node.is_some() && vm.status != VmStatus::Deleting);
-    let chosen = |vm: Vm| Chosen {
+    let chosen = |vm: Vm| SelectedVm {
         key: vm.id.to_string(),
         shown: if all_projects { name_among_all(&vm.project, &vm.name) } else { vm.name },
     };
@@ -101,7 +101,7 @@ async fn all(cx: &Context, all_projects: bool) -> Result<Vec<Chosen>, Error> {
 async fn save(
     cx: &Context,
     store: &Arc<dyn Store>,
-    vm: &Chosen,
+    vm: &SelectedVm,
     typed: &Backup,
 ) -> Result<(SavedVm, Option<Error>), Error> {
     let begin = Instant::now();

@@ -15,7 +15,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::args::vm::Target;
-use crate::client::guest_stream::{Cut, FromGuest, ToGuest};
+use crate::client::guest_stream::{Disconnect, FromGuest, ToGuest};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
@@ -38,7 +38,7 @@ enum End {
     /// The node closed the console, normally because the VM stopped.
     Closed,
     Signal,
-    Cut(Cut),
+    Disconnect(Disconnect),
 }
 
 pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
@@ -52,9 +52,9 @@ pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
     let end = attach(&mut from_guest, &mut to_guest, terminal).await;
     drop(raw);
     let end = match end? {
-        end @ (End::Closed | End::Cut(_)) if !from_guest.is_framed() => {
+        end @ (End::Closed | End::Disconnect(_)) if !from_guest.is_framed() => {
             match keeps_running(cx, &typed.vm).await {
-                Some(true) => End::Cut(Cut::Closed),
+                Some(true) => End::Disconnect(Disconnect::Closed),
                 Some(false) => End::Closed,
                 None => end,
             }
@@ -65,7 +65,7 @@ pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
         End::Detached => "\ndetached",
         End::Closed => "\nthe console was closed by the node",
         End::Signal => "\ninterrupted",
-        End::Cut(cut) => {
+        End::Disconnect(cut) => {
             if terminal {
                 note("");
             }
@@ -113,7 +113,7 @@ async fn show(from_guest: &mut FromGuest, heard: &Cell<Instant>) -> Result<End, 
         match from_guest.next().await {
             Ok(Some(output)) => print_bytes(&output)?,
             Ok(None) => return Ok(End::Closed),
-            Err(cut) => return Ok(End::Cut(cut)),
+            Err(cut) => return Ok(End::Disconnect(cut)),
         }
         heard.set(Instant::now());
     }
@@ -121,7 +121,7 @@ async fn show(from_guest: &mut FromGuest, heard: &Cell<Instant>) -> Result<End, 
 
 /// Copies stdin to the guest until the user detaches. `echo q | holm vm console vm` shows the guest's answer; without any input
 /// there is none to wait for.
-async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> Result<(), Cut> {
+async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> Result<(), Disconnect> {
     let mut stdin = tokio::io::stdin();
     let mut buffer = vec![0; 4096];
     let (mut last, mut sent) = (0, false);
@@ -143,7 +143,7 @@ async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> 
             return Ok(());
         }
         sent = true;
-        let escape = if terminal { way_out(typed, &mut last) } else { None };
+        let escape = if terminal { escape_position(typed, &mut last) } else { None };
         to_guest.send(&typed[..escape.unwrap_or(read)]).await?;
         if escape.is_some() {
             return Ok(());
@@ -152,7 +152,7 @@ async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> 
 }
 
 /// The position in `typed` at which the operator detaches; `last` is the byte before it.
-fn way_out(typed: &[u8], last: &mut u8) -> Option<usize> {
+fn escape_position(typed: &[u8], last: &mut u8) -> Option<usize> {
     typed.iter().position(|byte| {
         let before = std::mem::replace(last, *byte);
         *byte == ESCAPE || (*byte, before) == (QUIT, QUIT)
@@ -191,8 +191,8 @@ mod tests {
     #[test]
     fn ctrl_bracket_or_ctrl_q_twice_detaches_the_console() {
         let mut last = 0;
-        assert_eq!(way_out(b"ls\x1dx", &mut last), Some(2));
-        assert_eq!(way_out(b"a\x11b\x11", &mut last), None, "once is the guest's");
-        assert_eq!(way_out(b"\x11", &mut last), Some(0), "the second may come later");
+        assert_eq!(escape_position(b"ls\x1dx", &mut last), Some(2));
+        assert_eq!(escape_position(b"a\x11b\x11", &mut last), None, "once is the guest's");
+        assert_eq!(escape_position(b"\x11", &mut last), Some(0), "the second may come later");
     }
 }

@@ -27,14 +27,14 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let look = format!("holm vm show {}", body.name);
     if dry_run {
         let target = path::with_query(TARGET, &CreateVmQuery { dry_run }, &[]);
-        let explanation: Explanation = ask(cx, &target, &body, &look).await?;
+        let explanation: Explanation = send(cx, &target, &body, &look).await?;
         return cx.output.one(&explanation);
     }
     if body.count.is_some() {
-        let created: CreatedVms = ask(cx, TARGET, &body, "holm vm list").await?;
+        let created: CreatedVms = send(cx, TARGET, &body, "holm vm list").await?;
         return many(cx, created, goal, start, limit).await;
     }
-    let vm: Vm = ask(cx, TARGET, &body, &look).await?;
+    let vm: Vm = send(cx, TARGET, &body, &look).await?;
     user_data::warn_of_others(&vm.warnings);
     let Some(limit) = limit else {
         return cx.output.done(&vm, &format!("VM {} accepted ({})", vm.name, vm.status));
@@ -45,7 +45,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
 
 /// Sends the request. A node of the first release refuses a field that the user did not ask for, before it has done
 /// anything: then the request is repeated without that field.
-async fn ask<T: DeserializeOwned>(
+async fn send<T: DeserializeOwned>(
     cx: &Context,
     target: &str,
     body: &CreateVm,

@@ -9,7 +9,7 @@ use super::wait;
 use crate::args::vm::Delete;
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::named::{self, Found};
+use crate::commands::named::{self, ResolvedName};
 use crate::error::Error;
 
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
@@ -24,13 +24,13 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
             Error::print(&earlier, cx.output.format);
         }
     };
-    for Found { id, name, .. } in &vms {
-        match ask(cx, id, name, typed.when_back).await {
+    for ResolvedName { id, name, .. } in &vms {
+        match send(cx, id, name, typed.when_back).await {
             Ok(deleted) if limit.is_none() => {
                 cx.output.done(&deleted, &format!("VM {name}: delete accepted"))?
             }
             Ok(deleted) => accepted.push((name, deleted)),
-            Err(error) if typed.missing.forgives(&error) => {}
+            Err(error) if typed.missing.ignores(&error) => {}
             Err(error) => refuse(error),
         }
     }
@@ -53,7 +53,7 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     refused.map_or(Ok(()), Err)
 }
 
-async fn ask(cx: &Context, id: &str, name: &str, when_back: bool) -> Result<Deleted, Error> {
+async fn send(cx: &Context, id: &str, name: &str, when_back: bool) -> Result<Deleted, Error> {
     let look = format!("holm vm show {name}");
     let mut target = path::of("vms", id, "")?;
     // Earlier releases refuse parameters that they do not know.

@@ -11,7 +11,7 @@ use crate::args::delete::IfExists;
 use crate::args::vm::{Evacuate, Target};
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::named::{self, Found};
+use crate::commands::named::{self, ResolvedName};
 use crate::error::Error;
 
 pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
@@ -25,7 +25,7 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
         }
     };
     let body = EvacuateVm { confirm_node_off: typed.confirm_node_off };
-    for Found { id, name, .. } in which(cx, typed).await? {
+    for ResolvedName { id, name, .. } in which(cx, typed).await? {
         let target = path::of("vms", &id, "/evacuate")?;
         match cx.client.write::<Vm>(Method::POST, &target, &body, &format!("holm vm show {name}")).await {
             Ok(vm) => accepted.push(vm),
@@ -49,7 +49,7 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
 }
 
 /// The VMs to evacuate.
-async fn which(cx: &Context, typed: &Evacuate) -> Result<Vec<Found>, Error> {
+async fn which(cx: &Context, typed: &Evacuate) -> Result<Vec<ResolvedName>, Error> {
     let Some(node) = &typed.node else {
         let missing = IfExists { if_exists: false };
         return named::all(cx, "vms", &typed.vms, missing, "no VMs were evacuated").await;
@@ -57,8 +57,9 @@ async fn which(cx: &Context, typed: &Evacuate) -> Result<Vec<Found>, Error> {
     let query = VmListQuery { node: Some(node.clone()), all_projects: true, ..VmListQuery::default() };
     let vms: Vec<Vm> = cx.client.list("/v1/vms", &query).await?;
     let pinned = vms.iter().filter(|vm| vm.availability == Availability::Pinned);
-    let found: Vec<_> =
-        pinned.map(|vm| Found { id: vm.id.to_string(), name: vm.name.clone(), project: None }).collect();
+    let found: Vec<_> = pinned
+        .map(|vm| ResolvedName { id: vm.id.to_string(), name: vm.name.clone(), project: None })
+        .collect();
     if found.is_empty() {
         let hint = Some(format!("run `holm vm list --node {node}` to see its VMs"));
         return Err(Error::Failed { detail: format!("node {node} has no pinned VMs"), hint });

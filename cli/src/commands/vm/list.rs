@@ -39,7 +39,7 @@ pub async fn run(cx: &Context, typed: &List) -> Result<(), Error> {
 
 async fn read(cx: &Context, query: &VmListQuery) -> Result<Vec<Vm>, Error> {
     let mut vms: Vec<Vm> = cx.client.list("/v1/vms", query).await?;
-    cx.tell_apart(query.all_projects, &mut vms, |vm| (&vm.project, &mut vm.name));
+    cx.qualify_names(query.all_projects, &mut vms, |vm| (&vm.project, &mut vm.name));
     Ok(vms)
 }
 

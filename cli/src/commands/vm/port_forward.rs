@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::tunnel;
 use crate::args::connect::{PortForward, Ports};
-use crate::client::guest_stream::{Cut, FromGuest, ToGuest};
+use crate::client::guest_stream::{Disconnect, FromGuest, ToGuest};
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output::note;
@@ -76,7 +76,7 @@ async fn connect(cx: &Context, vm: &str, port: u16, mut local: TcpStream) {
 async fn relay(
     local: &mut TcpStream,
     (mut from_guest, mut to_guest): (FromGuest, ToGuest),
-) -> Result<(), Option<Cut>> {
+) -> Result<(), Option<Disconnect>> {
     let (mut from_local, mut to_local) = local.split();
     let upward = async { to_guest.copy_from(&mut from_local).await.map_err(Some)?.map_err(|_| None) };
     let downward = async {

@@ -22,22 +22,22 @@ const GRACE: Duration = Duration::from_secs(60);
 const MARGIN: Duration = Duration::from_secs(300);
 
 pub async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
-    ask(cx, &typed.vm, "start", &(), Goal::Running, (typed.wait.limit(), None)).await
+    send(cx, &typed.vm, "start", &(), Goal::Running, (typed.wait.limit(), None)).await
 }
 
 pub async fn stop(cx: &Context, typed: &Stop) -> Result<(), Error> {
     let body = StopVm { force: typed.force, timeout_s: typed.timeout.map(seconds).transpose()? };
     let limit = typed.timeout.unwrap_or(GRACE).saturating_add(MARGIN);
-    ask(cx, &typed.vm, "stop", &body, Goal::Off, (typed.wait.up_to(limit), typed.timeout)).await
+    send(cx, &typed.vm, "stop", &body, Goal::Off, (typed.wait.up_to(limit), typed.timeout)).await
 }
 
 pub async fn reboot(cx: &Context, typed: &Reboot) -> Result<(), Error> {
     let body = RebootVm { hard: typed.hard, timeout_s: typed.timeout.map(seconds).transpose()? };
     let limit = typed.timeout.unwrap_or(GRACE).saturating_add(MARGIN);
-    ask(cx, &typed.vm, "reboot", &body, Goal::Running, (typed.wait.up_to(limit), typed.timeout)).await
+    send(cx, &typed.vm, "reboot", &body, Goal::Running, (typed.wait.up_to(limit), typed.timeout)).await
 }
 
-async fn ask(
+async fn send(
     cx: &Context,
     vm: &str,
     verb: &str,

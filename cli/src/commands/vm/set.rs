@@ -5,7 +5,7 @@ use hyper::Method;
 
 use super::networks;
 use super::power::seconds;
-use crate::args::vm::{self as typed, Keep, Set};
+use crate::args::vm::{self as typed, Recovery, Set};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
@@ -36,7 +36,7 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
 }
 
 /// The typed options as the API takes them; a creation takes the same.
-pub fn request(keep: &Keep) -> Result<PatchVm, Error> {
+pub fn request(keep: &Recovery) -> Result<PatchVm, Error> {
     Ok(PatchVm {
         availability: keep.availability.map(|availability| match availability {
             typed::Availability::Pinned => Availability::Pinned,

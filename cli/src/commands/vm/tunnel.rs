@@ -37,15 +37,15 @@ pub async fn open(cx: &Context, vm: &str, port: u16) -> Result<(FromGuest, ToGue
     cx.client.upgrade(&target, TUNNEL_PROTOCOL).await
 }
 
-/// Connects to a port of the guest, trying again for `patience` while no process listens there: the guest may still
+/// Connects to a port of the guest, trying again for `retry_limit` while no process listens there: the guest may still
 /// boot.
 async fn open_when_ready(
     cx: &Context,
     vm: &str,
     port: u16,
-    patience: Duration,
+    retry_limit: Duration,
 ) -> Result<(FromGuest, ToGuest), Error> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + retry_limit;
     let mut told = false;
     loop {
         match open(cx, vm, port).await {

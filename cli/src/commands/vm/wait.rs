@@ -80,7 +80,7 @@ async fn bounded(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Op
         () = sleep(limit) => format!("the wait timed out after {}", text::short(limit)),
         _ = tokio::signal::ctrl_c() => "you interrupted the wait".into(),
     };
-    let pending = match judge(&last, goal) {
+    let pending = match evaluate(&last, goal) {
         Verdict::Pending(what) => what,
         _ => status(&last),
     };
@@ -110,7 +110,7 @@ async fn watch(cx: &Context, last: &mut Vm, goal: Goal) -> Result<Option<Vm>, Er
     // Without a terminal, a wait in the queue would look like a hang. Other formats keep stderr for their one problem.
     let mut reports_queue = !progress.is_shown() && cx.output.format == Format::Table;
     loop {
-        match judge(last, goal) {
+        match evaluate(last, goal) {
             Verdict::Reached => return Ok(Some(last.clone())),
             Verdict::Missed(why) => return Err(missed(last, &why)),
             Verdict::Pending(what) => progress.step(&format!("{}: {what}", last.name)),
@@ -170,7 +170,7 @@ async fn watch(cx: &Context, last: &mut Vm, goal: Goal) -> Result<Option<Vm>, Er
 
 /// Whether `vm` is at `goal` already; none if it will not get there by itself.
 pub fn is_at(vm: &Vm, goal: Goal) -> Option<bool> {
-    match judge(vm, goal) {
+    match evaluate(vm, goal) {
         Verdict::Reached => Some(true),
         Verdict::Pending(_) => Some(false),
         Verdict::Missed(_) => None,
@@ -228,7 +228,7 @@ fn missed(vm: &Vm, why: &str) -> Error {
     Error::Failed { detail, hint: Some(look) }
 }
 
-fn judge(vm: &Vm, goal: Goal) -> Verdict {
+fn evaluate(vm: &Vm, goal: Goal) -> Verdict {
     let fault = || vm.fault.as_ref().map(|fault| format!(": {}", fault.message)).unwrap_or_default();
     let ended = || Verdict::Missed(format!("is {}{}", vm.status, fault()));
     if goal == Goal::Moved {

@@ -18,8 +18,8 @@ fn vm(status: VmStatus, task_state: Option<TaskState>) -> Vm {
 
 #[test]
 fn a_goal_is_reached_only_when_the_vm_has_finished_its_step() {
-    assert_eq!(judge(&active(), Goal::Running), Verdict::Reached);
-    assert_eq!(judge(&vm(VmStatus::Shutoff, None), Goal::Off), Verdict::Reached);
+    assert_eq!(evaluate(&active(), Goal::Running), Verdict::Reached);
+    assert_eq!(evaluate(&vm(VmStatus::Shutoff, None), Goal::Off), Verdict::Reached);
     let pending = [
         (Goal::Running, vm(VmStatus::Active, Some(TaskState::Rebooting)), "rebooting on n1"),
         (Goal::Running, vm(VmStatus::Error, Some(TaskState::PoweringOn)), "powering-on on n1"),
@@ -27,7 +27,7 @@ fn a_goal_is_reached_only_when_the_vm_has_finished_its_step() {
         (Goal::Gone, vm(VmStatus::Deleting, Some(TaskState::Deleting)), "deleting on n1"),
     ];
     for (goal, vm, what) in pending {
-        assert_eq!(judge(&vm, goal), Verdict::Pending(what.into()));
+        assert_eq!(evaluate(&vm, goal), Verdict::Pending(what.into()));
     }
 }
 
@@ -40,7 +40,7 @@ fn waiting_fails_with_the_reason_when_a_vm_cannot_reach_the_goal() {
         (Goal::Off, active(), "was started again"),
     ];
     for (goal, vm, why) in missed {
-        assert_eq!(judge(&vm, goal), Verdict::Missed(why.into()));
+        assert_eq!(evaluate(&vm, goal), Verdict::Missed(why.into()));
     }
 }
 

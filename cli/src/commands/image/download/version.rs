@@ -58,7 +58,7 @@ impl Version {
 
     /// Judges `later`, the response to a request for the bytes from `at` on. Some servers ignore `If-Range`, so the
     /// validators are compared here too. `has_checksum` means that a mixed file would be refused in the end.
-    pub fn judge(&self, later: &Self, at: u64, has_checksum: bool) -> Verdict {
+    pub fn compare(&self, later: &Self, at: u64, has_checksum: bool) -> Verdict {
         let same_tag = self.etag.as_ref().zip(later.etag.as_ref()).map(|(a, b)| a == b);
         let same_date = self.modified.as_ref().zip(later.modified.as_ref()).map(|(a, b)| a == b);
         let same_size = self.size_bytes.zip(later.size_bytes).map(|(a, b)| a == b);
@@ -102,25 +102,25 @@ mod tests {
     #[test]
     fn weak_tag_does_not_confirm_a_file_with_a_new_date() {
         let first = version("a", 200, &[("etag", "W/\"1\""), ("last-modified", "May")]);
-        let judge = |date| {
+        let compare = |date| {
             let headers = [("etag", "W/\"1\""), ("last-modified", date), ("content-range", "bytes 4-9/10")];
-            first.judge(&version("a", 206, &headers), 4, false)
+            first.compare(&version("a", 206, &headers), 4, false)
         };
-        assert_eq!(judge("May"), Verdict::Continues);
-        assert!(matches!(judge("June"), Verdict::Unproven(_)));
+        assert_eq!(compare("May"), Verdict::Continues);
+        assert!(matches!(compare("June"), Verdict::Unproven(_)));
     }
 
     #[test]
     fn download_continues_only_with_the_same_file_at_the_same_offset() {
         let first = version("a", 200, &[("etag", "\"1\""), ("content-length", "10")]);
-        let judge = |host, tag, range| {
-            first.judge(&version(host, 206, &[("etag", tag), ("content-range", range)]), 4, false)
+        let compare = |host, tag, range| {
+            first.compare(&version(host, 206, &[("etag", tag), ("content-range", range)]), 4, false)
         };
-        assert_eq!(judge("a", "\"1\"", "bytes 4-9/10"), Verdict::Continues);
-        assert_eq!(judge("b", "\"1\"", "bytes 4-9/10"), Verdict::Continues);
-        assert_eq!(judge("a", "\"2\"", "bytes 4-9/10"), Verdict::Replaced);
-        assert_eq!(judge("a", "\"1\"", "bytes 4-11/12"), Verdict::Replaced);
-        assert!(matches!(judge("b", "\"2\"", "bytes 4-9/10"), Verdict::Unproven(_)));
-        assert!(matches!(judge("a", "\"1\"", "bytes 0-9/10"), Verdict::Unproven(_)));
+        assert_eq!(compare("a", "\"1\"", "bytes 4-9/10"), Verdict::Continues);
+        assert_eq!(compare("b", "\"1\"", "bytes 4-9/10"), Verdict::Continues);
+        assert_eq!(compare("a", "\"2\"", "bytes 4-9/10"), Verdict::Replaced);
+        assert_eq!(compare("a", "\"1\"", "bytes 4-11/12"), Verdict::Replaced);
+        assert!(matches!(compare("b", "\"2\"", "bytes 4-9/10"), Verdict::Unproven(_)));
+        assert!(matches!(compare("a", "\"1\"", "bytes 0-9/10"), Verdict::Unproven(_)));
     }
 }

@@ -98,7 +98,7 @@ async fn read(
     }
 }
 
-enum Piece {
+enum Chunk {
     Bytes(Vec<u8>),
     /// The file is whole. Without this, it is dropped.
     End,
@@ -106,7 +106,7 @@ enum Piece {
 
 /// Writes a file in a thread of its own, which may wait.
 pub struct Writer {
-    pieces: mpsc::Sender<Piece>,
+    chunks: mpsc::Sender<Chunk>,
     thread: JoinHandle<io::Result<Option<KeptDisk>>>,
     store: Arc<dyn Store>,
     name: String,
@@ -114,39 +114,39 @@ pub struct Writer {
 
 impl Writer {
     pub fn begin(store: &Arc<dyn Store>, name: String, max_bytes: u64) -> Self {
-        let (pieces, receiver) = mpsc::channel(AHEAD);
+        let (chunks, receiver) = mpsc::channel(AHEAD);
         let task = (Arc::clone(store), name.clone());
         let thread = tokio::task::spawn_blocking(move || write(task.0.create(&task.1, max_bytes)?, receiver));
-        Self { pieces, thread, store: Arc::clone(store), name }
+        Self { chunks, thread, store: Arc::clone(store), name }
     }
 
     /// Adds bytes; false if they cannot be written, as [`end`](Self::end) explains.
     pub async fn takes(&self, bytes: Vec<u8>) -> bool {
-        self.pieces.send(Piece::Bytes(bytes)).await.is_ok()
+        self.chunks.send(Chunk::Bytes(bytes)).await.is_ok()
     }
 
     /// Waits for the thread. A file that `is_whole` gets its name, any other is removed.
     pub async fn end(self, is_whole: bool) -> Result<Option<KeptDisk>, Error> {
-        let Self { pieces, thread, store, name } = self;
+        let Self { chunks, thread, store, name } = self;
         if is_whole {
-            let _ = pieces.send(Piece::End).await;
+            let _ = chunks.send(Chunk::End).await;
         }
-        drop(pieces);
+        drop(chunks);
         let written = thread.await.unwrap_or_else(|error| Err(io::Error::other(error)));
         written.map_err(cannot("write", &*store, &name))
     }
 }
 
-fn write(mut file: Box<dyn Upload>, mut pieces: mpsc::Receiver<Piece>) -> io::Result<Option<KeptDisk>> {
+fn write(mut file: Box<dyn Upload>, mut chunks: mpsc::Receiver<Chunk>) -> io::Result<Option<KeptDisk>> {
     let (mut digest, mut length) = (Sha256::new(), 0);
-    while let Some(piece) = pieces.blocking_recv() {
-        match piece {
-            Piece::Bytes(bytes) => {
+    while let Some(chunk) = chunks.blocking_recv() {
+        match chunk {
+            Chunk::Bytes(bytes) => {
                 file.write_all(&bytes)?;
                 digest.update(&bytes);
                 length += bytes.len() as u64;
             }
-            Piece::End => {
+            Chunk::End => {
                 file.finish()?;
                 let sha256 = digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
                 return Ok(Some(KeptDisk { bytes: length, sha256 }));

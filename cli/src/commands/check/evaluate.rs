@@ -1,10 +1,10 @@
-//! Judges the answers of all nodes. Pure: the same answers give the same findings.
+//! Turns the responses of all nodes into findings, without I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::{AccessMode, Health, HypervisorKind, Node, Role, Vm, VmStatus};
 
-use super::gather::Seen;
+use super::collect::Observations;
 use super::{Finding, Level, failover, recovery};
 use crate::output::record::cluster::upgrade_state;
 use crate::output::record::node_limits;
@@ -19,27 +19,28 @@ const NO_LEADER: &str = "no leader";
 /// Conditions that do not restrict a node's work.
 const INFORMATIONAL: &[&str] = &["BinaryReplaced", "ClockJump"];
 
-pub fn all(seen: &Seen) -> Vec<Finding> {
+pub fn all(observed: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
-    findings.extend(endpoints(seen));
-    findings.extend(nodes(seen));
-    findings.extend(membership(seen));
-    findings.push(quorum(seen));
-    findings.push(leader(seen));
-    findings.push(versions(seen));
-    findings.push(states(seen));
-    findings.push(clocks(seen));
-    findings.extend(hypervisors(seen));
-    findings.extend(conditions(seen));
-    findings.extend(limits(seen));
-    findings.extend(failover::all(seen));
-    findings.extend(recovery::all(seen));
-    findings.extend(vms(seen));
-    findings.extend(super::restores::unfinished(seen));
-    findings.extend(access(seen));
-    findings.extend(cells(seen));
-    findings
-        .extend(seen.warnings.iter().map(|warning| Finding::new("scheduler", Level::Note, warning.clone())));
+    findings.extend(endpoints(observed));
+    findings.extend(nodes(observed));
+    findings.extend(membership(observed));
+    findings.push(quorum(observed));
+    findings.push(leader(observed));
+    findings.push(versions(observed));
+    findings.push(states(observed));
+    findings.push(clocks(observed));
+    findings.extend(hypervisors(observed));
+    findings.extend(conditions(observed));
+    findings.extend(limits(observed));
+    findings.extend(failover::all(observed));
+    findings.extend(recovery::all(observed));
+    findings.extend(vms(observed));
+    findings.extend(super::restores::unfinished(observed));
+    findings.extend(access(observed));
+    findings.extend(cells(observed));
+    findings.extend(
+        observed.warnings.iter().map(|warning| Finding::new("scheduler", Level::Note, warning.clone())),
+    );
     findings
 }
 
@@ -48,26 +49,26 @@ fn each_or_ok(check: &'static str, wrong: Vec<Finding>, ok: String) -> Vec<Findi
     if wrong.is_empty() { vec![Finding::new(check, Level::Ok, ok)] } else { wrong }
 }
 
-fn endpoints(seen: &Seen) -> Vec<Finding> {
-    let wrong = seen.endpoints.iter().filter_map(|(endpoint, answer)| {
+fn endpoints(observed: &Observations) -> Vec<Finding> {
+    let wrong = observed.endpoints.iter().filter_map(|(endpoint, answer)| {
         let why = answer.as_ref().err()?;
         // A node that does not answer is reported once, below.
-        let of_node = seen.nodes.iter().zip(&seen.answers).find(|(node, (_, answer))| {
+        let of_node = observed.nodes.iter().zip(&observed.responses).find(|(node, (_, answer))| {
             let address = endpoint.split_once("://").map(|(_, address)| address);
             answer.is_err() && address == Some(node.api_addr.as_str())
         });
         let level = if of_node.is_some() { Level::Note } else { Level::Wrong };
         Some(Finding::new("endpoints", level, format!("{endpoint}: {why}")))
     });
-    each_or_ok("endpoints", wrong.collect(), format!("{0} of {0} respond", seen.endpoints.len()))
+    each_or_ok("endpoints", wrong.collect(), format!("{0} of {0} respond", observed.endpoints.len()))
 }
 
-fn nodes(seen: &Seen) -> Vec<Finding> {
+fn nodes(observed: &Observations) -> Vec<Finding> {
     let mut wrong = Vec::new();
-    for (node, (name, answer)) in seen.nodes.iter().zip(&seen.answers) {
+    for (node, (name, answer)) in observed.nodes.iter().zip(&observed.responses) {
         let message = match answer {
             Err(why) => format!("{name} does not respond at {}: {why}", node.api_addr),
-            Ok(_) if !node.up && seen.quorum.is_ok() => {
+            Ok(_) if !node.up && observed.quorum.is_ok() => {
                 format!("{name} responds to this command, but not to the leader")
             }
             Ok(answer) if answer.health.node != *name => {
@@ -77,7 +78,7 @@ fn nodes(seen: &Seen) -> Vec<Finding> {
                 let why = answer.health.reason.as_deref().unwrap_or("no reason was reported");
                 let message = format!("{name} is not ready: {why}");
                 // Without a quorum no node is ready, which is reported below.
-                let level = if seen.quorum.is_ok() { Level::Wrong } else { Level::Note };
+                let level = if observed.quorum.is_ok() { Level::Wrong } else { Level::Note };
                 wrong.push(Finding::new("nodes", level, message));
                 continue;
             }
@@ -88,10 +89,10 @@ fn nodes(seen: &Seen) -> Vec<Finding> {
         };
         wrong.push(Finding::new("nodes", Level::Wrong, message));
     }
-    if seen.nodes.is_empty() {
+    if observed.nodes.is_empty() {
         wrong.push(Finding::new("nodes", Level::Wrong, "cannot read the list of nodes"));
     }
-    each_or_ok("nodes", wrong, format!("{0} of {0} up", seen.nodes.len()))
+    each_or_ok("nodes", wrong, format!("{0} of {0} up", observed.nodes.len()))
 }
 
 /// A node that an operator cordoned or is draining.
@@ -110,8 +111,8 @@ fn closed(node: &Node) -> Option<Finding> {
 }
 
 /// Asked nodes that the cluster removed.
-fn membership(seen: &Seen) -> Vec<Finding> {
-    let removed = seen.asked.iter().filter(|health| health.removed);
+fn membership(observed: &Observations) -> Vec<Finding> {
+    let removed = observed.contacted.iter().filter(|health| health.removed);
     let finding = |health: &Health| {
         let message = format!(
             "{} was removed from the cluster. Use another node to check the cluster. To add this host \
@@ -124,8 +125,8 @@ fn membership(seen: &Seen) -> Vec<Finding> {
 }
 
 /// What to do for a quorum while these voters do not answer.
-fn next_for_quorum(seen: &Seen, silent: &[&str]) -> String {
-    let moved = seen.asked.iter().find_map(|health| Some((health, health.moved_from.as_ref()?)));
+fn quorum_advice(observed: &Observations, silent: &[&str]) -> String {
+    let moved = observed.contacted.iter().find_map(|health| Some((health, health.moved_from.as_ref()?)));
     match moved {
         Some((health, from)) => format!(
             "The addresses of the nodes have changed, but they still use the old ones ({} was at {from}). \
@@ -141,26 +142,27 @@ fn next_for_quorum(seen: &Seen, silent: &[&str]) -> String {
     }
 }
 
-fn quorum(seen: &Seen) -> Finding {
-    if seen.quorum.is_err() && seen.asked.iter().any(|health| health.removed) {
+fn quorum(observed: &Observations) -> Finding {
+    if observed.quorum.is_err() && observed.contacted.iter().any(|health| health.removed) {
         return Finding::new(
             "quorum",
             Level::Note,
             "unknown, because a removed node receives no updates from the cluster",
         );
     }
-    let Some(cluster) = &seen.cluster else {
+    let Some(cluster) = &observed.cluster else {
         return Finding::new("quorum", Level::Wrong, "cannot read the cluster state");
     };
     let voters: Vec<_> =
         cluster.members.iter().filter(|m| matches!(m.role, Role::Leader | Role::Voter)).collect();
-    let answers = |name: &str| seen.answers.iter().any(|(node, answer)| node == name && answer.is_ok());
+    let responses =
+        |name: &str| observed.responses.iter().any(|(node, answer)| node == name && answer.is_ok());
     let silent: Vec<_> =
-        voters.iter().map(|voter| voter.name.as_str()).filter(|name| !answers(name)).collect();
+        voters.iter().map(|voter| voter.name.as_str()).filter(|name| !responses(name)).collect();
     let up = voters.len() - silent.len();
     let majority = voters.len() / 2 + 1;
-    if let Err(why) = &seen.quorum {
-        let next = if up < majority { next_for_quorum(seen, &silent) } else { why.clone() };
+    if let Err(why) = &observed.quorum {
+        let next = if up < majority { quorum_advice(observed, &silent) } else { why.clone() };
         let message =
             format!("{up} of {} voters respond, but a quorum needs {majority}. {next}", voters.len());
         return Finding::new("quorum", Level::Wrong, message);
@@ -170,7 +172,7 @@ fn quorum(seen: &Seen) -> Finding {
         spare => format!("The cluster can tolerate the loss of {spare} more"),
     };
     let learners =
-        cluster.members.iter().filter(|member| member.role == Role::Learner && answers(&member.name));
+        cluster.members.iter().filter(|member| member.role == Role::Learner && responses(&member.name));
     let loss = match learners.count() {
         0 => loss,
         n => format!(
@@ -186,12 +188,12 @@ fn quorum(seen: &Seen) -> Finding {
     }
 }
 
-fn leader(seen: &Seen) -> Finding {
-    if seen.quorum.is_err() {
+fn leader(observed: &Observations) -> Finding {
+    if observed.quorum.is_err() {
         return Finding::new("leader", Level::Note, "unknown, because the cluster has no quorum");
     }
     let mut by_leader: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (name, answer) in &seen.answers {
+    for (name, answer) in &observed.responses {
         if let Ok(answer) = answer {
             by_leader.entry(answer.health.leader.as_deref().unwrap_or(NO_LEADER)).or_default().push(name);
         }
@@ -210,9 +212,9 @@ fn leader(seen: &Seen) -> Finding {
     }
 }
 
-fn versions(seen: &Seen) -> Finding {
+fn versions(observed: &Observations) -> Finding {
     let mut by_version: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (name, answer) in &seen.answers {
+    for (name, answer) in &observed.responses {
         if let Ok(answer) = answer {
             by_version.entry(&answer.health.version).or_default().push(name);
         }
@@ -231,7 +233,7 @@ fn versions(seen: &Seen) -> Finding {
         );
     }
     if let Some((cluster, next)) =
-        seen.cluster.as_ref().and_then(|cluster| Some((cluster, cluster.upgrade.as_ref()?)))
+        observed.cluster.as_ref().and_then(|cluster| Some((cluster, cluster.upgrade.as_ref()?)))
     {
         let message = format!("the cluster version is {}. {}", cluster.version, upgrade_state(next));
         return Finding::new("versions", Level::Note, message);
@@ -239,9 +241,9 @@ fn versions(seen: &Seen) -> Finding {
     Finding::new("versions", Level::Ok, version)
 }
 
-fn states(seen: &Seen) -> Finding {
+fn states(observed: &Observations) -> Finding {
     let mut hashes: BTreeMap<u64, BTreeMap<&str, Vec<&str>>> = BTreeMap::new();
-    for checkpoint in &seen.checkpoints {
+    for checkpoint in &observed.checkpoints {
         let at = hashes.entry(checkpoint.log_index).or_default();
         at.entry(&checkpoint.state_hash).or_default().push(&checkpoint.node);
     }
@@ -256,12 +258,12 @@ fn states(seen: &Seen) -> Finding {
     }
     match hashes.iter().next() {
         Some((index, _)) if hashes.len() == 1 => {
-            let message = format!("equal on {} at index {index}", count(seen.checkpoints.len(), "node"));
+            let message = format!("equal on {} at index {index}", count(observed.checkpoints.len(), "node"));
             Finding::new("states", Level::Ok, message)
         }
         Some(_) => {
             let at: Vec<_> =
-                seen.checkpoints.iter().map(|c| format!("{} at {}", c.node, c.log_index)).collect();
+                observed.checkpoints.iter().map(|c| format!("{} at {}", c.node, c.log_index)).collect();
             Finding::new(
                 "states",
                 Level::Note,
@@ -272,9 +274,9 @@ fn states(seen: &Seen) -> Finding {
     }
 }
 
-fn clocks(seen: &Seen) -> Finding {
-    let ahead: Vec<_> = seen
-        .answers
+fn clocks(observed: &Observations) -> Finding {
+    let ahead: Vec<_> = observed
+        .responses
         .iter()
         .filter_map(|(name, answer)| Some((name, answer.as_ref().ok()?.clock_ahead_ms?)))
         .collect();
@@ -298,11 +300,11 @@ fn clocks(seen: &Seen) -> Finding {
     Finding::new("clocks", Level::Ok, "within 2 s of each other")
 }
 
-fn hypervisors(seen: &Seen) -> Vec<Finding> {
+fn hypervisors(observed: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut simulated: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     let mut working = BTreeSet::new();
-    for node in seen.nodes.iter().filter(|node| !node.witness) {
+    for node in observed.nodes.iter().filter(|node| !node.witness) {
         match &node.hypervisor {
             None => {
                 let message = format!("{} has not reported its hypervisor yet", node.name);
@@ -328,8 +330,8 @@ fn hypervisors(seen: &Seen) -> Vec<Finding> {
     each_or_ok("hypervisors", findings, format!("cloud-hypervisor {versions}"))
 }
 
-fn conditions(seen: &Seen) -> Vec<Finding> {
-    let wrong = seen.nodes.iter().flat_map(|node| {
+fn conditions(observed: &Observations) -> Vec<Finding> {
+    let wrong = observed.nodes.iter().flat_map(|node| {
         // A hypervisor that cannot work is reported above.
         let conditions = node.conditions.iter().filter(|(name, _)| *name != "KvmMissing");
         conditions.map(|(name, condition)| {
@@ -341,9 +343,9 @@ fn conditions(seen: &Seen) -> Vec<Finding> {
 }
 
 /// Features that guests lack, each once for all nodes concerned.
-fn limits(seen: &Seen) -> Vec<Finding> {
+fn limits(observed: &Observations) -> Vec<Finding> {
     let mut by_limit: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    for node in seen.nodes.iter().filter(|node| !node.witness) {
+    for node in observed.nodes.iter().filter(|node| !node.witness) {
         node_limits::limits(node)
             .into_iter()
             .for_each(|limit| by_limit.entry(limit).or_default().push(&node.name));
@@ -354,8 +356,8 @@ fn limits(seen: &Seen) -> Vec<Finding> {
     by_limit.into_iter().map(finding).collect()
 }
 
-fn vms(seen: &Seen) -> Vec<Finding> {
-    if seen.quorum.is_err() && seen.nodes.is_empty() {
+fn vms(observed: &Observations) -> Vec<Finding> {
+    if observed.quorum.is_err() && observed.nodes.is_empty() {
         return vec![Finding::new(
             "vms",
             Level::Note,
@@ -363,7 +365,7 @@ fn vms(seen: &Seen) -> Vec<Finding> {
         )];
     }
     let named = |which: &dyn Fn(&Vm) -> bool| {
-        let names: Vec<_> = seen.vms.iter().filter(|vm| which(vm)).map(|vm| vm.name.as_str()).collect();
+        let names: Vec<_> = observed.vms.iter().filter(|vm| which(vm)).map(|vm| vm.name.as_str()).collect();
         (!names.is_empty()).then(|| (names.len(), listed(&names)))
     };
     let mut findings = Vec::new();
@@ -380,7 +382,7 @@ fn vms(seen: &Seen) -> Vec<Finding> {
     let silent = |vm: &Vm| {
         let silent =
             |(node, answer): &(String, Result<_, _>)| vm.node.as_ref() == Some(node) && answer.is_err();
-        seen.quorum.is_err() && seen.answers.iter().any(silent)
+        observed.quorum.is_err() && observed.responses.iter().any(silent)
     };
     if let Some((of, names)) = named(&|vm| vm.node_up == Some(false) || silent(vm)) {
         // The fault lies with the VMs' nodes, which are reported above.
@@ -396,24 +398,24 @@ fn vms(seen: &Seen) -> Vec<Finding> {
 }
 
 /// Cells that do not answer. A cluster without cells has no such line.
-fn cells(seen: &Seen) -> Vec<Finding> {
-    let away = seen.cells.iter().filter(|cell| !cell.up).map(|cell| {
-        let (name, since) = (&cell.name, seen.now.age(&cell.up_changed_at));
+fn cells(observed: &Observations) -> Vec<Finding> {
+    let away = observed.cells.iter().filter(|cell| !cell.up).map(|cell| {
+        let (name, since) = (&cell.name, observed.now.age(&cell.up_changed_at));
         let message = format!(
             "{name} has been disconnected for {since}. Its VMs keep running, and it reconnects \
              automatically. If it is permanently lost, run `holm cell remove {name}`"
         );
         Finding::new("cells", Level::Wrong, message)
     });
-    match seen.cells.len() {
+    match observed.cells.len() {
         0 => Vec::new(),
         all => each_or_ok("cells", away.collect(), format!("{} connected", count(all, "cell"))),
     }
 }
 
 /// An open cluster works as configured, so it is a note.
-fn access(seen: &Seen) -> Option<Finding> {
-    let access = seen.access.as_ref()?;
+fn access(observed: &Observations) -> Option<Finding> {
+    let access = observed.access.as_ref()?;
     let is_here = |node: &Node| node.api_addr.starts_with("127.") || node.api_addr.starts_with("[::1]");
     let (level, message) = match access.mode {
         AccessMode::Closed => (Level::Ok, "connections are encrypted, and users need a token"),
@@ -422,7 +424,7 @@ fn access(seen: &Seen) -> Option<Finding> {
             "the cluster is still open, because closing it has not finished. Run `holm access close` to \
              finish",
         ),
-        AccessMode::Open if seen.nodes.iter().all(is_here) => {
+        AccessMode::Open if observed.nodes.iter().all(is_here) => {
             (Level::Ok, "open, but reachable only from this machine")
         }
         AccessMode::Open => (
@@ -443,5 +445,5 @@ pub fn listed(names: &[&str]) -> String {
 }
 
 #[cfg(test)]
-#[path = "judge_tests.rs"]
+#[path = "evaluate_tests.rs"]
 mod tests;

@@ -24,18 +24,18 @@ const COMPARISONS: usize = 20;
 const COMPARISON_PAUSE: Duration = Duration::from_millis(100);
 
 /// The answers of all nodes.
-pub struct Seen {
+pub struct Observations {
     /// Endpoints as given, with their daemon's answer or error.
     pub endpoints: Vec<(String, Result<(), String>)>,
     /// What the daemons at these endpoints say of themselves.
-    pub asked: Vec<Health>,
+    pub contacted: Vec<Health>,
     /// Whether the cluster has a quorum; if not, why.
     pub quorum: Result<(), String>,
     /// The cluster as any node knows it.
     pub cluster: Option<Cluster>,
     pub nodes: Vec<Node>,
     /// Every node's own answer, by name.
-    pub answers: Vec<(String, Result<Answer, String>)>,
+    pub responses: Vec<(String, Result<NodeResponse, String>)>,
     /// States of the nodes at one log index, from the latest round in which most nodes were at the same.
     pub checkpoints: Vec<Checkpoint>,
     pub vms: Vec<Vm>,
@@ -50,10 +50,10 @@ pub struct Seen {
     pub cells: Vec<Cell>,
 }
 
-impl Seen {
+impl Observations {
     /// Whether a node answers of which the cluster has yet to hear, as in the first second after it was started.
     pub fn awaits_nodes(&self) -> bool {
-        let mut nodes = self.nodes.iter().zip(&self.answers);
+        let mut nodes = self.nodes.iter().zip(&self.responses);
         let is_unreported = |node: &Node| {
             let mut unreported = self.recovery().into_iter().flat_map(|recovery| &recovery.unreported_nodes);
             node.hypervisor.is_none() || unreported.any(|unreported| unreported.node == node.name)
@@ -70,7 +70,7 @@ impl Seen {
         if self.endpoints.iter().any(|(endpoint, _)| is_member(endpoint)) {
             self.endpoints.retain(|(endpoint, _)| is_member(endpoint));
         }
-        self.asked.retain(|health| !health.removed);
+        self.contacted.retain(|health| !health.removed);
     }
 
     /// None if the cluster was never recovered, or runs an older release.
@@ -80,7 +80,7 @@ impl Seen {
 }
 
 /// A node's own answer.
-pub struct Answer {
+pub struct NodeResponse {
     pub health: Health,
     /// How far the node's clock is ahead of this machine's; exact to about a second.
     pub clock_ahead_ms: Option<i64>,
@@ -90,25 +90,25 @@ pub struct Answer {
 ///
 /// # Errors
 /// When no endpoint answers at all.
-pub async fn all(client: &Client) -> Result<Seen, Error> {
+pub async fn all(client: &Client) -> Result<Observations, Error> {
     let endpoints = join_all(client.endpoints().iter().map(|endpoint| async move {
         (endpoint.to_string(), health::of(endpoint, LIMIT).await.map(|report| report.health))
     }));
     let endpoints = endpoints.await;
     if endpoints.iter().all(|(_, answer)| answer.is_err()) {
         // The client's own error message for this is the best one.
-        let once = Client::new(client.endpoints().to_vec()).with_patience(LIMIT);
+        let once = Client::new(client.endpoints().to_vec()).with_retry_limit(LIMIT);
         once.get::<Cluster>("/v1/cluster?consistency=stale").await?;
     }
-    let asked = endpoints.iter().filter_map(|(_, answer)| answer.as_ref().ok().cloned()).collect();
+    let contacted = endpoints.iter().filter_map(|(_, answer)| answer.as_ref().ok().cloned()).collect();
     let stale = ListQuery { consistency: holm_api::Consistency::Stale, ..ListQuery::default() };
-    let mut seen = Seen {
+    let mut observed = Observations {
         endpoints: endpoints.into_iter().map(|(endpoint, answer)| (endpoint, answer.map(drop))).collect(),
-        asked,
+        contacted,
         quorum: Ok(()),
         cluster: None,
         nodes: Vec::new(),
-        answers: Vec::new(),
+        responses: Vec::new(),
         checkpoints: Vec::new(),
         vms: Vec::new(),
         policy: None,
@@ -119,19 +119,19 @@ pub async fn all(client: &Client) -> Result<Seen, Error> {
         cells: client.list("/v1/cells", &stale).await.unwrap_or_default(),
     };
     // A node takes that long to report that it has no leader; repeating the question would not help.
-    let once = Client::new(client.endpoints().to_vec()).with_patience(LIMIT);
+    let once = Client::new(client.endpoints().to_vec()).with_retry_limit(LIMIT);
     match once.get::<Cluster>("/v1/cluster").await {
-        Ok(cluster) => seen.cluster = Some(cluster),
+        Ok(cluster) => observed.cluster = Some(cluster),
         Err(error) => {
-            seen.quorum = Err(error.to_string());
-            seen.cluster = client.get("/v1/cluster?consistency=stale").await.ok();
+            observed.quorum = Err(error.to_string());
+            observed.cluster = client.get("/v1/cluster?consistency=stale").await.ok();
         }
     }
-    let query = match seen.quorum {
+    let query = match observed.quorum {
         Ok(()) => ListQuery::default(),
         Err(_) => stale,
     };
-    seen.nodes = match client.list("/v1/nodes", &query).await {
+    observed.nodes = match client.list("/v1/nodes", &query).await {
         // A token of one project does not see the nodes, so nothing could be judged.
         Err(Error::Problem(problem)) if problem.code == Code::Forbidden => {
             return Err(Error::Problem(problem));
@@ -139,43 +139,43 @@ pub async fn all(client: &Client) -> Result<Seen, Error> {
         nodes => nodes.unwrap_or_default(),
     };
     let every = VmListQuery { consistency: query.consistency, all_projects: true, ..VmListQuery::default() };
-    seen.vms = client.list("/v1/vms", &every).await.unwrap_or_default();
-    seen.vms.iter_mut().for_each(|vm: &mut Vm| vm.name = name_among_all(&vm.project, &vm.name));
+    observed.vms = client.list("/v1/vms", &every).await.unwrap_or_default();
+    observed.vms.iter_mut().for_each(|vm: &mut Vm| vm.name = name_among_all(&vm.project, &vm.name));
     let read = ReadQuery { consistency: query.consistency };
-    seen.policy = client.get(&path::with_query("/v1/policy", &read, &[])).await.ok();
-    if seen.quorum.is_ok() {
+    observed.policy = client.get(&path::with_query("/v1/policy", &read, &[])).await.ok();
+    if observed.quorum.is_ok() {
         let policy = client.get::<SchedulerPolicy>("/v1/scheduler").await;
-        seen.warnings = policy.map(|policy| policy.warnings).unwrap_or_default();
+        observed.warnings = policy.map(|policy| policy.warnings).unwrap_or_default();
     }
-    seen.answers = answers(client, &seen.nodes, seen.access.as_ref()).await;
-    let template = template(client, seen.access.as_ref());
-    let reachable: Vec<_> = seen
+    observed.responses = responses(client, &observed.nodes, observed.access.as_ref()).await;
+    let template = template(client, observed.access.as_ref());
+    let reachable: Vec<_> = observed
         .nodes
         .iter()
-        .zip(&seen.answers)
+        .zip(&observed.responses)
         .filter(|(_, (_, answer))| answer.is_ok())
         .filter_map(|(node, _)| template.sibling(&node.api_addr).ok())
         .collect();
-    seen.checkpoints = checkpoints(reachable).await;
-    Ok(seen)
+    observed.checkpoints = checkpoints(reachable).await;
+    Ok(observed)
 }
 
 /// Every node's own answer, by name.
-pub async fn answers(
+pub async fn responses(
     client: &Client,
     nodes: &[Node],
     access: Option<&AccessStatus>,
-) -> Vec<(String, Result<Answer, String>)> {
+) -> Vec<(String, Result<NodeResponse, String>)> {
     let template = template(client, access);
-    join_all(nodes.iter().map(|node| async { (node.name.clone(), ask(node, &template).await) })).await
+    join_all(nodes.iter().map(|node| async { (node.name.clone(), query_node(node, &template).await) })).await
 }
 
 /// The endpoint that endpoints of the nodes are derived from. On a Unix socket, root has no token for the other nodes of a
 /// closed cluster; their health needs none.
 fn template(client: &Client, access: Option<&AccessStatus>) -> Endpoint {
-    let asked = &client.endpoints()[0];
+    let first = &client.endpoints()[0];
     let fingerprint = access
-        .filter(|access| access.mode == AccessMode::Closed && matches!(asked, Endpoint::Unix(_)))
+        .filter(|access| access.mode == AccessMode::Closed && matches!(first, Endpoint::Unix(_)))
         .and_then(|access| Fingerprint::try_from(access.fingerprint.clone()?).ok());
     match fingerprint {
         Some(fingerprint) => Endpoint::Tls {
@@ -183,21 +183,21 @@ fn template(client: &Client, access: Option<&AccessStatus>) -> Endpoint {
             port: DEFAULT_PORT,
             credentials: Credentials::new(fingerprint, None),
         },
-        None => asked.clone(),
+        None => first.clone(),
     }
 }
 
 /// Asks `node` for its health, with the encryption and credentials of `template`.
-async fn ask(node: &Node, template: &Endpoint) -> Result<Answer, String> {
+async fn query_node(node: &Node, template: &Endpoint) -> Result<NodeResponse, String> {
     let endpoint = template.sibling(&node.api_addr).map_err(|error| error.to_string())?;
-    let (asked, clock) = (Instant::now(), Now::read());
+    let (started, clock) = (Instant::now(), Now::read());
     let report = health::of(&endpoint, LIMIT).await?;
-    let half_way = i64::try_from(asked.elapsed().as_millis() / 2).unwrap_or(0);
+    let half_way = i64::try_from(started.elapsed().as_millis() / 2).unwrap_or(0);
     let clock_ahead_ms = report.date.as_deref().and_then(http_date_ms).map(|date| {
         // The header has whole seconds: on average half a second has passed since.
         date + 500 - (clock.0 + half_way)
     });
-    Ok(Answer { health: report.health, clock_ahead_ms })
+    Ok(NodeResponse { health: report.health, clock_ahead_ms })
 }
 
 /// Milliseconds since 1970 of `Mon, 30 Nov 2026 12:35:44 GMT`.
@@ -213,11 +213,11 @@ fn http_date_ms(date: &str) -> Option<i64> {
 /// Compares states of nodes at one log index, if enough of them can be found at the same.
 async fn checkpoints(endpoints: Vec<Endpoint>) -> Vec<Checkpoint> {
     let clients: Vec<_> =
-        endpoints.into_iter().map(|endpoint| Client::new(vec![endpoint]).with_patience(LIMIT)).collect();
+        endpoints.into_iter().map(|endpoint| Client::new(vec![endpoint]).with_retry_limit(LIMIT)).collect();
     let mut latest = Vec::new();
     for _ in 0..COMPARISONS {
-        let asked = clients.iter().map(|client| client.get::<Checkpoint>("/v1/cluster/checkpoint"));
-        latest = join_all(asked).await.into_iter().flatten().collect();
+        let requests = clients.iter().map(|client| client.get::<Checkpoint>("/v1/cluster/checkpoint"));
+        latest = join_all(requests).await.into_iter().flatten().collect();
         let first = latest.first().map(|checkpoint| checkpoint.log_index);
         if latest.iter().all(|checkpoint| Some(checkpoint.log_index) == first) {
             break;

@@ -2,7 +2,7 @@
 
 use holm_api::{AccessStatus, Availability, Checkpoint, Cluster, Health, Member, Upgrade};
 
-use super::super::gather::Answer;
+use super::super::collect::NodeResponse;
 use super::*;
 use crate::output::record::fixtures::{
     NOW, active, at, cluster_policy, drained_node, failed, failing_over, fence, freeze, id, laggard, leaving,
@@ -26,7 +26,7 @@ fn access(mode: AccessMode) -> AccessStatus {
     AccessStatus { mode, fingerprint: None, needs_new_authority: false, nodes: vec![], revision: 9 }
 }
 
-fn answer(name: &str) -> Answer {
+fn answer(name: &str) -> NodeResponse {
     let health = Health {
         live: true,
         ready: true,
@@ -40,7 +40,7 @@ fn answer(name: &str) -> Answer {
         removed: false,
         moved_from: None,
     };
-    Answer { health, clock_ahead_ms: Some(100) }
+    NodeResponse { health, clock_ahead_ms: Some(100) }
 }
 
 fn checkpoint(node: &str, log_index: u64, hash: &str) -> Checkpoint {
@@ -48,11 +48,11 @@ fn checkpoint(node: &str, log_index: u64, hash: &str) -> Checkpoint {
 }
 
 /// Answers of three nodes without any fault.
-fn healthy() -> Seen {
+fn healthy() -> Observations {
     let names = ["n1", "n2", "n3"];
-    Seen {
+    Observations {
         endpoints: vec![("http://10.0.0.1:7460".into(), Ok(()))],
-        asked: vec![answer("n1").health],
+        contacted: vec![answer("n1").health],
         quorum: Ok(()),
         cluster: Some(Cluster {
             id: id(1),
@@ -72,7 +72,7 @@ fn healthy() -> Seen {
             revision: 9,
         }),
         nodes: (1..).zip(names).map(|(id, name)| node(id, name)).collect(),
-        answers: names.iter().map(|name| ((*name).to_owned(), Ok(answer(name)))).collect(),
+        responses: names.iter().map(|name| ((*name).to_owned(), Ok(answer(name)))).collect(),
         checkpoints: names.iter().map(|name| checkpoint(name, 20, "ab")).collect(),
         warnings: vec![],
         access: Some(access(AccessMode::Closed)),
@@ -83,13 +83,13 @@ fn healthy() -> Seen {
     }
 }
 
-fn of(seen: &Seen, check: &str) -> Vec<(Level, String)> {
-    let findings = all(seen).into_iter().filter(|finding| finding.check == check);
+fn of(observed: &Observations, check: &str) -> Vec<(Level, String)> {
+    let findings = all(observed).into_iter().filter(|finding| finding.check == check);
     findings.map(|finding| (finding.level, finding.message)).collect()
 }
 
-fn answer_of<'a>(seen: &'a mut Seen, name: &str) -> &'a mut Answer {
-    let found = seen.answers.iter_mut().find(|(node, _)| node == name);
+fn answer_of<'a>(observed: &'a mut Observations, name: &str) -> &'a mut NodeResponse {
+    let found = observed.responses.iter_mut().find(|(node, _)| node == name);
     found.and_then(|(_, answer)| answer.as_mut().ok()).expect("it answers")
 }
 
@@ -106,93 +106,93 @@ fn healthy_cluster_has_only_ok_findings() {
 
 #[test]
 fn the_quorum_check_counts_a_silent_node_as_lost() {
-    let mut seen = healthy();
-    seen.answers[2].1 = Err("connection refused".into());
+    let mut observed = healthy();
+    observed.responses[2].1 = Err("connection refused".into());
     assert_eq!(
-        of(&seen, "nodes"),
+        of(&observed, "nodes"),
         [(Level::Wrong, "n3 does not respond at 10.0.0.3:7460: connection refused".into())]
     );
     assert_eq!(
-        of(&seen, "quorum"),
+        of(&observed, "quorum"),
         [(
             Level::Note,
             "2 of 3 voters respond. The cluster stops accepting changes if one more fails".into()
         )]
     );
-    seen.endpoints.push(("http://10.0.0.3:7460".into(), Err("connection refused".into())));
-    let wrong: Vec<_> = all(&seen).into_iter().filter(|finding| finding.level == Level::Wrong).collect();
+    observed.endpoints.push(("http://10.0.0.3:7460".into(), Err("connection refused".into())));
+    let wrong: Vec<_> = all(&observed).into_iter().filter(|finding| finding.level == Level::Wrong).collect();
     assert_eq!(wrong.len(), 1, "one cause is one thing wrong: {wrong:#?}");
 }
 
 #[test]
 fn an_upgrade_that_is_not_at_its_end_is_noted_with_the_next_step() {
-    let mut seen = healthy();
-    let cluster = seen.cluster.as_mut().unwrap();
+    let mut observed = healthy();
+    let cluster = observed.cluster.as_mut().unwrap();
     cluster.upgrade = Some(Upgrade { version: 2, waits_for: vec![laggard()] });
     let waits = "the cluster version is 1. Version 2 becomes available when every node supports it: n3 runs \
                  an older release: upgrade it";
-    assert_eq!(of(&seen, "versions"), [(Level::Note, waits.into())]);
-    seen.cluster.as_mut().unwrap().upgrade = Some(Upgrade { version: 2, waits_for: vec![] });
+    assert_eq!(of(&observed, "versions"), [(Level::Note, waits.into())]);
+    observed.cluster.as_mut().unwrap().upgrade = Some(Upgrade { version: 2, waits_for: vec![] });
     let ready = "the cluster version is 1. Every node supports version 2. Run `holm cluster upgrade` to \
                  finish the upgrade";
-    assert_eq!(of(&seen, "versions"), [(Level::Note, ready.into())]);
+    assert_eq!(of(&observed, "versions"), [(Level::Note, ready.into())]);
 }
 
 #[test]
 fn warnings_of_the_scheduler_are_printed() {
-    let mut seen = healthy();
+    let mut observed = healthy();
     let warning = "N+1: without node `n1`, 1 of its 3 failover VMs would fit nowhere";
-    seen.warnings = vec![warning.into()];
-    let findings = all(&seen);
+    observed.warnings = vec![warning.into()];
+    let findings = all(&observed);
     let last = findings.last().unwrap();
     assert_eq!((last.check, last.level, last.message.as_str()), ("scheduler", Level::Note, warning));
 }
 
 #[test]
 fn vms_in_error_are_named() {
-    let mut seen = healthy();
-    seen.vms = vec![failed(), holm_api::Vm { name: "db".into(), ..failed() }];
+    let mut observed = healthy();
+    observed.vms = vec![failed(), holm_api::Vm { name: "db".into(), ..failed() }];
     let message = "2 in ERROR: bad, db. Run `holm vm explain NAME` to see why";
-    assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
+    assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
 }
 
 #[test]
 fn vms_that_fit_on_no_node_are_named() {
-    let mut seen = healthy();
-    seen.vms = vec![crate::output::record::fixtures::building()];
+    let mut observed = healthy();
+    observed.vms = vec![crate::output::record::fixtures::building()];
     let message = "1 waiting, because no node fits: web. Run `holm vm explain NAME` to see why";
-    assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
+    assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
 }
 
 #[test]
 fn without_a_quorum_it_says_which_nodes_are_needed() {
-    let mut seen = healthy();
-    seen.quorum = Err("no leader".into());
-    seen.answers[1].1 = Err("connection refused".into());
-    seen.answers[2].1 = Err("connection refused".into());
+    let mut observed = healthy();
+    observed.quorum = Err("no leader".into());
+    observed.responses[1].1 = Err("connection refused".into());
+    observed.responses[2].1 = Err("connection refused".into());
     let message = "1 of 3 voters respond, but a quorum needs 2. Start holmd on n2, n3. If these nodes are \
                    running with new addresses, run `holmd set-address` on each node. If they are \
                    permanently lost, run `holmd recover` on a node that responds";
-    assert_eq!(of(&seen, "quorum"), [(Level::Wrong, message.into())]);
-    assert_eq!(of(&seen, "leader")[0].0, Level::Note);
+    assert_eq!(of(&observed, "quorum"), [(Level::Wrong, message.into())]);
+    assert_eq!(of(&observed, "leader")[0].0, Level::Note);
 }
 
 #[test]
 fn two_leaders_and_two_versions_are_named() {
-    let mut seen = healthy();
-    answer_of(&mut seen, "n3").health.leader = Some("n2".into());
-    answer_of(&mut seen, "n3").health.version = "0.0.9".into();
-    assert_eq!(of(&seen, "leader"), [(Level::Wrong, "n1 says n1, n2; n2 says n3".into())]);
+    let mut observed = healthy();
+    answer_of(&mut observed, "n3").health.leader = Some("n2".into());
+    answer_of(&mut observed, "n3").health.version = "0.0.9".into();
+    assert_eq!(of(&observed, "leader"), [(Level::Wrong, "n1 says n1, n2; n2 says n3".into())]);
     let own = env!("CARGO_PKG_VERSION");
-    assert_eq!(of(&seen, "versions"), [(Level::Wrong, format!("0.0.9 on n3; {own} on n1, n2"))]);
+    assert_eq!(of(&observed, "versions"), [(Level::Wrong, format!("0.0.9 on n3; {own} on n1, n2"))]);
 }
 
 #[test]
 fn states_that_differ_at_one_index_are_the_worst() {
-    let mut seen = healthy();
-    seen.checkpoints[1].state_hash = "cd".into();
+    let mut observed = healthy();
+    observed.checkpoints[1].state_hash = "cd".into();
     assert_eq!(
-        of(&seen, "states"),
+        of(&observed, "states"),
         [(
             Level::Wrong,
             "the cluster state at log index 20 differs between n1, n3 and n2. Stop holmd on these nodes, \
@@ -200,70 +200,70 @@ fn states_that_differ_at_one_index_are_the_worst() {
                 .into()
         )]
     );
-    seen.checkpoints[1].log_index = 21;
-    assert_eq!(of(&seen, "states")[0].0, Level::Note);
+    observed.checkpoints[1].log_index = 21;
+    assert_eq!(of(&observed, "states")[0].0, Level::Note);
 }
 
 #[test]
 fn clocks_are_compared_with_each_other_first() {
-    let mut seen = healthy();
-    answer_of(&mut seen, "n2").clock_ahead_ms = Some(5_200);
+    let mut observed = healthy();
+    answer_of(&mut observed, "n2").clock_ahead_ms = Some(5_200);
     assert_eq!(
-        of(&seen, "clocks"),
+        of(&observed, "clocks"),
         [(Level::Wrong, "n2 is 5 s ahead of n1. Set up time synchronisation".into())]
     );
     for name in ["n1", "n2", "n3"] {
-        answer_of(&mut seen, name).clock_ahead_ms = Some(-9_000);
+        answer_of(&mut observed, name).clock_ahead_ms = Some(-9_000);
     }
     assert_eq!(
-        of(&seen, "clocks"),
+        of(&observed, "clocks"),
         [(Level::Note, "the clocks of the nodes agree, but this machine's clock differs by 9 s".into())]
     );
 }
 
 #[test]
 fn simulated_hypervisors_conditions_and_cordons_are_notes() {
-    let mut seen = healthy();
-    seen.nodes[2] = troubled_node();
+    let mut observed = healthy();
+    observed.nodes[2] = troubled_node();
     assert_eq!(
-        of(&seen, "hypervisors"),
+        of(&observed, "hypervisors"),
         [(Level::Note, "VMs on n3 are simulated and run no guests: /dev/kvm is missing".into())]
     );
-    assert_eq!(of(&seen, "conditions"), [(Level::Wrong, "n3: DiskLow: 2 GiB left for the log".into())]);
-    let mut harmless = seen.nodes[2].conditions["DiskLow"].clone();
+    assert_eq!(of(&observed, "conditions"), [(Level::Wrong, "n3: DiskLow: 2 GiB left for the log".into())]);
+    let mut harmless = observed.nodes[2].conditions["DiskLow"].clone();
     harmless.message = "restart the daemon to use it".into();
     let harmless = [("BinaryReplaced", harmless.clone()), ("KvmMissing", harmless)];
-    seen.nodes[2].conditions = harmless.map(|(name, condition)| (name.into(), condition)).into();
+    observed.nodes[2].conditions = harmless.map(|(name, condition)| (name.into(), condition)).into();
     assert_eq!(
-        of(&seen, "conditions"),
+        of(&observed, "conditions"),
         [(Level::Note, "n3: BinaryReplaced: restart the daemon to use it".into())],
         "a hypervisor that cannot work is a fault"
     );
     assert_eq!(
-        of(&seen, "nodes"),
+        of(&observed, "nodes"),
         [(Level::Wrong, "n3 responds to this command, but not to the leader".into())]
     );
-    seen.nodes[2].up = true;
-    assert_eq!(of(&seen, "nodes"), [(Level::Note, "n3: is cordoned: disk replaced on Friday".into())]);
-    for node in &mut seen.nodes {
+    observed.nodes[2].up = true;
+    assert_eq!(of(&observed, "nodes"), [(Level::Note, "n3: is cordoned: disk replaced on Friday".into())]);
+    for node in &mut observed.nodes {
         node.hypervisor = Some(simulated());
     }
     assert_eq!(
-        of(&seen, "hypervisors"),
+        of(&observed, "hypervisors"),
         [(Level::Note, "VMs on n1, n2, n3 are simulated and run no guests: /dev/kvm is missing".into())]
     );
 }
 
 #[test]
 fn missing_firmware_and_landlock_are_one_note_each_for_all_nodes() {
-    let mut seen = healthy();
-    assert_eq!(of(&seen, "guests"), []);
-    for node in &mut seen.nodes {
+    let mut observed = healthy();
+    assert_eq!(of(&observed, "guests"), []);
+    for node in &mut observed.nodes {
         node.capabilities.insert("firmware".into(), "none".into());
         node.capabilities.insert("landlock".into(), "yes".into());
     }
-    seen.nodes[1].capabilities.insert("landlock".into(), "needs Linux 6.2 or later".into());
-    let told = of(&seen, "guests");
+    observed.nodes[1].capabilities.insert("landlock".into(), "needs Linux 6.2 or later".into());
+    let told = of(&observed, "guests");
     assert_eq!(told.iter().map(|(level, _)| *level).collect::<Vec<_>>(), [Level::Note; 2]);
     assert!(told[0].1.starts_with("n2: ") && told[0].1.ends_with("needs Linux 6.2 or later"), "{told:?}");
     assert!(told[1].1.starts_with("n1, n2, n3: ") && told[1].1.contains("CLOUDHV.fd"), "{told:?}");
@@ -271,144 +271,144 @@ fn missing_firmware_and_landlock_are_one_note_each_for_all_nodes() {
 
 #[test]
 fn a_fence_that_lasts_although_its_node_answers_is_a_fault() {
-    let mut seen = healthy();
-    seen.nodes[2].fence = Some(fence());
-    (seen.nodes[2].up, seen.nodes[2].up_changed_at) = (false, at("11:58:00"));
+    let mut observed = healthy();
+    observed.nodes[2].fence = Some(fence());
+    (observed.nodes[2].up, observed.nodes[2].up_changed_at) = (false, at("11:58:00"));
     assert_eq!(
-        of(&seen, "failover"),
+        of(&observed, "failover"),
         [(Level::Note, "n3 has been fenced for 90s. It lost 2 VMs to failover".into())]
     );
-    (seen.nodes[2].up, seen.nodes[2].up_changed_at) = (true, at("11:59:30"));
-    assert_eq!(of(&seen, "failover")[0].0, Level::Note, "it has just come back");
-    seen.nodes[2].up_changed_at = at("11:58:50");
+    (observed.nodes[2].up, observed.nodes[2].up_changed_at) = (true, at("11:59:30"));
+    assert_eq!(of(&observed, "failover")[0].0, Level::Note, "it has just come back");
+    observed.nodes[2].up_changed_at = at("11:58:50");
     let message =
         "n3 responds, but has been fenced for 90s. It has not confirmed that its former failover VMs are off";
-    assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
+    assert_eq!(of(&observed, "failover"), [(Level::Wrong, message.into())]);
 }
 
 #[test]
 fn check_names_the_way_out_when_too_many_nodes_are_silent_to_be_fenced() {
-    let mut seen = healthy();
+    let mut observed = healthy();
     let there = |name: &str, node: u64| holm_api::Vm {
         name: name.into(),
         node_id: Some(node),
         availability_in_force: Some(Availability::Failover),
         ..active()
     };
-    seen.vms = vec![there("a", 2), there("b", 3)];
-    for node in &mut seen.nodes[1..] {
+    observed.vms = vec![there("a", 2), there("b", 3)];
+    for node in &mut observed.nodes[1..] {
         (node.up, node.up_changed_at) = (false, at("11:59:20"));
     }
     let message = "no response from n2, n3 for more than 20 s, but Holm fences at most 1 at a time. Check \
                    the network. If the machines are off, run `holm vm evacuate NAME --confirm-node-off`";
-    assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
-    seen.nodes[1].up_changed_at = at("11:59:40");
-    seen.nodes[2].up_changed_at = at("11:59:40");
-    assert_eq!(of(&seen, "failover")[0].0, Level::Ok, "not yet");
+    assert_eq!(of(&observed, "failover"), [(Level::Wrong, message.into())]);
+    observed.nodes[1].up_changed_at = at("11:59:40");
+    observed.nodes[2].up_changed_at = at("11:59:40");
+    assert_eq!(of(&observed, "failover")[0].0, Level::Ok, "not yet");
 }
 
 #[test]
 fn check_explains_what_a_freeze_suspends() {
-    let mut seen = healthy();
-    seen.cluster.as_mut().unwrap().freeze = Some(freeze());
+    let mut observed = healthy();
+    observed.cluster.as_mut().unwrap().freeze = Some(freeze());
     let message = "the failover freeze (new switch) is active for another 18m. No node is fenced, and \
                    failover VMs keep running on nodes that lose contact. If a node fails during the freeze, \
                    its VMs fail over only after the freeze ends";
-    assert_eq!(of(&seen, "failover"), [(Level::Note, message.into())]);
+    assert_eq!(of(&observed, "failover"), [(Level::Note, message.into())]);
 }
 
 #[test]
 fn check_names_nodes_without_a_watchdog_where_others_have_one() {
-    let mut seen = healthy();
-    seen.vms = vec![holm_api::Vm {
+    let mut observed = healthy();
+    observed.vms = vec![holm_api::Vm {
         availability: Availability::Failover,
         availability_in_force: Some(Availability::Failover),
         node_id: Some(2),
         ..active()
     }];
-    assert_eq!(of(&seen, "failover")[0].0, Level::Ok, "an operator who uses none has decided so");
-    seen.nodes[0].capabilities.insert("watchdog".into(), "4 s".into());
+    assert_eq!(of(&observed, "failover")[0].0, Level::Ok, "an operator who uses none has decided so");
+    observed.nodes[0].capabilities.insert("watchdog".into(), "4 s".into());
     let message = "no watchdog is enabled on n2. A failover VM there can outlive its lease if both holmd \
                    and its shim are suspended. Enable holm-watchdog, with a --timeout below the margin";
-    assert_eq!(of(&seen, "failover"), [(Level::Note, message.into())]);
-    seen.nodes[1].capabilities.insert("watchdog".into(), "4 s".into());
-    assert_eq!(of(&seen, "failover")[0].0, Level::Ok);
+    assert_eq!(of(&observed, "failover"), [(Level::Note, message.into())]);
+    observed.nodes[1].capabilities.insert("watchdog".into(), "4 s".into());
+    assert_eq!(of(&observed, "failover")[0].0, Level::Ok);
 }
 
 #[test]
 fn failover_takes_three_nodes() {
-    let mut seen = healthy();
-    seen.vms = vec![holm_api::Vm { availability: Availability::Failover, ..active() }];
-    assert_eq!(of(&seen, "failover")[0].0, Level::Ok);
-    seen.nodes.pop();
-    seen.answers.pop();
+    let mut observed = healthy();
+    observed.vms = vec![holm_api::Vm { availability: Availability::Failover, ..active() }];
+    assert_eq!(of(&observed, "failover")[0].0, Level::Ok);
+    observed.nodes.pop();
+    observed.responses.pop();
     let message = "the cluster has 1 failover VM but only 2 nodes. Failover needs at least 3 nodes";
-    assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
+    assert_eq!(of(&observed, "failover"), [(Level::Wrong, message.into())]);
 }
 
 #[test]
 fn vms_that_wait_after_a_fence_and_those_that_take_too_long_are_named() {
-    let mut seen = healthy();
-    seen.vms = vec![failing_over()];
+    let mut observed = healthy();
+    observed.vms = vec![failing_over()];
     let message =
         "1 VM could not fail over, because no other node fits: web. Run `holm vm explain NAME` to see why";
-    assert_eq!(of(&seen, "failover"), [(Level::Wrong, message.into())]);
-    seen.vms[0].refusals.clear();
+    assert_eq!(of(&observed, "failover"), [(Level::Wrong, message.into())]);
+    observed.vms[0].refusals.clear();
     assert_eq!(
-        of(&seen, "failover"),
+        of(&observed, "failover"),
         [(Level::Note, "these VMs are failing over to another node: web".into())]
     );
 
-    seen.vms = vec![leaving()];
-    seen.vms[0].recovery.overdue = true;
+    observed.vms = vec![leaving()];
+    observed.vms[0].recovery.overdue = true;
     let message = "1 overdue: web. Run `holm vm show NAME` to see the step that is taking too long";
-    assert_eq!(of(&seen, "vms"), [(Level::Wrong, message.into())]);
+    assert_eq!(of(&observed, "vms"), [(Level::Wrong, message.into())]);
 }
 
 #[test]
 fn vms_on_a_node_that_is_not_heard_from_are_not_called_ok() {
-    let mut seen = healthy();
-    seen.vms = vec![active(), unreachable_and_simulated()];
+    let mut observed = healthy();
+    observed.vms = vec![active(), unreachable_and_simulated()];
     let message = "1 UNREACHABLE, on nodes that do not respond: db";
-    assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
+    assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
 
-    seen.vms = vec![active()];
-    seen.answers[0].1 = Err("no answer within 3 s".into());
-    assert_eq!(of(&seen, "vms")[0].0, Level::Ok, "the cluster hears from its node");
-    seen.quorum = Err("no quorum".into());
+    observed.vms = vec![active()];
+    observed.responses[0].1 = Err("no answer within 3 s".into());
+    assert_eq!(of(&observed, "vms")[0].0, Level::Ok, "the cluster hears from its node");
+    observed.quorum = Err("no quorum".into());
     let message = "1 UNREACHABLE, on nodes that do not respond: web";
-    assert_eq!(of(&seen, "vms"), [(Level::Note, message.into())]);
+    assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
 }
 
 #[test]
 fn a_node_that_is_being_drained_is_a_note_and_no_fault() {
-    let mut seen = healthy();
-    seen.nodes[1] = drained_node();
-    assert_eq!(of(&seen, "nodes"), [(Level::Note, "n2: is being drained, 3 VMs left".into())]);
+    let mut observed = healthy();
+    observed.nodes[1] = drained_node();
+    assert_eq!(of(&observed, "nodes"), [(Level::Note, "n2: is being drained, 3 VMs left".into())]);
 }
 
 #[test]
 fn an_open_cluster_is_a_note_with_the_way_to_close_it() {
-    let mut seen = healthy();
-    assert_eq!(of(&seen, "access")[0].0, Level::Ok);
-    seen.access = Some(access(AccessMode::Open));
+    let mut observed = healthy();
+    assert_eq!(of(&observed, "access")[0].0, Level::Ok);
+    observed.access = Some(access(AccessMode::Open));
     let message = "the cluster is open. Anyone who can reach a node has full control, and connections are \
                    not encrypted. To close it, run `holm access close`";
-    assert_eq!(of(&seen, "access"), [(Level::Note, message.into())]);
-    for node in &mut seen.nodes {
+    assert_eq!(of(&observed, "access"), [(Level::Note, message.into())]);
+    for node in &mut observed.nodes {
         node.api_addr = "127.0.0.1:17460".into();
     }
-    assert_eq!(of(&seen, "access"), [(Level::Ok, "open, but reachable only from this machine".into())]);
-    seen.access = None;
-    assert_eq!(of(&seen, "access"), [], "an older cluster says nothing of it");
+    assert_eq!(of(&observed, "access"), [(Level::Ok, "open, but reachable only from this machine".into())]);
+    observed.access = None;
+    assert_eq!(of(&observed, "access"), [], "an older cluster says nothing of it");
 }
 
 #[test]
 fn check_on_a_removed_node_says_how_to_rejoin() {
-    let mut seen = healthy();
-    seen.asked[0].removed = true;
-    seen.quorum = Err("this node was removed from the cluster".into());
-    let findings = all(&seen);
+    let mut observed = healthy();
+    observed.contacted[0].removed = true;
+    observed.quorum = Err("this node was removed from the cluster".into());
+    let findings = all(&observed);
     let of = |check: &str| findings.iter().find(|finding| finding.check == check).expect("it is judged");
     assert_eq!((of("membership").level, of("quorum").level), (Level::Wrong, Level::Note));
     let message = &of("membership").message;
@@ -417,29 +417,30 @@ fn check_on_a_removed_node_says_how_to_rejoin() {
 
 #[test]
 fn check_says_how_nodes_with_new_addresses_find_each_other() {
-    let mut seen = healthy();
-    seen.quorum = Err("no leader".into());
-    seen.asked[0].moved_from = Some("10.0.0.1:7461".into());
-    for (_, answer) in &mut seen.answers {
+    let mut observed = healthy();
+    observed.quorum = Err("no leader".into());
+    observed.contacted[0].moved_from = Some("10.0.0.1:7461".into());
+    for (_, answer) in &mut observed.responses {
         *answer = Err("cannot connect".into());
     }
-    let message = quorum(&seen).message;
+    let message = quorum(&observed).message;
     assert!(message.contains("`holmd set-address --member NAME=HOST:PORT`"), "{message}");
     assert!(!message.contains("Start holmd on"), "{message}");
 }
 
 #[test]
 fn vms_that_wait_for_a_report_after_a_recovery_are_wrong() {
-    let mut seen = healthy();
-    let recovered = |seen: &mut Seen, recovery| seen.cluster.as_mut().unwrap().recovery = Some(recovery);
-    recovered(&mut seen, holm_api::ClusterRecovery::default());
-    assert_eq!(of(&seen, "recovery"), []);
-    seen.vms[0].name = "till".into();
+    let mut observed = healthy();
+    let recovered =
+        |observed: &mut Observations, recovery| observed.cluster.as_mut().unwrap().recovery = Some(recovery);
+    recovered(&mut observed, holm_api::ClusterRecovery::default());
+    assert_eq!(of(&observed, "recovery"), []);
+    observed.vms[0].name = "till".into();
     let unreported_nodes = vec![holm_api::UnreportedNode { node: "n3".into(), advice: "Start it".into() }];
-    let blocked_vms = vec![seen.vms[0].id];
-    recovered(&mut seen, holm_api::ClusterRecovery { unreported_nodes, blocked_vms });
+    let blocked_vms = vec![observed.vms[0].id];
+    recovered(&mut observed, holm_api::ClusterRecovery { unreported_nodes, blocked_vms });
     assert_eq!(
-        of(&seen, "recovery"),
+        of(&observed, "recovery"),
         [
             (Level::Wrong, "n3 has not reported since the recovery. Start it".into()),
             (Level::Wrong, "1 VM cannot start until these nodes have reported or are removed: till".into()),
@@ -449,11 +450,11 @@ fn vms_that_wait_for_a_report_after_a_recovery_are_wrong() {
 
 #[test]
 fn address_of_a_removed_node_in_a_login_is_not_a_fault() {
-    let mut seen = healthy();
-    let member = format!("https://{}", seen.nodes[0].api_addr);
-    seen.endpoints =
+    let mut observed = healthy();
+    let member = format!("https://{}", observed.nodes[0].api_addr);
+    observed.endpoints =
         vec![("https://192.0.2.9:7460".into(), Err("connection refused".into())), (member, Ok(()))];
-    assert_eq!(of(&seen, "endpoints")[0].0, Level::Wrong);
-    seen.forget_former_members();
-    assert_eq!(of(&seen, "endpoints"), [(Level::Ok, "1 of 1 answer".into())]);
+    assert_eq!(of(&observed, "endpoints")[0].0, Level::Wrong);
+    observed.forget_former_members();
+    assert_eq!(of(&observed, "endpoints"), [(Level::Ok, "1 of 1 answer".into())]);
 }
