@@ -159,5 +159,4 @@ fn simulated<'a>(found: impl IntoIterator<Item = (Option<&'a str>, Option<&'a Hy
 #[cfg(test)]
 pub mod fixtures;
 #[cfg(test)]
-#[path = "record_tests.rs"]
 mod tests;
