@@ -13,6 +13,7 @@ pub mod dev;
 pub mod flavor;
 pub mod group;
 pub mod image;
+pub mod invocation;
 pub mod keypair;
 pub mod login;
 pub mod network;
@@ -28,6 +29,8 @@ pub mod volume;
 
 use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
+use self::invocation::Invocation;
+
 /// Runs virtual machines on a small cluster of nodes.
 ///
 /// The exit code is 0 on success, 1 if the request was refused or failed, and 2 if the command line is invalid. It is
@@ -42,13 +45,20 @@ pub struct Cli {
 }
 
 impl Cli {
-    /// Parses the arguments of this process.
+    /// Parses the arguments of this process, and installs them as the current [`Invocation`].
     ///
     /// # Errors
     /// A mistake in the arguments, or the requested help, in clap's words.
     pub fn typed() -> Result<Self, clap::Error> {
         let mut command = with_brief_help(Self::command());
         let matches = command.try_get_matches_from_mut(std::env::args_os())?;
+        let words: Vec<String> =
+            std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        let mut invocation = Invocation::new(&command, &matches, &words);
+        if std::env::var_os("HOLM_PROJECT").is_some_and(|project| !project.is_empty()) {
+            invocation = invocation.with_variable("project", "HOLM_PROJECT");
+        }
+        invocation.install();
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
     }
 }

@@ -1,5 +1,8 @@
-//! All failures of commands, with their exit codes and messages for the operator: the fault, the field, the request id,
+//! All failures of commands, with their exit codes and messages for the operator: the fault, the option, the request id,
 //! and the next step. Printed once, at the edge, by [`Error::print`].
+
+mod problem;
+mod units;
 
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -8,13 +11,14 @@ use holm_api::{Code, Problem};
 use serde::Serialize;
 
 use crate::args::Format;
+use crate::args::invocation::Invocation;
 use crate::secrets;
 
 /// Why a command did not do what the user asked.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The cluster refused the request, and said why.
-    #[error("{}", .0.detail)]
+    #[error("{}", problem::detail(.0, Invocation::current()))]
     Problem(Box<Problem>),
     /// The cluster did what it could, but the outcome is bad: a VM in ERROR, a failed check.
     #[error("{detail}")]
@@ -53,10 +57,13 @@ struct Report<'a> {
     detail: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     field: Option<&'a str>,
+    /// The option or argument that sets `field`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    option: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     request_id: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    hint: Option<&'a str>,
+    hint: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     quota: Option<&'a holm_api::QuotaExceeded>,
     exit_code: u8,
@@ -82,7 +89,9 @@ impl Error {
     /// The same failure, whose text begins with what failed.
     pub fn about(mut self, what: &str) -> Self {
         match &mut self {
-            Self::Problem(problem) => problem.detail = format!("{what}: {}", problem.detail),
+            Self::Problem(problem) => {
+                problem.detail = format!("{what}: {}", problem::detail(problem, Invocation::current()));
+            }
             Self::Failed { detail, .. }
             | Self::Usage { detail, .. }
             | Self::Unreachable { detail, .. }
@@ -125,7 +134,9 @@ impl Error {
             return serde_json::to_string_pretty(&report).expect("strings and numbers are JSON") + "\n";
         }
         let mut text = format!("error: {}\n", report.detail);
-        let rows = [("field", report.field), ("hint", report.hint), ("request", report.request_id)];
+        let option =
+            report.option.filter(|option| !option.starts_with('<') && !report.detail.contains(option));
+        let rows = [("option", option), ("hint", report.hint.as_deref()), ("request", report.request_id)];
         for (label, value) in rows {
             if let Some(value) = value {
                 text += &format!("  {label}: {value}\n");
@@ -135,13 +146,14 @@ impl Error {
     }
 
     fn report(&self) -> Report<'_> {
-        let own = |code: &'static str, title: &'static str, hint: Option<&'static str>| Report {
+        let own = |code: &'static str, title: &'static str, hint: Option<String>| Report {
             kind: format!("urn:holm:problem:{code}"),
             title,
             status: None,
             code,
             detail: self.to_string(),
             field: None,
+            option: None,
             request_id: None,
             hint,
             quota: None,
@@ -153,20 +165,22 @@ impl Error {
                 title: &problem.title,
                 status: Some(problem.status),
                 code: problem.code.as_str(),
-                detail: problem.detail.clone(),
+                detail: self.to_string(),
                 field: problem.field.as_deref(),
+                option: problem
+                    .field
+                    .as_deref()
+                    .and_then(|field| Some(Invocation::current().argument(field)?.name.as_str())),
                 request_id: Some(problem.request_id.as_str()).filter(|id| !id.is_empty()),
-                hint: problem.hint.as_deref(),
+                hint: problem::hint(problem, Invocation::current()),
                 quota: problem.quota.as_ref(),
                 exit_code: self.exit_code(),
             },
-            Self::Failed { hint, .. } => Report { hint: hint.as_deref(), ..own("failed", "Failed", None) },
-            Self::Usage { hint, .. } => Report { hint: hint.as_deref(), ..own("usage", "Wrong usage", None) },
-            Self::Unreachable { hint, .. } => {
-                Report { hint: hint.as_deref(), ..own("unreachable", "No node is reachable", None) }
-            }
+            Self::Failed { hint, .. } => own("failed", "Failed", hint.clone()),
+            Self::Usage { hint, .. } => own("usage", "Wrong usage", hint.clone()),
+            Self::Unreachable { hint, .. } => own("unreachable", "No node is reachable", hint.clone()),
             Self::OutcomeUnknown { hint, .. } => {
-                Report { hint: hint.as_deref(), ..own("outcome_unknown", "The outcome is not known", None) }
+                own("outcome_unknown", "The outcome is not known", hint.clone())
             }
             Self::File { .. } => own("file", "A file cannot be used", None),
             Self::Output(_) => own("output", "The output cannot be written", None),
@@ -193,10 +207,9 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_is_printed_with_field_hint_and_request() {
+    fn a_refusal_is_printed_with_hint_and_request() {
         insta::assert_snapshot!(name_taken().render(Format::Table), @r"
         error: the VM name `web` is taken
-          field: name
           hint: choose another name, or delete the VM
           request: r-17
         ");

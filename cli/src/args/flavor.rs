@@ -37,11 +37,11 @@ pub struct Create {
     #[arg(value_parser = clap::value_parser!(u32).range(1..=254))]
     pub vcpus: u32,
     /// The memory, for example `512M` or `2G`. A number without a unit means MiB.
-    #[arg(long, visible_alias = "memory", value_name = "SIZE", value_parser = memory_mib)]
+    #[arg(long = "memory", visible_alias = "memory-mib", value_name = "SIZE", value_parser = memory_mib)]
     #[arg(allow_negative_numbers = true)]
     pub memory_mib: u64,
     /// The size of the root disk, for example `20G`. A number without a unit means GiB, and 0 means no disk.
-    #[arg(long, visible_alias = "disk", value_name = "SIZE", value_parser = disk_gib, default_value = "0")]
+    #[arg(long = "disk", visible_alias = "disk-gib", value_name = "SIZE", value_parser = disk_gib, default_value = "0")]
     #[arg(allow_negative_numbers = true)]
     pub disk_gib: u64,
     /// An extra spec as in OpenStack Nova, for example `hw:cpu_policy=dedicated`. Can be repeated.

@@ -89,6 +89,6 @@ async fn a_refusal_is_exit_code_1_with_the_clusters_words() {
     assert_eq!(code(&output), 1);
     assert_eq!(
         stderr(&output),
-        "error: memory_mib is 15, must be even\n  field: memory_mib\n  hint: use an even number\n  request: r-9\n"
+        "error: --memory is 15 MiB, must be even\n  hint: use an even number\n  request: r-9\n"
     );
 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod backup_mounts;
+mod bad_values;
 mod console;
 mod dev;
 mod downloads;

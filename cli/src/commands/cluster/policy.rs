@@ -21,9 +21,9 @@ pub async fn run(cx: &Context, verb: &Verb) -> Result<(), Error> {
 
 async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
     let body = PatchClusterPolicy {
-        lease_ttl_ms: typed.lease_ttl.map(ms).transpose()?,
-        margin_ms: typed.margin.map(ms).transpose()?,
-        autostart_wait_ms: typed.autostart_wait.map(ms).transpose()?,
+        lease_ttl_ms: typed.lease_ttl.map(|time| ms("--lease-ttl", time)).transpose()?,
+        margin_ms: typed.margin.map(|time| ms("--margin", time)).transpose()?,
+        autostart_wait_ms: typed.autostart_wait.map(|time| ms("--autostart-wait", time)).transpose()?,
     };
     let policy: ClusterPolicy =
         cx.client.write(Method::PATCH, TARGET, &body, "holm cluster policy show").await?;
@@ -34,8 +34,11 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
     cx.output.done(&policy, &sentence)
 }
 
-fn ms(duration: Duration) -> Result<u64, Error> {
+fn ms(option: &str, duration: Duration) -> Result<u64, Error> {
     u64::try_from(duration.as_millis()).map_err(|_| {
-        Error::usage("the duration is too long", "run `holm cluster policy show` to see the allowed ranges")
+        Error::usage(
+            format!("{option} is too long"),
+            "run `holm cluster policy show` to see the allowed ranges",
+        )
     })
 }

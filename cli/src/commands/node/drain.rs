@@ -52,8 +52,10 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     let dry =
         if typed.dry_run { path::with_query(&target, &DrainQuery { dry_run: true }, &[]) } else { target };
     let send = async |how: DrainOptions| {
-        let body =
-            DrainNode { timeout_s: how.timeout.map(seconds).transpose()?, pinned: how.pinned.map(pinned) };
+        let body = DrainNode {
+            timeout_s: how.timeout.map(|time| seconds("--timeout", time)).transpose()?,
+            pinned: how.pinned.map(pinned),
+        };
         cx.client.write::<DrainProgress>(Method::POST, &dry, &body, &look).await
     };
     let begun = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
@@ -98,7 +100,7 @@ pub async fn maintenance(cx: &Context, typed: &Maintenance) -> Result<(), Error>
     let send = async |how: DrainOptions| {
         let body = BeginMaintenance {
             reason: typed.reason.clone(),
-            timeout_s: how.timeout.map(seconds).transpose()?,
+            timeout_s: how.timeout.map(|time| seconds("--timeout", time)).transpose()?,
             pinned: how.pinned.map(pinned),
         };
         cx.client.write::<Node>(Method::PUT, &target, &body, &look).await

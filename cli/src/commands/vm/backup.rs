@@ -105,7 +105,11 @@ async fn save(
     typed: &Backup,
 ) -> Result<(SavedVm, Option<Error>), Error> {
     let begin = Instant::now();
-    let target = path::of("vms", &vm.key, &format!("/backup?max_pause_s={}", seconds(typed.max_pause)?))?;
+    let target = path::of(
+        "vms",
+        &vm.key,
+        &format!("/backup?max_pause_s={}", seconds("--max-pause", typed.max_pause)?),
+    )?;
     let response = cx.client.open(&target).await?;
     let received = receive::receive(response, &vm.shown, store).await?;
     let Received { backup, folder, disk } = &received;

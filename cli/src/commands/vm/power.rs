@@ -26,13 +26,19 @@ pub async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
 }
 
 pub async fn stop(cx: &Context, typed: &Stop) -> Result<(), Error> {
-    let body = StopVm { force: typed.force, timeout_s: typed.timeout.map(seconds).transpose()? };
+    let body = StopVm {
+        force: typed.force,
+        timeout_s: typed.timeout.map(|time| seconds("--timeout", time)).transpose()?,
+    };
     let limit = typed.timeout.unwrap_or(GRACE).saturating_add(MARGIN);
     send(cx, &typed.vm, "stop", &body, Goal::Off, (typed.wait.up_to(limit), typed.timeout)).await
 }
 
 pub async fn reboot(cx: &Context, typed: &Reboot) -> Result<(), Error> {
-    let body = RebootVm { hard: typed.hard, timeout_s: typed.timeout.map(seconds).transpose()? };
+    let body = RebootVm {
+        hard: typed.hard,
+        timeout_s: typed.timeout.map(|time| seconds("--timeout", time)).transpose()?,
+    };
     let limit = typed.timeout.unwrap_or(GRACE).saturating_add(MARGIN);
     send(cx, &typed.vm, "reboot", &body, Goal::Running, (typed.wait.up_to(limit), typed.timeout)).await
 }
@@ -113,8 +119,8 @@ async fn already(
     Ok(Some(vm).filter(|vm| vm.power == power && wait::is_at(vm, goal).is_some()))
 }
 
-/// Whole seconds, rounded up, as the API counts.
-pub fn seconds(duration: Duration) -> Result<u32, Error> {
+/// The value of `option` in whole seconds, rounded up.
+pub fn seconds(option: &str, duration: Duration) -> Result<u32, Error> {
     u32::try_from(duration.as_millis().div_ceil(1000))
-        .map_err(|_| Error::usage("the duration is too long", "the maximum is 1h"))
+        .map_err(|_| Error::usage(format!("{option} is too long"), "the maximum is 1h"))
 }

@@ -52,7 +52,7 @@ pub fn request(keep: &Recovery) -> Result<PatchVm, Error> {
             typed::Restart::Never => RestartPolicy::Never,
         }),
         start_order: keep.start_order,
-        start_delay_s: keep.start_delay.map(seconds).transpose()?,
+        start_delay_s: keep.start_delay.map(|time| seconds("--start-delay", time)).transpose()?,
         any_node: false,
     })
 }

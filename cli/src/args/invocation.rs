@@ -1,0 +1,159 @@
+//! The arguments of the command that is running, so that an error can name an option instead of a REST field.
+//!
+//! A field belongs to the argument with the same id or long name, apart from a unit such as `_s`. [`RENAMED`] lists the
+//! exceptions.
+
+use std::sync::OnceLock;
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Command};
+
+/// The command or its first words, a field of its requests, and the id of an argument that sets the field.
+const RENAMED: &[(&str, &str, &str)] = &[
+    ("", "Holm-Project", "project"),
+    ("", "allocation_ratio", "ratio"),
+    ("", "inventory", "class"),
+    ("", "stop_timeout_s", "timeout"),
+    ("aggregate", "add_nodes", "nodes"),
+    ("aggregate", "metadata", "properties"),
+    ("aggregate", "metadata.availability_zone", "zone"),
+    ("aggregate", "metadata.availability_zone", "properties"),
+    ("aggregate", "remove_nodes", "nodes"),
+    ("group", "max_server_per_host", "max_per_host"),
+    ("image import", "body", "source"),
+    ("image import", "file_name", "source"),
+    ("node label", "labels", "changes"),
+    ("node replace", "replaces", "node"),
+    ("node taint", "taints", "changes"),
+    ("node trait", "traits", "changes"),
+    ("project delete", "project", "names"),
+    ("quota show", "project", "shown"),
+    ("scheduler set", "filters", "enable"),
+    ("scheduler set", "filters", "disable"),
+    ("vm create", "networks", "names"),
+    ("vm create", "node_selector", "selectors"),
+    ("vm port-forward", "port", "ports"),
+    ("vm set", "networks", "names"),
+    ("vm set", "publish", "publish_add"),
+];
+
+/// Fields whose members have their own options. The members of other fields are keys that the user chose.
+const NESTED: [&str; 2] = ["networks", "inventory"];
+const UNIT_SUFFIXES: [&str; 4] = ["_s", "_ms", "_mib", "_gib"];
+
+static CURRENT: OnceLock<Invocation> = OnceLock::new();
+
+/// A command with the arguments that it accepts.
+#[derive(Default)]
+pub struct Invocation {
+    /// For example, `vm create`.
+    command: String,
+    arguments: Vec<Argument>,
+    /// The values on the command line.
+    values: Vec<String>,
+}
+
+/// An option or a positional argument.
+pub struct Argument {
+    id: String,
+    long: Option<String>,
+    /// `--ttl` or `<NAME>`. An option has the alias that the user typed.
+    pub name: String,
+    is_typed: bool,
+}
+
+impl Argument {
+    pub fn is_option(&self) -> bool {
+        self.long.is_some()
+    }
+}
+
+impl Invocation {
+    /// Describes the subcommand that `matches` selects. `command` must be built, and `words` is the command line.
+    pub fn new(mut command: &Command, mut matches: &ArgMatches, words: &[String]) -> Self {
+        let mut path = Vec::new();
+        while let Some((name, below)) = matches.subcommand()
+            && let Some(subcommand) = command.find_subcommand(name)
+        {
+            path.push(name);
+            (command, matches) = (subcommand, below);
+        }
+        let mut invocation = Self { command: path.join(" "), ..Self::default() };
+        for arg in command.get_arguments() {
+            let id = arg.get_id().as_str();
+            let values = matches.try_get_raw(id).ok().flatten();
+            let is_typed = values.is_some() && matches.value_source(id) == Some(ValueSource::CommandLine);
+            if is_typed {
+                let values = values.into_iter().flatten();
+                invocation.values.extend(values.map(|value| value.to_string_lossy().into_owned()));
+            }
+            let name = match arg.get_long() {
+                Some(long) => {
+                    let aliases = arg.get_all_aliases().unwrap_or_default();
+                    let mut aliases = aliases.iter().map(|alias| format!("--{alias}"));
+                    let typed =
+                        aliases.find(|alias| words.iter().any(|word| word.split('=').next() == Some(alias)));
+                    typed.unwrap_or_else(|| format!("--{long}"))
+                }
+                None => {
+                    let value_name = arg.get_value_names().and_then(<[_]>::first);
+                    format!("<{}>", value_name.map_or_else(|| id.to_uppercase(), ToString::to_string))
+                }
+            };
+            let long = arg.get_long().map(|long| long.replace('-', "_"));
+            invocation.arguments.push(Argument { id: id.to_owned(), long, name, is_typed });
+        }
+        invocation
+    }
+
+    /// Records that the argument `id` gets its value from `variable`, unless the user typed it.
+    pub fn with_variable(mut self, id: &str, variable: &str) -> Self {
+        if let Some(argument) =
+            self.arguments.iter_mut().find(|argument| argument.id == id && !argument.is_typed)
+        {
+            variable.clone_into(&mut argument.name);
+        }
+        self
+    }
+
+    /// Makes this the invocation of the process.
+    pub fn install(self) {
+        let _ = CURRENT.set(self);
+    }
+
+    /// The invocation of the process. It has no arguments until the command line is parsed.
+    pub fn current() -> &'static Self {
+        static NONE: Invocation =
+            Invocation { command: String::new(), arguments: Vec::new(), values: Vec::new() };
+        CURRENT.get().unwrap_or(&NONE)
+    }
+
+    /// Whether `word` is a value on the command line, such as the name of a VM.
+    pub fn has_value(&self, word: &str) -> bool {
+        self.values.iter().any(|value| value == word)
+    }
+
+    /// The argument that sets `field`, which can be nested, such as `networks[0].ip`.
+    pub fn argument(&self, field: &str) -> Option<&Argument> {
+        let root = field.split(['.', '[']).next().unwrap_or(field);
+        let member = field.rsplit_once('.').filter(|_| NESTED.contains(&root)).map(|(_, member)| member);
+        [Some(field), member, Some(root)].into_iter().flatten().find_map(|field| self.named(field))
+    }
+
+    /// If several arguments set `field`, prefers one that the user typed.
+    fn named(&self, field: &str) -> Option<&Argument> {
+        let stem = UNIT_SUFFIXES.iter().find_map(|suffix| field.strip_suffix(suffix)).unwrap_or(field);
+        let sets_field = |argument: &&Argument| {
+            let is_renamed = |(command, renamed, id): &(&str, &str, &str)| {
+                self.command.starts_with(command) && *renamed == field && *id == argument.id
+            };
+            let mut names = std::iter::once(&argument.id).chain(&argument.long);
+            names.any(|name| name == field || name == stem) || RENAMED.iter().any(is_renamed)
+        };
+        self.arguments.iter().filter(sets_field).min_by_key(|argument| !argument.is_typed)
+    }
+}
+
+#[cfg(test)]
+#[path = "invocation_tests.rs"]
+pub mod tests;
