@@ -7,6 +7,7 @@ pub mod body;
 pub mod credentials;
 pub mod endpoint;
 pub mod events;
+mod failures;
 pub mod guest_stream;
 pub mod health;
 pub mod path;

@@ -1,5 +1,4 @@
-//! The retry policy of a request over several endpoints: which failures are tried again, where, for how long, and what
-//! the user is told when the time is over.
+//! The retry policy of a request over several endpoints: which failures are tried again, where, and for how long.
 //!
 //! A write that was sent and not answered may have taken effect, so it is repeated with the same key. It
 //! carries the revision known *before* it was first sent: should the key meanwhile have left the cluster's
@@ -19,6 +18,7 @@ use hyper::http::request::Builder;
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use tokio::time::{sleep, timeout};
 
+use super::failures::FailureLog;
 use super::transport::{Body, Connection, Failure, broken, whole};
 use super::{Client, Endpoint, path};
 use crate::error::Error;
@@ -129,124 +129,20 @@ pub(super) fn idempotent(mut request: Builder, key: Option<&str>, seen: Option<u
     request
 }
 
-/// The failures of one request, the latest of each endpoint.
-#[derive(Default)]
-pub(super) struct FailureLog {
-    /// Whether this is a read, which can have changed nothing even if it got no answer.
-    read: bool,
-    failures: Vec<(String, Failure)>,
-    may_have_happened: bool,
-}
-
-impl FailureLog {
-    pub fn add(&mut self, endpoint: &Endpoint, failure: Failure) {
-        self.may_have_happened |= failure.may_have_happened();
-        let endpoint = endpoint.to_string();
-        match self.failures.iter_mut().find(|(known, _)| *known == endpoint) {
-            // A node's answer says more than the time-out of the next attempt.
-            Some((_, Failure::Unavailable(_))) if self.read && matches!(failure, Failure::NoAnswer(_)) => {}
-            Some((_, latest)) => *latest = failure,
-            None => self.failures.push((endpoint, failure)),
-        }
-    }
-
-    /// The error for the operator. `look` is empty for reads, which change nothing.
-    pub fn into_error(self, look: &str) -> Error {
-        let listed: Vec<_> = self.failures.iter().map(|(at, failure)| format!("{at}: {failure}")).collect();
-        let listed = listed.join("; ");
-        if self.may_have_happened && !look.is_empty() {
-            return Error::OutcomeUnknown {
-                detail: format!(
-                    "the outcome is unknown. The request may or may not have taken effect ({listed})"
-                ),
-                hint: Some(format!("run `{look}` to check before you repeat the command")),
-            };
-        }
-        let any = |wanted: fn(&Failure) -> bool| self.failures.iter().any(|(_, failure)| wanted(failure));
-        if any(|failure| matches!(failure, Failure::Unavailable(_) | Failure::Unknown(_))) {
-            let is_removed = listed.contains("was removed from the cluster");
-            return Error::Unreachable {
-                detail: format!("the cluster is unavailable ({listed})"),
-                hint: Some(match look {
-                    _ if is_removed => {
-                        "choose a node that is still a member with --endpoint or HOLM_ENDPOINTS".into()
-                    }
-                    "" => {
-                        "a majority of the voters must be up. Run `holm check` to see which nodes are down. \
-                         To read one node's copy of the cluster state, add --stale"
-                            .into()
-                    }
-                    _ => {
-                        "the cluster was not changed. A majority of the voters must be up. Run `holm check` \
-                         to see which nodes are down"
-                            .into()
-                    }
-                }),
-            };
-        }
-        if any(|failure| matches!(failure, Failure::Foreign(_))) {
-            return Error::Unreachable {
-                detail: format!("the server does not belong to the cluster of your login ({listed})"),
-                hint: Some(
-                    "run `holm context list` to see your logins, and choose one with --context. If the \
-                     cluster was created again, log in again"
-                        .into(),
-                ),
-            };
-        }
-        if any(|failure| matches!(failure, Failure::NotHolm(_))) {
-            return Error::Unreachable {
-                detail: format!("the server is not the API of a Holm node ({listed})"),
-                hint: Some("check the address. The API uses port 7460 by default".into()),
-            };
-        }
-        if let [(at, _)] = &self.failures[..]
-            && let Some(why) = why_not_running(at)
-        {
-            return Error::Unreachable {
-                detail: format!("holmd is not running on this host: {why}"),
-                hint: None,
-            };
-        }
-        let hint = match &self.failures[..] {
-            [(at, _)] if at.starts_with("unix:") => {
-                "check that holmd is running on this host, and that you have permission to open its socket. \
-                 To use another node, add --endpoint HOST:PORT"
-            }
-            [_] => {
-                "check that holmd is running at that address, or choose another node with --endpoint or \
-                 HOLM_ENDPOINTS"
-            }
-            _ => {
-                "check that holmd is running on these nodes, and check the addresses in --endpoint or \
-                 HOLM_ENDPOINTS"
-            }
-        };
-        Error::Unreachable { detail: format!("cannot reach Holm ({listed})"), hint: Some(hint.into()) }
-    }
-}
-
-/// Why the daemon behind a Unix socket did not start, as it wrote down beside the socket.
-fn why_not_running(endpoint: &str) -> Option<String> {
-    let socket = std::path::Path::new(endpoint.strip_prefix("unix:")?);
-    let why = std::fs::read_to_string(socket.with_file_name("holmd.error")).ok()?;
-    Some(why.trim().to_owned()).filter(|why| !why.is_empty())
-}
-
 impl Client {
     /// Repeats `call` until a node answers it or the time is over.
     pub(super) async fn exchange(&self, call: Call) -> Result<ApiResponse, Error> {
         path::check(&call.target)?;
         let start = Instant::now();
         let mut seen = call.key.as_ref().and_then(|_| self.revision());
-        let mut failures = FailureLog { read: call.key.is_none(), ..FailureLog::default() };
+        let mut failures = FailureLog::new(call.key.is_none());
         let mut pause = PAUSE.0;
         loop {
             let mut is_permanent = true;
             for at in self.order() {
                 let left = self.retry_limit.saturating_sub(start.elapsed());
-                if left.is_zero() && !failures.failures.is_empty() {
-                    return Err(failures.into_error(&call.look));
+                if left.is_zero() && !failures.is_empty() {
+                    return Err(failures.explain(&call.look).await);
                 }
                 // The wait is long enough for a node to say why it cannot answer, and no longer if there are other
                 // nodes.
@@ -261,7 +157,7 @@ impl Client {
                         return Ok(answer);
                     }
                     // The key is too old to tell whether an earlier attempt took effect.
-                    Ok(Err(problem)) if problem.code == Code::Expired && failures.may_have_happened => {
+                    Ok(Err(problem)) if problem.code == Code::Expired && failures.may_have_happened() => {
                         return Err(failures.into_error(&call.look));
                     }
                     Ok(Err(problem)) => return Err(Error::Problem(problem)),
@@ -272,10 +168,10 @@ impl Client {
                 }
             }
             // No server listens, and no earlier attempt may have happened: further waiting would only delay the error.
-            let settled = is_permanent && !failures.may_have_happened;
+            let settled = is_permanent && !failures.may_have_happened();
             let left = self.retry_limit.saturating_sub(start.elapsed());
             if settled || left.is_zero() {
-                return Err(failures.into_error(&call.look));
+                return Err(failures.explain(&call.look).await);
             }
             sleep(pause.min(left)).await;
             pause = (pause * 2).min(PAUSE.1);

@@ -104,6 +104,34 @@ async fn a_read_without_an_answer_reports_the_last_refusal() {
 }
 
 #[tokio::test]
+async fn removed_node_is_recognised_by_its_health() {
+    for (removed, hint) in
+        [(true, "choose a node that is still a member"), (false, "a majority of the voters")]
+    {
+        let server = TestServer::start(move |_, got| match got.target.as_str() {
+            "/health" => Act::json(
+                503,
+                &json!({
+                    "live": true, "ready": false, "node": "n1", "node_id": 1, "version": "0.1.0", "uptime_s": 1,
+                    "revision": 7, "removed": removed,
+                }),
+            ),
+            _ => Act::problem(503, "unavailable", "any text"),
+        });
+        let server = server.await;
+        let error = client(&[server.address])
+            .with_retry_limit(Duration::ZERO)
+            .get::<Value>("/v1/vms")
+            .await
+            .unwrap_err();
+        assert!(
+            matches!(&error, Error::Unreachable { hint: Some(given), .. } if given.starts_with(hint)),
+            "{error:?}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_write_says_how_long_the_client_waits_for_the_answer() {
     let server = healthy(|_| Act::json(201, &json!({}))).await;
     let endpoint = |address: SocketAddr| Endpoint::parse(&address.to_string()).unwrap();

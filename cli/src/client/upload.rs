@@ -15,7 +15,8 @@ use serde::de::DeserializeOwned;
 use tokio::time::{interval, sleep};
 use uuid::Uuid;
 
-use super::attempts::{ApiResponse, Attempt, FailureLog, classify, idempotent, read};
+use super::attempts::{ApiResponse, Attempt, classify, idempotent, read};
+use super::failures::FailureLog;
 use super::transport::{Body, Connection, Failure, whole};
 use super::{Client, Endpoint, path};
 use crate::error::Error;

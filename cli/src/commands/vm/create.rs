@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use holm_api::vm::OnNoHost;
-use holm_api::{CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
+use holm_api::{Code, CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
 use hyper::Method;
 use serde::de::DeserializeOwned;
 
@@ -32,10 +32,11 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     }
     if body.count.is_some() {
         let created: CreatedVms = send(cx, TARGET, &body, "holm vm list").await?;
+        user_data::warn_of_others(body.user_data.as_deref(), &created.warnings);
         return many(cx, created, goal, start, limit).await;
     }
     let vm: Vm = send(cx, TARGET, &body, &look).await?;
-    user_data::warn_of_others(&vm.warnings);
+    user_data::warn_of_others(body.user_data.as_deref(), &vm.warnings);
     let Some(limit) = limit else {
         return cx.output.done(&vm, &format!("VM {} accepted ({})", vm.name, vm.status));
     };
@@ -53,7 +54,9 @@ async fn send<T: DeserializeOwned>(
 ) -> Result<T, Error> {
     let answer = cx.client.write(Method::POST, target, body, look).await;
     let Err(Error::Problem(problem)) = &answer else { return answer };
-    if body.default_ssh_keys.is_empty() || !problem.detail.contains("default_ssh_keys") {
+    let is_unknown =
+        problem.code == Code::UnknownField && problem.field.as_deref() == Some("default_ssh_keys");
+    if body.default_ssh_keys.is_empty() || !is_unknown {
         return answer;
     }
     let body = CreateVm { default_ssh_keys: Vec::new(), ..body.clone() };
@@ -131,7 +134,6 @@ async fn many(
     start: Instant,
     limit: Option<Duration>,
 ) -> Result<(), Error> {
-    user_data::warn_of_others(&created.warnings);
     let mut failed = refusals(&created);
     let mut ended = Vec::with_capacity(created.items.len());
     let mut limit = limit;

@@ -32,9 +32,13 @@ pub fn read(file: &Path) -> Result<String, Error> {
     Ok(read.text)
 }
 
-/// Prints the cluster's warnings, except the one that [`read`] has printed already.
-pub fn warn_of_others(warnings: &[String]) {
-    let others = warnings.iter().filter(|warning| *warning != user_data::NO_DEFAULT_USER);
+/// Prints the cluster's warnings, except those that [`read`] has already printed for the user data `text`.
+pub fn warn_of_others(text: Option<&str>, warnings: &[String]) {
+    let printed = text
+        .and_then(|text| user_data::read(text.as_bytes()).ok())
+        .map(|read| read.warnings)
+        .unwrap_or_default();
+    let others = warnings.iter().filter(|warning| !printed.contains(warning));
     output::warn(&others.cloned().collect::<Vec<_>>());
 }
 

@@ -21,6 +21,13 @@ const TEMPORARY_CODES: [&str; 7] = [
 /// Error codes that are permanent even when they arrive with the status 200.
 const PERMANENT_CODES: [&str; 5] =
     ["AccessDenied", "EntityTooSmall", "InvalidPart", "InvalidPartOrder", "NoSuchUpload"];
+/// Error codes with which stores refuse a request that was signed for another region.
+const REGION_CODES: [&str; 4] = [
+    "AuthorizationHeaderMalformed",
+    "AuthorizationQueryParametersError",
+    "IllegalLocationConstraintException",
+    "InvalidRegion",
+];
 
 #[derive(Debug)]
 pub struct Failure {
@@ -71,7 +78,7 @@ impl Failure {
                 "The request was signed for the region {region}. Set AWS_REGION={}",
                 quote(&other)
             )),
-            None if status.is_redirection() || message.to_lowercase().contains("region") => Some(format!(
+            None if status.is_redirection() || REGION_CODES.contains(&code.as_str()) => Some(format!(
                 "The request was signed for the region {region}. Check AWS_REGION and AWS_ENDPOINT_URL"
             )),
             None if code == "NoSuchBucket" => Some("Check the name of the bucket".to_owned()),
