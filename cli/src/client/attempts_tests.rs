@@ -285,14 +285,14 @@ async fn events_go_on_after_a_broken_stream_without_a_gap_or_a_repetition() {
 
 #[tokio::test]
 async fn an_upload_whose_link_was_cut_goes_on_with_what_the_node_has_not() {
-    let server =
-        TestServer::start(|before, got| match (got.method.as_str(), got.target.ends_with("offset=0")) {
-            ("PUT", true) => Act::Close,
-            ("PUT", false) => Act::json(200, &json!({"received_bytes": 600_000})),
-            _ if before == 0 => Act::problem(404, "not_found", "there is no upload"),
-            // The node has received a part of the first attempt.
-            _ => Act::json(200, &json!({"received_bytes": 250_000})),
-        });
+    let server = TestServer::start(|_, got| match (got.method.as_str(), got.target.ends_with("offset=0")) {
+        ("PUT", true) if got.body.is_empty() => Act::json(200, &json!({"received_bytes": 0})),
+        ("PUT", true) => Act::Close,
+        ("PUT", false) => Act::json(200, &json!({"received_bytes": 600_000})),
+
+        // The node has received a part of the first attempt.
+        _ => Act::json(200, &json!({"received_bytes": 250_000})),
+    });
     let server = server.await;
     let disk: Vec<u8> = (0..600_000u32).map(|n| (n % 251) as u8).collect();
     let upload = crate::client::upload::Upload {
@@ -314,4 +314,23 @@ async fn an_upload_whose_link_was_cut_goes_on_with_what_the_node_has_not() {
     assert_eq!(last.target, "/v1/uploads/00000000-0000-0000-0000-000000000000?offset=250000");
     assert!(last.body == disk[250_000..]);
     assert_eq!(upload.sent_bytes.load(std::sync::atomic::Ordering::Relaxed), 600_000);
+}
+
+#[tokio::test]
+async fn upload_of_an_earlier_command_is_resumed() {
+    let server = TestServer::start(|_, got| match (got.method.as_str(), got.target.ends_with("offset=0")) {
+        ("PUT", true) => Act::problem(416, "range_not_satisfiable", "3 bytes were received"),
+        ("PUT", false) => Act::json(200, &json!({"received_bytes": 5})),
+        _ => Act::json(200, &json!({"received_bytes": 3})),
+    });
+    let server = server.await;
+    let upload = crate::client::upload::Upload {
+        id: uuid::Uuid::nil(),
+        size_bytes: Some(5),
+        sent_bytes: std::sync::Arc::default(),
+    };
+    let part = |from: u64| Ok(whole(Bytes::from_static(&b"image"[from as usize..])));
+    client(&[server.address]).send(&upload, part).await.unwrap();
+    let bodies: Vec<_> = server.got().into_iter().map(|got| got.body).collect();
+    assert_eq!(bodies, ["", "", "ge"]);
 }

@@ -95,10 +95,7 @@ impl Client {
         part: &mut impl FnMut(u64) -> Result<Body, Error>,
     ) -> Result<Attempt<()>, Error> {
         let target = upload.target();
-        let received = match self
-            .once(endpoint, self.request(&Method::GET, &target, endpoint), whole(Bytes::new()))
-            .await
-        {
+        let received = match self.request_received(endpoint, upload).await {
             Ok(Ok(answer)) => self.parse::<Received>(&answer)?.received_bytes,
             Ok(Err(problem)) if problem.code == Code::NotFound => 0,
             Ok(Err(problem)) => return Ok(Ok(Err(problem))),
@@ -125,6 +122,22 @@ impl Client {
                 answer => Ok(answer.map(|_| ())),
             })
             .and_then(|answer| answer))
+    }
+
+    /// Requests the number of bytes that `endpoint` has of `upload`.
+    async fn request_received(&self, endpoint: &Endpoint, upload: &Upload) -> Attempt<ApiResponse> {
+        let target = upload.target();
+        // A GET of a new upload would appear in the audit log as a refusal. An empty first part starts the upload instead,
+        // and is refused only if an earlier command has left bytes to resume from.
+        if upload.sent_bytes.load(Ordering::Relaxed) == 0 {
+            let request = self.request(&Method::PUT, &format!("{target}?offset=0"), endpoint);
+            let request = request.header(CONTENT_TYPE, "application/octet-stream").header(CONTENT_LENGTH, 0);
+            match self.once(endpoint, request, whole(Bytes::new())).await? {
+                Err(problem) if problem.code == Code::RangeNotSatisfiable => {}
+                response => return Ok(response),
+            }
+        }
+        self.once(endpoint, self.request(&Method::GET, &target, endpoint), whole(Bytes::new())).await
     }
 
     /// Makes one request, with the time limit of making an image.

@@ -21,9 +21,9 @@ async fn an_image_is_sent_once_and_its_checksum_is_compared() {
     let taken = image.clone();
     let (server, endpoint) = cluster(move |got| match (got.method.as_str(), got.target.as_str()) {
         ("GET", "/v1/images/guest") => Act::problem(404, "not_found", "there is no image"),
-        ("GET", target) if target.starts_with("/v1/uploads/") => Act::problem(404, "not_found", "no upload"),
+
         ("GET", _) => Act::json(200, &taken),
-        ("PUT", _) => Act::json(200, &json!({"received_bytes": 14})),
+        ("PUT", _) => Act::json(200, &json!({"received_bytes": got.body.len()})),
         _ => Act::json(201, &image),
     })
     .await;
