@@ -53,18 +53,18 @@ pub async fn save(cx: &Context, typed: &backup::Backup) -> Result<(), Error> {
     check_mount()?;
     // A link to a file on the share must not be replaced by a local file.
     replace(&mounts::resolve(&file), &sealed)?;
-    let content = Content::of(&backup, &file, sealed.len());
-    cx.output.done(&content, &format!("saved {}", content.sentence()))?;
+    let mut content = Content::of(&backup, &file, sealed.len());
+    let mut pruned = Ok(Vec::new());
     if let (Some(series), Some(keep)) = (series, keep) {
         let inspect = |bytes: &[u8]| {
             let backup = Backup::open(bytes, &passphrase).map_err(|error| error.to_string())?;
             let position = (backup.state.generation(), backup.state.revision.0);
             Ok(series::Inspected { cluster: identity(&backup).1, position })
         };
-        let warnings =
-            series.prune(keep as usize, inspect).map_err(Error::file("delete older backups in", path))?;
-        warnings.iter().for_each(|warning| output::note(&format!("warning: {warning}")));
+        pruned = series.prune(keep as usize, inspect, &mut content.deleted);
     }
+    cx.output.done(&content, &format!("saved {}", content.sentence()))?;
+    output::warn(&pruned.map_err(Error::file("delete older backups in", path))?);
     Ok(())
 }
 

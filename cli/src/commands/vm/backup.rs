@@ -122,15 +122,23 @@ async fn save(
         took_ms: 0,
         paused_ms: backup.paused_ms,
         left_out: backup.left_out.clone(),
+        deleted: Vec::new(),
     };
     let (store, keep) = (Arc::clone(store), typed.keep);
-    let not_pruned = blocking(move || commit(&*store, received, keep)).await?;
+    let Pruned { deleted, error } = blocking(move || commit(&*store, received, keep)).await?;
     let took_ms = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
-    Ok((SavedVm { took_ms, ..saved }, not_pruned))
+    Ok((SavedVm { took_ms, deleted, ..saved }, error))
 }
 
-/// Writes the record, which completes the backup, and applies `--keep`. Returns the error of the latter, if any.
-fn commit(store: &dyn Store, received: Received, keep: Option<u32>) -> Result<Option<Error>, Error> {
+/// The result of `--keep`.
+#[derive(Debug, Default)]
+struct Pruned {
+    deleted: Vec<String>,
+    error: Option<Error>,
+}
+
+/// Writes the record, which completes the backup, and applies `--keep`.
+fn commit(store: &dyn Store, received: Received, keep: Option<u32>) -> Result<Pruned, Error> {
     let Received { backup, folder, disk } = received;
     let group = group_of(&backup);
     // Only backups that existed before this one can be deleted, so two commands never delete each other's result.
@@ -142,9 +150,10 @@ fn commit(store: &dyn Store, received: Received, keep: Option<u32>) -> Result<Op
         return Err(Error::Failed { detail: format!("{}: {damage}", store.show(&folder)), hint });
     }
     kept.write(store, &folder).map_err(cannot("write", store, &folder))?;
-    let Some(keep) = keep else { return Ok(None) };
-    let pruned = retention::prune(store, &earlier, &kept, &folder, keep as usize);
-    Ok(pruned.map_err(cannot("delete older backups in", store, &group)).err())
+    let Some(keep) = keep else { return Ok(Pruned::default()) };
+    let mut deleted = Vec::new();
+    let pruned = retention::prune(store, &earlier, &kept, &folder, keep as usize, &mut deleted);
+    Ok(Pruned { deleted, error: pruned.map_err(cannot("delete older backups in", store, &group)).err() })
 }
 
 /// The `map_err` of work in a store.

@@ -26,6 +26,9 @@ pub struct Content {
     pub networks: usize,
     pub images: usize,
     pub projects: usize,
+    /// The files that `--keep` deleted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub deleted: Vec<String>,
 }
 
 impl Content {
@@ -45,6 +48,7 @@ impl Content {
             networks: state.networks.len(),
             images: state.images.len(),
             projects: state.projects.len(),
+            deleted: Vec::new(),
         }
     }
 
@@ -52,11 +56,17 @@ impl Content {
     pub fn sentence(&self) -> String {
         let Self { cluster, revision, file, vms, nodes, .. } = self;
         format!(
-            "cluster {cluster} at revision {revision}, with {vms} VMs and {} nodes, to {file} ({})",
+            "cluster {cluster} at revision {revision}, with {vms} VMs and {} nodes, to {file} ({}){}",
             nodes.len(),
-            bytes(self.bytes)
+            bytes(self.bytes),
+            deletions(&self.deleted)
         )
     }
+}
+
+/// One line for each backup that `--keep` deleted, to follow the sentence about the new backup.
+pub fn deletions(deleted: &[String]) -> String {
+    deleted.iter().map(|backup| format!("\ndeleted the old backup {backup}")).collect()
 }
 
 impl Record for Content {

@@ -22,6 +22,8 @@ pub struct SavedVm {
     pub paused_ms: u64,
     /// Parts of the VM that the backup leaves out.
     pub left_out: Vec<String>,
+    /// The folders that `--keep` deleted.
+    pub deleted: Vec<String>,
 }
 
 impl SavedVm {
@@ -34,9 +36,10 @@ impl SavedVm {
         };
         let Self { vm, place, took_ms, paused_ms, .. } = self;
         format!(
-            "VM {vm} saved to {place} in {} ({disk}). The guest was paused for {}",
+            "VM {vm} saved to {place} in {} ({disk}). The guest was paused for {}{}",
             ms(*took_ms),
-            ms(*paused_ms)
+            ms(*paused_ms),
+            super::backup::deletions(&self.deleted)
         )
     }
 }

@@ -65,11 +65,12 @@ impl Series {
     }
 
     /// Deletes the backups that are older than the `keep` latest usable ones, of which the new backup is the first.
-    /// Returns a warning for each file that stays although `inspect` cannot open it.
+    /// Adds their paths to `deleted`. Returns a warning for each file that stays although `inspect` cannot open it.
     pub fn prune(
         &self,
         keep: usize,
         inspect: impl Fn(&[u8]) -> Result<Inspected, String>,
+        deleted: &mut Vec<String>,
     ) -> io::Result<Vec<String>> {
         if self.files.len() < keep {
             return Ok(Vec::new());
@@ -103,7 +104,10 @@ impl Series {
         let mut usable = 1;
         for (_, path, problem) in ordered.into_iter().rev() {
             match problem {
-                _ if usable >= keep => remove(path)?,
+                _ if usable >= keep => {
+                    remove(path)?;
+                    deleted.push(path.display().to_string());
+                }
                 Some(why) => warnings.push(stays(path, why)),
                 None => usable += 1,
             }
@@ -133,7 +137,11 @@ mod tests {
         let series = Series::read(dir, "plant", Uuid::from_u128(cluster)).unwrap();
         let at = humantime::parse_rfc3339(&format!("{year}-01-01T02:00:00Z")).unwrap();
         fs::write(dir.join(series.next_name(at)), content).unwrap();
-        series.prune(keep, inspect).unwrap()
+        let (before, mut deleted) = (names(dir).len(), Vec::new());
+        let warnings = series.prune(keep, inspect, &mut deleted).unwrap();
+        assert_eq!(deleted.len(), before - names(dir).len());
+        assert!(deleted.iter().all(|path| !Path::new(path).exists()));
+        warnings
     }
 
     fn names(dir: &Path) -> Vec<String> {

@@ -11,8 +11,16 @@ use super::kept::{DISK, Kept, RECORD, is_same_vm};
 use crate::output;
 use crate::store::{File, Store, is_abandoned};
 
-/// Deletes backups of `earlier` so that `keep` remain, including the `new` one in `folder`.
-pub fn prune(store: &dyn Store, earlier: &Catalog, new: &Kept, folder: &str, keep: usize) -> io::Result<()> {
+/// Deletes backups of `earlier` so that `keep` remain, including the `new` one in `folder`. Adds each deleted folder
+/// to `deleted`, also if another deletion fails.
+pub fn prune(
+    store: &dyn Store,
+    earlier: &Catalog,
+    new: &Kept,
+    folder: &str,
+    keep: usize,
+    deleted: &mut Vec<String>,
+) -> io::Result<()> {
     let images = Stored::read(store)?;
     let expired = expired(&earlier.backups, new, &images, keep).into_iter().map(|entry| &entry.folder);
     // The new record shows the store's present time.
@@ -36,8 +44,8 @@ pub fn prune(store: &dyn Store, earlier: &Catalog, new: &Kept, folder: &str, kee
         other != folder && !has_backups_below && files.iter().all(is_leftover)
     });
     // A backup that cannot be deleted must not stop the deletion of the others.
-    let results: Vec<_> =
-        expired.chain(abandoned.map(|(folder, _)| folder)).map(|old| store.delete(old)).collect();
+    let delete = |old: &String| store.delete(old).map(|()| deleted.push(store.show(old)));
+    let results: Vec<_> = expired.chain(abandoned.map(|(folder, _)| folder)).map(delete).collect();
     results.into_iter().collect()
 }
 

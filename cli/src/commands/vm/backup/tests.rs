@@ -56,7 +56,17 @@ impl Share {
     fn save(&self, backup: VmBackup, keep: u32) -> String {
         let received = self.receive(backup);
         let folder = received.folder.clone();
-        assert!(commit(&self.store, received, Some(keep)).unwrap().is_none());
+        let folders = || {
+            let files = self.store.list("").unwrap().into_iter();
+            files
+                .map(|file| self.store.show(catalog::split(&file.name).0))
+                .collect::<std::collections::BTreeSet<_>>()
+        };
+        let before = folders();
+        let Pruned { mut deleted, error } = commit(&self.store, received, Some(keep)).unwrap();
+        assert!(error.is_none());
+        deleted.sort();
+        assert_eq!(deleted, before.difference(&folders()).cloned().collect::<Vec<_>>());
         folder
     }
 
