@@ -14,7 +14,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("cluster policy set --lease-ttl 1s", "--lease-ttl ", "10 minutes"),
     ("cluster policy set --autostart-wait 2h", "--autostart-wait ", "1 hour"),
     ("cluster freeze --for 0s", "--for ", ""),
-    ("flavor create big --memory 17T", "--memory ", "16 TiB"),
+    ("flavor create big --memory 17T", "--memory ", "12 TiB"),
     ("flavor create big --memory 1G --disk-gib 65T", "--disk-gib ", "64 TiB"),
     ("group create g --policy anti-affinity --max-per-host 0", "--max-per-host ", ""),
     ("scheduler set --build-timeout 0s", "--build-timeout ", "1 second"),
