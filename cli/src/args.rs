@@ -31,7 +31,7 @@ use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, Va
 
 use self::invocation::Invocation;
 
-/// Runs virtual machines on a small cluster of nodes.
+/// Run virtual machines on a small cluster of nodes.
 ///
 /// The exit code is 0 on success, 1 if the request was refused or failed, and 2 if the command line is invalid. It is
 /// 3 if no node could be reached or the outcome is unknown.

@@ -10,7 +10,7 @@ use super::value::duration;
 pub enum Verb {
     /// Show the policy and the allowed range of each value.
     Show,
-    /// Change the values that you specify, and keeps the others.
+    /// Change the values that you specify, and keep the others.
     Set(Set),
 }
 

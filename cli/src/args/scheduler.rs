@@ -8,7 +8,7 @@ use super::value::{decimal, seconds};
 pub enum Verb {
     /// Show the scheduler policy, with all enabled and available filters and weighers.
     Show,
-    /// Change the values that you specify, and keeps the others.
+    /// Change the values that you specify, and keep the others.
     ///
     /// The new policy applies to later placements. It does not move any VM.
     Set(Set),

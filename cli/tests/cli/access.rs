@@ -223,7 +223,7 @@ async fn clusters_of_the_same_name_have_contexts_of_their_own() {
         good(home.path(), &["login", &cluster.login("holm_anna")]).await;
     }
     assert_eq!(good(home.path(), &["context", "list", "-o", "name"]).await, "plant\nplant-2\n");
-    assert_eq!(good(home.path(), &["context", "use", "plant-2"]).await, "The current context is `plant-2`\n");
+    assert_eq!(good(home.path(), &["context", "use", "plant-2"]).await, "the current context is `plant-2`\n");
     let before = second.node.got().len();
     good(home.path(), &["whoami"]).await;
     assert_eq!(second.node.got().len(), before + 1);

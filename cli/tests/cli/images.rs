@@ -78,7 +78,7 @@ async fn an_image_is_downloaded_and_sent_on() {
     });
     let (server, endpoint) = cluster(move |got| match got.method.as_str() {
         "GET" => Act::problem(404, "not_found", "nothing"),
-        "PUT" => Act::json(200, &json!({"received_bytes": 512})),
+        "PUT" => Act::json(200, &json!({"received_bytes": got.body.len()})),
         _ => Act::json(201, &image),
     })
     .await;
@@ -91,5 +91,5 @@ async fn an_image_is_downloaded_and_sent_on() {
     let said = "image disk imported: a disk of 512 B from raw (512 B), login debian, sha256 ab\n";
     assert_eq!(stdout(&output), said);
     let got = server.got();
-    assert_eq!(got.iter().find(|got| got.method == "PUT").unwrap().body, disk.as_bytes());
+    assert_eq!(got.iter().rfind(|got| got.method == "PUT").unwrap().body, disk.as_bytes());
 }

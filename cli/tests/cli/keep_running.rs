@@ -94,8 +94,8 @@ async fn drain_without_pinned_lists_the_pinned_vms_and_both_choices() {
     assert_eq!(
         stderr,
         "error: the drain did not start, because 1 VM on n1 is pinned. Use --pinned to stop or keep it:\n  \
-         db (ACTIVE)\n  hint: --pinned stop shuts them down until the node is uncordoned; --pinned keep \
-         keeps them running, so the machine cannot be disabled\n"
+         db (ACTIVE)\n  hint: `--pinned stop` shuts pinned VMs down until the node is uncordoned. `--pinned \
+         keep` leaves them running, so the machine must stay on\n"
     );
     drop(server);
 }

@@ -192,7 +192,7 @@ async fn the_project_that_was_chosen_goes_with_every_request() {
     ] {
         let output = asked(arguments, from_env).output().await.expect("holm can be started");
         assert_eq!(code(&output), 2, "{arguments:?}");
-        assert!(stderr(&output).contains(&format!("{blamed}: ")), "{}", stderr(&output));
+        assert!(stderr(&output).contains(&format!("error: {blamed} ")), "{}", stderr(&output));
     }
 }
 

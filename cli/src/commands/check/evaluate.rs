@@ -205,9 +205,10 @@ fn leader(observed: &Observations) -> Finding {
             Finding::new("leader", Level::Ok, format!("{leader}, confirmed by every node that responds"))
         }
         _ => {
-            let said =
+            let views =
                 by_leader.iter().map(|(leader, nodes)| format!("{leader} according to {}", nodes.join(", ")));
-            Finding::new("leader", Level::Wrong, said.collect::<Vec<_>>().join("; "))
+            let views = views.collect::<Vec<_>>().join(", but ");
+            Finding::new("leader", Level::Wrong, format!("the nodes disagree about the leader: {views}"))
         }
     }
 }

@@ -182,7 +182,13 @@ fn two_leaders_and_two_versions_are_named() {
     let mut observed = healthy();
     answer_of(&mut observed, "n3").health.leader = Some("n2".into());
     answer_of(&mut observed, "n3").health.version = "0.0.9".into();
-    assert_eq!(of(&observed, "leader"), [(Level::Wrong, "n1 says n1, n2; n2 says n3".into())]);
+    assert_eq!(
+        of(&observed, "leader"),
+        [(
+            Level::Wrong,
+            "the nodes disagree about the leader: n1 according to n1, n2, but n2 according to n3".into()
+        )]
+    );
     let own = env!("CARGO_PKG_VERSION");
     assert_eq!(of(&observed, "versions"), [(Level::Wrong, format!("0.0.9 on n3; {own} on n1, n2"))]);
 }
@@ -244,7 +250,7 @@ fn simulated_hypervisors_conditions_and_cordons_are_notes() {
         [(Level::Wrong, "n3 responds to this command, but not to the leader".into())]
     );
     observed.nodes[2].up = true;
-    assert_eq!(of(&observed, "nodes"), [(Level::Note, "n3: is cordoned: disk replaced on Friday".into())]);
+    assert_eq!(of(&observed, "nodes"), [(Level::Note, "n3 is cordoned: disk replaced on Friday".into())]);
     for node in &mut observed.nodes {
         node.hypervisor = Some(simulated());
     }
@@ -384,7 +390,7 @@ fn vms_on_a_node_that_is_not_heard_from_are_not_called_ok() {
 fn a_node_that_is_being_drained_is_a_note_and_no_fault() {
     let mut observed = healthy();
     observed.nodes[1] = drained_node();
-    assert_eq!(of(&observed, "nodes"), [(Level::Note, "n2: is being drained, 3 VMs left".into())]);
+    assert_eq!(of(&observed, "nodes"), [(Level::Note, "n2 is being drained, with 3 VMs left".into())]);
 }
 
 #[test]
@@ -456,5 +462,5 @@ fn address_of_a_removed_node_in_a_login_is_not_a_fault() {
         vec![("https://192.0.2.9:7460".into(), Err("connection refused".into())), (member, Ok(()))];
     assert_eq!(of(&observed, "endpoints")[0].0, Level::Wrong);
     observed.forget_former_members();
-    assert_eq!(of(&observed, "endpoints"), [(Level::Ok, "1 of 1 answer".into())]);
+    assert_eq!(of(&observed, "endpoints"), [(Level::Ok, "1 of 1 respond".into())]);
 }

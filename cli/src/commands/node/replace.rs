@@ -147,7 +147,7 @@ mod tests {
         let old = Node { up: false, ..node(3, "n3") };
         let lost = ["web".to_owned(), "shop/db".to_owned()];
         let refusal = check(&old, &lost, false).unwrap_err().to_string();
-        assert_eq!(refusal, "replacing node n3 loses 2 VMs, including local disks: web, shop/db");
+        assert_eq!(refusal, "replacing node n3 would lose 2 VMs, including local disks: web, shop/db");
         check(&old, &lost, true).unwrap();
         check(&old, &[], false).unwrap();
         assert!(check(&node(3, "n3"), &[], true).unwrap_err().to_string().contains("n3 is up"));

@@ -39,11 +39,11 @@ impl Record for AllocationCandidates {
         let refused: u64 = self.refused.values().sum();
         let untold = refused.saturating_sub(self.refusals.len() as u64);
         if self.more + untold > 0 {
-            let more = text::count(self.more as usize, "node");
+            let hidden = text::count((self.more + untold) as usize, "node");
             let by: Vec<_> = self.refused.iter().map(|(by, count)| format!("{count} × {by}")).collect();
             let by =
-                if by.is_empty() { String::new() } else { format!(". Refusals in total: {}", by.join(", ")) };
-            text += &format!("\n--limit hides some nodes. The VM fits on {more} not shown above{by}\n");
+                if by.is_empty() { String::new() } else { format!(" Refusals in total: {}", by.join(", ")) };
+            text += &format!("\n--limit hides {hidden}, and the VM fits on {} of them.{by}\n", self.more);
         }
         if !self.advice.is_empty() {
             text += &format!("\nWhat helps:\n{}", indented(&what_helps(&self.advice)));

@@ -64,7 +64,7 @@ impl Record for Cluster {
 fn version(cluster: &Cluster) -> String {
     match &cluster.upgrade {
         None => cluster.version.to_string(),
-        Some(next) => format!("{} ({})", cluster.version, upgrade_state(next)),
+        Some(next) => format!("{}\n{}", cluster.version, upgrade_state(next)),
     }
 }
 

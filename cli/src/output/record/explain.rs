@@ -154,7 +154,7 @@ fn grouped(explained: &Explanation) -> String {
         text += &each(&fit[..fit.len().min(BEST_MAX)]);
     }
     if let Some(more) = fit.len().checked_sub(BEST_MAX).filter(|more| *more > 0) {
-        text += &format!("and {} more where the VM fits\n", text::count(more, "node"));
+        text += &format!("The VM also fits on {}.\n", text::count(more, "other node"));
     }
     let mut filters: BTreeMap<&str, Vec<&HostVerdict>> = BTreeMap::new();
     for host in &refuse {

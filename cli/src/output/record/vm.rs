@@ -194,7 +194,7 @@ pub fn decision(made: &Decision, now: Now) -> String {
         vms => format!("{withheld}\nevicted VMs: {}", vms.join(", ")),
     };
     let chosen = match made.chosen {
-        Some(_) => format!("{chosen} of {of} with capacity{others}"),
+        Some(_) => format!("{chosen} of {of} that passed the filters{others}"),
         None => "every node was refused".to_owned(),
     };
     format!(

@@ -1,8 +1,8 @@
 //! The output for scheduling decisions.
 
 use holm_api::{
-    Decision, Eviction, Explanation, HostVerdict, PlannedPlacement, Refusal, RefusedVm, Replay, Verdict, VmStatus,
-    Weight,
+    Decision, Eviction, Explanation, HostVerdict, PlannedPlacement, Refusal, RefusedVm, Replay, Verdict,
+    VmStatus, Weight,
 };
 
 use super::*;

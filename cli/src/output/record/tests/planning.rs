@@ -1,8 +1,8 @@
 //! The output for the scheduler policy, quotas, what-if questions and rebalancing.
 
 use holm_api::{
-    AllocationCandidates, Candidate, ClassSummary, Move, NPlusOneVerdict, NodeLoss, PlannedPlacement, PlannedMove,
-    ProviderSummary, Quota, QuotaClass, Rebalance, StayReason, UnmovableVms, WhatIf,
+    AllocationCandidates, Candidate, ClassSummary, Move, NPlusOneVerdict, NodeLoss, PlannedMove,
+    PlannedPlacement, ProviderSummary, Quota, QuotaClass, Rebalance, StayReason, UnmovableVms, WhatIf,
 };
 
 use super::*;
@@ -32,8 +32,12 @@ fn answers_to_what_if_questions_are_printed_in_all_formats() {
         refusals: if to.is_some() { vec![] } else { building().refusals },
         refused: if to.is_some() { [].into() } else { [("Capacity".to_owned(), 2)].into() },
     };
-    let pinned =
-        Move { stays: Some(StayReason::StopsOrKept), refusals: vec![], refused: [].into(), ..moved("old", None) };
+    let pinned = Move {
+        stays: Some(StayReason::StopsOrKept),
+        refusals: vec![],
+        refused: [].into(),
+        ..moved("old", None)
+    };
     let what_if = WhatIf {
         lose: vec![],
         drain: vec!["n1".into()],
