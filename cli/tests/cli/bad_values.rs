@@ -29,7 +29,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("CREATE --vcpus 999", "--vcpus ", "254"),
     ("CREATE --az nowhere", "--az", ""),
     ("CREATE --ip nonsense", "--ip", ""),
-    ("CREATE --same-host web --different-host web", "--same-host", "--different-host"),
+    ("CREATE --same-host web --different-host web", "--same-host", "`web`"),
 ];
 
 #[test]
