@@ -214,7 +214,7 @@ async fn candidates_are_asked_for_by_amounts_traits_and_aggregates() {
     assert_eq!(nobody["candidates"], json!([]));
     assert_eq!(nobody["refusals"][0]["message"], "CUSTOM_GPU: the node has none");
     let warning = nobody["warnings"][0].as_str().unwrap_or_default();
-    assert!(warning.starts_with("no node has any CUSTOM_GPU; "), "{warning}");
+    assert!(warning.starts_with("no node has any CUSTOM_GPU. "), "{warning}");
 
     let inventory =
         json!({"VCPU": {"total": 2, "reserved": 1, "allocation_ratio": 4.0}, "CUSTOM_GPU": {"total": 3}});

@@ -110,8 +110,8 @@ async fn batch_of_which_nothing_is_created_names_each_reason() {
     for target in ["/v1/vms?dry_run=true", "/v1/vms"] {
         let refused = daemon.post(target, vm("web", json!({"count": 7}))).await.expect(409).json;
         let detail = refused["detail"].as_str().unwrap_or_default();
-        let expected = "none of the 7 VMs was created: `web-1`: the VM name `web-1` is taken; `web-2`: the VM name `web-2` \
-                        is taken; `web-3`, `web-4`, `web-5` and 2 more: the quota of project `default` would be exceeded";
+        let expected = "none of the 7 VMs was created: `web-1`: the VM name `web-1` is taken. `web-2`: the VM name `web-2` \
+                        is taken. `web-3`, `web-4`, `web-5` and 2 more: the quota of project `default` would be exceeded";
         assert!(detail.starts_with(expected), "{detail}");
         assert_eq!(refused["code"], "name_taken");
     }
