@@ -26,29 +26,29 @@ struct Cli {
 enum Command {
     /// Run one test.
     Run(Run),
-    /// Run a list of tests, each under some faults, and print a table.
+    /// Run a list of tests with faults, and print a table of the results.
     Matrix(Matrix),
-    /// Judge a run again, from the files in its folder alone.
+    /// Check a run again, using only the files in its directory.
     Check {
-        /// The run's folder.
+        /// The run's directory.
         folder: PathBuf,
     },
-    /// Repeat the run in a folder, with the same choices.
+    /// Repeat a stored run with the same random choices.
     Replay {
-        /// The run's folder.
+        /// The run's directory.
         folder: PathBuf,
     },
-    /// Find the fewest faults under which a run's seed still breaks a rule.
+    /// Find the smallest number of faults with which a run's seed still violates a rule.
     Shrink {
-        /// The run's folder.
+        /// The run's directory.
         folder: PathBuf,
     },
-    /// Show runs in a browser, on this host only.
+    /// Serve the stored runs as web pages on the loopback address.
     Serve {
-        /// Folder that holds the runs' folders.
+        /// Directory that contains the runs.
         #[arg(long, default_value = "target/jepsen", value_name = "DIR")]
         store: PathBuf,
-        /// Port to listen on; 0 takes any free one.
+        /// Port to listen on. Use 0 for any free port.
         #[arg(long, default_value_t = 7480)]
         port: u16,
     },
@@ -58,10 +58,10 @@ enum Command {
 struct Matrix {
     #[arg(long, value_enum)]
     profile: Profile,
-    /// Seed of the first run; each further run has the next one [default: a random one, printed].
+    /// Seed of the first run. It increases by one per run [default: random].
     #[arg(long)]
     seed: Option<u64>,
-    /// Folder for the runs' folders.
+    /// Directory in which to store the runs.
     #[arg(long, default_value = "target/jepsen", value_name = "DIR")]
     store: PathBuf,
 }
@@ -70,23 +70,23 @@ struct Matrix {
 struct Run {
     #[arg(long, value_enum)]
     test: Test,
-    /// Use other faults than the test's own, on nodes with networks and disks of their own; needs root.
+    /// Use these faults instead of the test's default faults. Each node gets its own network and disk. Requires root.
     #[arg(long, value_enum)]
     nemesis: Option<Nemesis>,
-    /// Number of faults [default: as the test specifies].
+    /// Number of faults [default: depends on the test].
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     rounds: Option<u64>,
-    /// Continue for this long instead, with at least one fault.
+    /// Run for this many seconds instead, with at least one fault.
     #[arg(long, conflicts_with = "rounds", requires = "nemesis")]
     seconds: Option<u64>,
-    /// Seed for every choice of clients and nemesis [default: a random one, printed].
+    /// Seed for all random choices of the clients and the nemesis [default: random].
     #[arg(long)]
     seed: Option<u64>,
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=9))]
     nodes: u8,
     #[arg(long, value_enum, default_value_t = HypervisorName::Simulated)]
     hypervisor: HypervisorName,
-    /// Folder for the run's folder, with history, logs and verdicts.
+    /// Directory in which to store the run's history, logs and results.
     #[arg(long, default_value = "target/jepsen", value_name = "DIR")]
     store: PathBuf,
 }

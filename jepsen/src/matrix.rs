@@ -17,11 +17,11 @@ use crate::run::{self, FaultPlan, Options, Test};
 /// The lists of tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Profile {
-    /// Under ten minutes: each workload, and each family of faults at least once.
+    /// Runs each workload and each family of faults at least once. Takes less than ten minutes.
     Ci,
-    /// Over two hours: each workload under each kind of fault, five nodes, real guests.
+    /// Runs each workload with each kind of fault, five nodes and real guests. Takes more than two hours.
     Nightly,
-    /// Over four hours: few workloads, each for long, under all kinds of faults.
+    /// Runs a few long workloads with all kinds of faults. Takes more than four hours.
     Soak,
 }
 
@@ -264,7 +264,7 @@ fn not_run(rows: &[Row]) -> String {
         }
     }
     let lines = missing.iter().map(|(why, runs)| {
-        format!("\n{} of {} runs were not made ({why}): {}\n", runs.len(), rows.len(), runs.join(", "))
+        format!("\n{} of {} runs were skipped ({why}): {}\n", runs.len(), rows.len(), runs.join(", "))
     });
     lines.collect()
 }

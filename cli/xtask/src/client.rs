@@ -153,5 +153,5 @@ fn answer(
     if text.is_empty() {
         return Ok(Value::Null);
     }
-    serde_json::from_str(&text).with_context(|| format!("{path}: the answer is not JSON: {text}"))
+    serde_json::from_str(&text).with_context(|| format!("{path}: the response is not valid JSON: {text}"))
 }

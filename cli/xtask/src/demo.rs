@@ -19,7 +19,7 @@ const VMS: usize = 3;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Arguments {
-    /// Take `holm` and `holmd` from this folder instead of building them.
+    /// Use `holm` and `holmd` from this directory instead of building them.
     #[arg(long, value_name = "DIR")]
     programs: Option<PathBuf>,
 }
@@ -43,10 +43,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     holm(&cluster, &["node", "list"])?;
     let simulated = say_hypervisor(&cluster)?;
 
-    step("Importing the test guest: an ELF file of a few hundred bytes that prints one line and halts");
+    step("Importing the test guest, a tiny ELF file that prints one line and halts");
     import_guest(&cluster)?;
 
-    step("Creating VMs, each through another node");
+    step("Creating VMs, each through a different node");
     holm(&cluster, &["flavor", "create", "tiny", "--vcpus", "1", "--memory-mib", "64", "--disk-gib", "0"])?;
     for n in 1..=VMS {
         create_vm(&cluster, &cluster.nodes()?[(n - 1) % 3], &format!("demo-{n}"))?;
@@ -56,7 +56,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
     step("Killing the leader with SIGKILL");
     let leader = cluster.leader()?;
-    println!("{} leads, pid {}: kill -9", leader.name, leader.process.pid);
+    println!("{} is the leader, with pid {}: kill -9", leader.name, leader.process.pid);
     let unavailable = kill_leader(&cluster, &leader)?;
     println!(
         "writes were unavailable for {} ms (from the kill to the first acknowledged write)",
@@ -65,11 +65,11 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
     step("Creating another VM");
     let survivor = cluster.nodes()?.into_iter().find(|node| node.name != leader.name);
-    create_vm(&cluster, &survivor.context("three nodes were started")?, "demo-after")?;
+    create_vm(&cluster, &survivor.context("the cluster has no other node")?, "demo-after")?;
     holm(&cluster, &["vm", "list"])?;
     first_console_line(&cluster, "demo-after", simulated)?;
 
-    step("Starting the killed node again");
+    step("Restarting the killed node");
     cluster.start_missing()?;
     holm(&cluster, &["node", "list"])?;
     holm(&cluster, &["vm", "list"])?;
@@ -78,8 +78,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     cluster.down()?;
     let guests = if simulated { "simulated guests" } else { "real guests on Cloud Hypervisor" };
     println!(
-        "nothing is left: no process, no socket, no folder\n\ndemo: well, with {guests}, in {:.1} s after the build; \
-         writes were unavailable for {} ms when the leader was killed",
+        "Removed all processes, sockets and files.\n\ndemo: passed with {guests} in {:.1} s after the \
+         build. Writes were unavailable for {} ms when the leader was killed.",
         start.elapsed().as_secs_f64(),
         unavailable.as_millis()
     );
@@ -100,17 +100,19 @@ fn holm(cluster: &DevCluster, arguments: &[&str]) -> anyhow::Result<()> {
 /// Prints which hypervisor the nodes use; returns true if it is the simulated one.
 fn say_hypervisor(cluster: &DevCluster) -> anyhow::Result<bool> {
     let text = process::capture(&mut cluster.holm(&["node", "list", "-o", "json"])?)?;
-    let nodes: Value = serde_json::from_str(&text).context("`holm node list -o json` printed no JSON")?;
-    let nodes = nodes.as_array().or_else(|| nodes["items"].as_array()).context("no list of nodes")?;
+    let nodes: Value =
+        serde_json::from_str(&text).context("`holm node list -o json` did not print valid JSON")?;
+    let nodes =
+        nodes.as_array().or_else(|| nodes["items"].as_array()).context("the output has no list of nodes")?;
     let simulated = nodes.iter().find(|node| node["hypervisor"]["kind"] == "simulated");
     match simulated {
         Some(node) => {
             let reason = node["hypervisor"]["reason"].as_str().unwrap_or_default();
-            println!("The hypervisor is simulated, no guest will run: {reason}");
+            println!("The hypervisor is simulated, so no guest will run: {reason}");
         }
         None => {
             let version = nodes.first().and_then(|node| node["hypervisor"]["version"].as_str());
-            println!("Guests are real: Cloud Hypervisor {}", version.unwrap_or("of unknown version"));
+            println!("Guests run on Cloud Hypervisor {}", version.unwrap_or("(unknown version)"));
         }
     }
     Ok(simulated.is_some())
@@ -118,7 +120,7 @@ fn say_hypervisor(cluster: &DevCluster) -> anyhow::Result<bool> {
 
 fn import_guest(cluster: &DevCluster) -> anyhow::Result<()> {
     let file = cluster.scratch().join("guest.elf");
-    let file = file.to_str().context("the temporary folder's name is not UTF-8")?;
+    let file = file.to_str().context("the name of the temporary directory is not valid UTF-8")?;
     holm(cluster, &["dev", "guest", file])?;
     holm(cluster, &["image", "import", file, "--name", "guest"])
 }
@@ -139,12 +141,12 @@ fn create_vm(cluster: &DevCluster, through: &DevNode, name: &str) -> anyhow::Res
 
 fn vm(cluster: &DevCluster, name: &str) -> anyhow::Result<Value> {
     let text = process::capture(&mut cluster.holm(&["vm", "show", name, "-o", "json"])?)?;
-    serde_json::from_str(&text).context("`holm vm show -o json` printed no JSON")
+    serde_json::from_str(&text).context("`holm vm show -o json` did not print valid JSON")
 }
 
 fn first_console_line(cluster: &DevCluster, name: &str, simulated: bool) -> anyhow::Result<()> {
     if simulated {
-        println!("({name} has no console line to show: its hypervisor is simulated)");
+        println!("({name} has no console output, because its hypervisor is simulated)");
         return Ok(());
     }
     println!("$ holm vm log {name}");

@@ -106,7 +106,7 @@ impl DevCluster {
         let folder = tempfile::Builder::new()
             .prefix("holm-")
             .tempdir_in(parent)
-            .with_context(|| format!("cannot make a folder in {}", parent.display()))?;
+            .with_context(|| format!("cannot create a directory in {}", parent.display()))?;
         let programs = programs.clone();
         Ok(Self { programs, folder, nodes, hypervisor, networks: false, credentials: None, ended: false })
     }
@@ -164,7 +164,7 @@ impl DevCluster {
     pub fn nodes(&self) -> anyhow::Result<Vec<DevNode>> {
         let file = self.dir().join("dev.json");
         let text = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
-        let file: DevFile = serde_json::from_slice(&text).context("dev.json is not as expected")?;
+        let file: DevFile = serde_json::from_slice(&text).context("cannot parse dev.json")?;
         Ok(file.nodes)
     }
 
@@ -191,7 +191,7 @@ impl DevCluster {
     pub fn kill(&self, node: &DevNode) -> anyhow::Result<()> {
         let running =
             Process::find(node.process.pid).filter(|process| process.start_ticks == node.process.start_ticks);
-        let Some(process) = running else { bail!("node {} does not run", node.name) };
+        let Some(process) = running else { bail!("node {} is not running", node.name) };
         process.kill()
     }
 
@@ -240,7 +240,7 @@ impl DevCluster {
     /// When a process or file is left.
     pub fn down(mut self) -> anyhow::Result<()> {
         process::capture(self.dev("down").arg("--dir").arg(self.dir()))?;
-        let left = interrupt::wait_for("processes to end", Duration::from_secs(10), || {
+        let left = interrupt::wait_for("the processes to exit", Duration::from_secs(10), || {
             let left = of_folder(self.folder.path());
             Ok(left.is_empty().then_some(()))
         });

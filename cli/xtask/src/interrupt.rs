@@ -21,7 +21,7 @@ const TICK: Duration = Duration::from_millis(10);
 pub fn watch() -> anyhow::Result<()> {
     let raised = RAISED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM, SIGHUP] {
-        signal_hook::flag::register(signal, raised.clone()).context("cannot watch for signals")?;
+        signal_hook::flag::register(signal, raised.clone()).context("cannot install signal handlers")?;
     }
     Ok(())
 }
@@ -53,7 +53,7 @@ pub fn wait_for<T>(
             return Ok(answer);
         }
         if start.elapsed() > limit {
-            bail!("waited {} s in vain for {what}", limit.as_secs());
+            bail!("timed out after {} s while waiting for {what}", limit.as_secs());
         }
         thread::sleep(TICK);
     }

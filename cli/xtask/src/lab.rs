@@ -26,26 +26,26 @@ const WITHOUT_HOLM: &str = "hypervisor";
 #[derive(Debug, Args)]
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `failed-pause`, `vlan`, `systemd`, `package`,
-    /// `old-kernel`, `hypervisor`, or a bash script of yours.
+    /// `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
-    /// restores it. `hypervisor` boots the same image by Cloud Hypervisor alone, and so tells whether the lab itself works. cli/xtask/lab/README.md
-    /// describes the others.
+    /// restores it. `hypervisor` boots the same image without Holm, to check that the lab itself works.
+    /// cli/xtask/lab/README.md describes the others.
     #[arg(default_value = "cloud-image")]
     script: String,
     /// Arguments for the script.
     #[arg(last = true)]
     arguments: Vec<String>,
-    /// The guest image, /images/debian.qcow2 there: like Debian's own, or the same with less to do at its boot.
+    /// The guest image, which the script finds at /images/debian.qcow2.
     #[arg(long, value_enum, default_value_t = Image::Fast)]
     image: Image,
-    /// A file for the script, in its working folder; may be repeated.
+    /// A file to copy into the script's working directory. Can be repeated.
     #[arg(long = "file", value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Folder for the files that the script leaves in /lab/out.
+    /// Directory for the files that the script leaves in /lab/out.
     #[arg(long, value_name = "FOLDER")]
     out: Option<PathBuf>,
-    /// Take `holm` and `holmd` from this folder instead of building them.
+    /// Use `holm` and `holmd` from this directory instead of building them.
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
     /// Memory of the emulated host.
@@ -55,7 +55,9 @@ pub struct Arguments {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Image {
+    /// Debian's cloud image, changed to boot faster.
     Fast,
+    /// An image similar to Debian's cloud image.
     Debian,
 }
 
@@ -70,8 +72,9 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let hypervisor = tools::check()?;
     let store = Store::open()?;
     println!(
-        "An emulated machine is slow: a whole proof takes 10 to 30 minutes and keeps a CPU busy. Before the first one,\n\
-         host and guest image are made, a few minutes each, and kept in {} (HOLM_LAB names another folder).",
+        "An emulated host is slow. A complete test takes 10 to 30 minutes and keeps one CPU busy.\nThe \
+         first run also builds the host and guest images, which takes a few minutes each.\nThey are cached \
+         in {}. Set HOLM_LAB to use another directory.",
         store.folder().display()
     );
 
@@ -100,7 +103,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         out: arguments.out.as_deref(),
     };
     machine::run(&job, &host, &image, arguments.memory_mib, store.folder())?;
-    println!("\nlab: well, in {} min", start.elapsed().as_secs().div_ceil(60));
+    println!("\nlab: passed in {} min", start.elapsed().as_secs().div_ceil(60));
     Ok(())
 }
 
@@ -115,7 +118,7 @@ fn scripts() -> PathBuf {
 
 /// The names of the lab's own proofs.
 fn proofs() -> anyhow::Result<Vec<String>> {
-    let files = std::fs::read_dir(scripts().join("proofs")).context("cannot list the proofs")?;
+    let files = std::fs::read_dir(scripts().join("proofs")).context("cannot list the lab's tests")?;
     let name = |file: std::fs::DirEntry| Some(file.path().file_stem()?.to_string_lossy().into_owned());
     let mut names: Vec<_> = files.flatten().filter_map(name).collect();
     names.sort();
@@ -129,7 +132,7 @@ fn script(name: &str) -> anyhow::Result<PathBuf> {
         return Ok(own);
     }
     if !Path::new(name).is_file() {
-        bail!("{name} is neither a file nor a proof of the lab: use {}", proofs()?.join(", "));
+        bail!("{name} is neither a file nor one of the lab's tests. Use one of {}", proofs()?.join(", "));
     }
     std::fs::canonicalize(name).with_context(|| format!("cannot find {name}"))
 }
@@ -149,7 +152,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor a proof of the lab: use cloud-image, failed-pause, hypervisor, old-kernel, package, systemd, vlan"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of cloud-image, failed-pause, hypervisor, old-kernel, package, systemd, vlan"
         );
     }
 }

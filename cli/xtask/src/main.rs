@@ -25,29 +25,29 @@ use clap::Parser;
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask")]
 enum Cli {
-    /// Builds Holm, runs a cluster of three nodes, creates VMs, kills the leader, cleans up.
+    /// Builds Holm, starts a cluster of three nodes, creates VMs, kills the leader and cleans up.
     ///
-    /// Boots real guests if Cloud Hypervisor and /dev/kvm are available, else simulated ones.
+    /// Boots real guests if Cloud Hypervisor and /dev/kvm are available. Otherwise the guests are simulated.
     Demo(demo::Arguments),
-    /// Tells how a cluster is repaired, from two burnt machines to the loss of all, by the commands that a person types.
+    /// Shows the commands that repair a cluster after the loss of two hosts, and after the loss of all hosts.
     ///
-    /// Checks what each of them says, and at the end that every record is as before.
+    /// Checks the output of each command, and finally checks that all records are unchanged.
     Repair(repair::Arguments),
-    /// Boots a distribution's cloud image through `holmd`, in an emulated host: 10 to 30 minutes.
+    /// Boots a distribution's cloud image through `holmd` in an emulated host. Takes 10 to 30 minutes.
     ///
-    /// For machines without hardware virtualisation, and for tests that need a host of their own. Needs root.
+    /// Use it on machines without hardware virtualisation, and for tests that need their own host. Requires root.
     Lab(lab::Arguments),
     /// Builds a Debian package with both programs, the systemd units, completions and manual pages.
     Package(package::Arguments),
-    /// Measures everything for which the design has a budget, and prints a table.
+    /// Runs the benchmarks and prints a table of the results.
     Bench(bench::Arguments),
-    /// Runs the property tests with new seeds until the time is over.
+    /// Runs the property tests with new seeds for a given time.
     Properties(rounds::Arguments),
-    /// Runs the simulations of cluster, fencing and Raft with new seeds until the time is over.
+    /// Runs the cluster, fencing and Raft simulations with new seeds for a given time.
     Simulate(rounds::Arguments),
-    /// Puts known bugs into a copy of the tree, one at a time, and runs the suites that must find each.
+    /// Plants known bugs in a copy of the source tree, one at a time, and checks that the tests find them.
     Mutants(mutants::Arguments),
-    /// Checks that crates depend only on those the design allows.
+    /// Checks that crates and modules have only the allowed dependencies.
     CheckDeps,
 }
 

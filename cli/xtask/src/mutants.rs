@@ -20,7 +20,7 @@ const ATTEMPTS: u64 = 3;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Arguments {
-    /// Plant only this bug; may be repeated.
+    /// Plant only this bug. Can be repeated.
     #[arg(long, value_name = "NAME")]
     only: Vec<String>,
     /// Run only the first suite of each bug, which is the quickest.
@@ -69,7 +69,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if !broken.is_empty() {
         broken.iter().for_each(|error| eprintln!("{error:#}"));
         bail!(
-            "{} of {} patches do not apply: edit the code as each says, and write the change to the patch with `git diff`",
+            "{} of {} patches do not apply. Make each change by hand, and save the output of `git diff` in \
+             its patch",
             broken.len(),
             mutants.len()
         );
@@ -122,11 +123,12 @@ fn all() -> anyhow::Result<Vec<Mutant>> {
 fn parse(patch: &Path, text: &str) -> anyhow::Result<Mutant> {
     let name = patch.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     let head = || text.lines().take_while(|line| !line.starts_with("diff "));
-    let what = head().next().filter(|line| !line.is_empty()).context("the first line says what is broken")?;
+    let what =
+        head().next().filter(|line| !line.is_empty()).context("the first line must describe the bug")?;
     let commands = head().filter_map(|line| line.strip_prefix("Found by: "));
     let suites = commands.map(Suite::parse).collect::<anyhow::Result<Vec<_>>>()?;
     if suites.is_empty() {
-        bail!("no line `Found by: COMMAND` before the change");
+        bail!("the line `Found by: COMMAND` is missing before the diff");
     }
     Ok(Mutant { name, what: what.to_owned(), suites, patch: patch.to_owned() })
 }
@@ -134,7 +136,7 @@ fn parse(patch: &Path, text: &str) -> anyhow::Result<Mutant> {
 fn chosen(all: Vec<Mutant>, only: &[String]) -> anyhow::Result<Vec<Mutant>> {
     if let Some(unknown) = only.iter().find(|name| !all.iter().any(|mutant| mutant.name == **name)) {
         let known: Vec<_> = all.iter().map(|mutant| mutant.name.as_str()).collect();
-        bail!("there is no bug `{unknown}`; there are {}", known.join(", "));
+        bail!("there is no bug `{unknown}`. Use one of {}", known.join(", "));
     }
     Ok(all.into_iter().filter(|mutant| only.is_empty() || only.contains(&mutant.name)).collect())
 }
@@ -182,7 +184,7 @@ impl Copy {
             std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
         let folder = root().join(target).join("mutants");
         let copy = Self { tree: folder.join("tree"), build: folder.join("build") };
-        fs::create_dir_all(&copy.tree).with_context(|| format!("cannot make {}", copy.tree.display()))?;
+        fs::create_dir_all(&copy.tree).with_context(|| format!("cannot create {}", copy.tree.display()))?;
         if !copy.build.exists() {
             take_dependencies(&folder.join("../debug"), &copy.build.join("debug"))?;
             copy.renew()?;
@@ -342,7 +344,7 @@ mod tests {
     #[test]
     fn a_patch_without_a_suite_is_refused() {
         let error = parse(Path::new("a.patch"), "It is slow.\ndiff --git a/x b/x\n").expect_err("no suite");
-        assert_eq!(error.to_string(), "no line `Found by: COMMAND` before the change");
+        assert_eq!(error.to_string(), "the line `Found by: COMMAND` is missing before the diff");
     }
 
     #[test]

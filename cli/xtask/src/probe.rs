@@ -55,21 +55,21 @@ struct Probe {
 
 impl Probe {
     fn measure(&self, break_it: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<Duration> {
-        let answer = interrupt::wait_for("a first write", LIMIT, || {
+        let answer = interrupt::wait_for("the first write", LIMIT, || {
             Ok((self.acknowledged.load(Ordering::Relaxed) >= u64::from(CLIENTS)).then_some(()))
         });
         self.explain(answer)?;
         break_it()?;
         let broken = Instant::now();
         *self.broken.lock() = Some(broken);
-        let answer = interrupt::wait_for("writes to come back", LIMIT, || Ok(*self.back.lock()));
+        let answer = interrupt::wait_for("writes to resume", LIMIT, || Ok(*self.back.lock()));
         Ok(self.explain(answer)?.saturating_duration_since(broken))
     }
 
     fn explain<T>(&self, answer: anyhow::Result<T>) -> anyhow::Result<T> {
         let last = self.last_error.lock().clone();
         match answer {
-            Err(error) if !last.is_empty() => bail!("{error}; the last write failed with: {last}"),
+            Err(error) if !last.is_empty() => bail!("{error}. The last write failed with: {last}"),
             answer => answer,
         }
     }

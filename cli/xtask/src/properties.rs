@@ -20,11 +20,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     rounds::run(arguments, |seed| {
         println!("==> {SEED}={seed}");
         let status =
-            workspace::cargo(TESTS).env(SEED, seed.to_string()).status().context("cargo cannot be run")?;
+            workspace::cargo(TESTS).env(SEED, seed.to_string()).status().context("cannot run cargo")?;
         if !status.success() {
             bail!(
-                "failed with {SEED}={seed}: `cargo xtask properties --seed {seed} --minutes 0` repeats it. Mend it, and add \
-                 the seed that the failed test prints to the ones beside it that failed before"
+                "failed with {SEED}={seed}. To reproduce the failure, run \
+                 `cargo xtask properties --seed {seed} --minutes 0`. After you fix it, add the seed that \
+                 the test printed to its list of regression seeds"
             );
         }
         Ok(())

@@ -21,15 +21,15 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Arguments {
-    /// Take `holm` and `holmd` from this folder instead of building them.
+    /// Use `holm` and `holmd` from this directory instead of building them.
     #[arg(long, value_name = "DIR")]
     programs: Option<PathBuf>,
-    /// The folder for the disks of the machines: this process has namespaces of its own already.
+    /// The directory for the disks of the hosts. Implies that this process already has its own namespaces.
     #[arg(long, hide = true, requires = "programs")]
     disks: Option<PathBuf>,
 }
 
-/// Tells the story.
+/// Runs the repair scenarios.
 ///
 /// # Errors
 /// When a command does not do what it should.
@@ -61,27 +61,27 @@ fn step(what: &str) {
 fn tell(room: &mut Room) -> anyhow::Result<()> {
     let start = Instant::now();
     println!(
-        "Each machine has holmd and holm installed. VMs are simulated, and `systemctl` is played. Silent voters are replaced after ten \
-         seconds here, after three minutes elsewhere."
+        "Each host has holmd and holm installed. VMs and `systemctl` are simulated. Unresponsive voters \
+         are replaced after ten seconds instead of the default three minutes."
     );
     let mut site = found(room)?;
     lose_two_voters(room, &mut site)?;
     remove_and_reset(&mut site)?;
 
-    step("A backup on a USB disk; the passphrase is in HOLM_BACKUP_PASSPHRASE");
+    step("Backing up to a USB disk, with the passphrase from HOLM_BACKUP_PASSPHRASE");
     let before = records::read(&site[0])?;
     site[0].types("holm cluster backup /mnt/plant.holm")?;
     site[0].types("holm cluster backup verify /mnt/plant.holm")?;
-    step("Everything is destroyed");
+    step("Destroying all hosts");
     site.into_iter().try_for_each(Machine::destroy)?;
     restore(room, &before)?;
-    println!("\nrepair: well, in {:.0} s", start.elapsed().as_secs_f64());
+    println!("\nrepair: passed in {:.0} s", start.elapsed().as_secs_f64());
     Ok(())
 }
 
 /// Seven machines, with VMs.
 fn found(room: &mut Room) -> anyhow::Result<Vec<Machine>> {
-    step("The first machine, and six more that join it");
+    step("Creating a cluster of seven nodes");
     let mut first = room.machine("node1", 1)?;
     first.types("holmd init --cluster plant --peer-listen 10.0.0.1:7461 --api-listen 10.0.0.1:7460")?;
     first.starts_holmd()?;
@@ -95,7 +95,7 @@ fn found(room: &mut Room) -> anyhow::Result<Vec<Machine>> {
     }
     until_voters(&site[0], &["node1", "node2", "node3", "node4", "node5"])?;
     site[0].types("holm node list")?;
-    step("Work for them");
+    step("Creating VMs and other resources");
     for line in [
         "holm dev guest /mnt/guest.elf",
         "holm image import /mnt/guest.elf --name guest",
@@ -117,19 +117,20 @@ fn found(room: &mut Room) -> anyhow::Result<Vec<Machine>> {
 
 /// Two voters die for good: others vote in their place by themselves, and new machines get their names.
 fn lose_two_voters(room: &mut Room, site: &mut Vec<Machine>) -> anyhow::Result<()> {
-    step("node2 and node3 burn");
+    step("Destroying node2 and node3");
     site.drain(1..=2).try_for_each(Machine::destroy)?;
     until_voters(&site[0], &["node1", "node4", "node5", "node6", "node7"])?;
     site[0].types("holm node list")?;
     site[0].looks("holm check")?;
-    step("New machines take their places");
+    step("Replacing them with new hosts");
     site[0].is_refused("holm node replace node2", "db")?;
     for number in 2..=3 {
         let said = site[0].types(&format!("holm node replace node{number} --confirm-node-off"))?;
         let mut new = room.machine(&format!("node{number}"), number)?;
         let [command, token] = [0, 1].map(|line| said.lines().nth(line).unwrap_or_default());
-        let options =
-            command.strip_prefix("holmd join -").context("no command for the new machine was printed")?;
+        let options = command
+            .strip_prefix("holmd join -")
+            .context("the output has no join command for the new host")?;
         new.joins(options, token)?;
         new.starts_holmd()?;
         site.insert(usize::from(number) - 1, new);
@@ -141,13 +142,13 @@ fn lose_two_voters(room: &mut Room, site: &mut Vec<Machine>) -> anyhow::Result<(
 
 /// A node is removed, learns of it, and joins anew.
 fn remove_and_reset(site: &mut [Machine]) -> anyhow::Result<()> {
-    step("node5 is taken out");
+    step("Removing node5");
     site[0].types("holm node drain node5")?;
     site[0].types("holm node remove node5")?;
     let token = printed(&site[0].types("holm node token create")?)?;
     let node = &mut site[4];
-    step("and comes back");
-    wait_for("node5 to learn that it was removed", PATIENCE, || {
+    step("Joining node5 again");
+    wait_for("node5 to detect its removal", PATIENCE, || {
         Ok(node
             .quietly("holm node list")
             .err()
@@ -166,7 +167,7 @@ fn remove_and_reset(site: &mut [Machine]) -> anyhow::Result<()> {
 
 /// The cluster on new hardware, from its backup alone.
 fn restore(room: &mut Room, before: &records::Records) -> anyhow::Result<()> {
-    step("Two new machines with other names and addresses");
+    step("Restoring the backup on two new hosts with different names and addresses");
     let mut first = room.machine("new1", 11)?;
     first.types(
         "holmd init --restore /mnt/plant.holm --peer-listen 10.0.0.11:7461 --api-listen 10.0.0.11:7460",
@@ -176,10 +177,10 @@ fn restore(room: &mut Room, before: &records::Records) -> anyhow::Result<()> {
     let mut second = room.machine("new2", 12)?;
     second.joins("", &token)?;
     second.starts_holmd()?;
-    step("The records are those of before, ids included");
+    step("Checking that all records and their ids are unchanged");
     records::compare(before, &records::read(&first)?)?;
     first.types("HOLM_TOKEN=$(cat /mnt/anna) holm --endpoint https://10.0.0.11:7460 whoami")?;
-    step("Images are not in a backup; the old machines are off for good, and their VMs are made anew");
+    step("Importing the image again, removing the old nodes and rebuilding their VMs");
     wait_for("the old nodes to be DOWN", PATIENCE, || {
         let nodes: Vec<Value> = serde_json::from_str(&first.quietly("holm node list -o json")?)?;
         Ok((nodes.iter().filter(|node| node["up"] == true).count() == 2).then_some(()))
@@ -197,15 +198,18 @@ fn restore(room: &mut Room, before: &records::Records) -> anyhow::Result<()> {
 
 /// The token that a command printed.
 fn printed(output: &str) -> anyhow::Result<String> {
-    output.lines().next().map(str::to_owned).context("nothing was printed")
+    output.lines().next().map(str::to_owned).context("the command printed no output")
 }
 
 /// Waits until these nodes vote, and no others.
 fn until_voters(machine: &Machine, wanted: &[&str]) -> anyhow::Result<()> {
-    wait_for(&format!("the votes of {}", wanted.join(", ")), PATIENCE, || {
+    wait_for(&format!("{} to become voters", wanted.join(", ")), PATIENCE, || {
         let Ok(text) = machine.quietly("holm node list -o json") else { return Ok(None) };
         let nodes: Value = serde_json::from_str(&text)?;
-        let nodes = nodes.as_array().or_else(|| nodes["items"].as_array()).context("no list of nodes")?;
+        let nodes = nodes
+            .as_array()
+            .or_else(|| nodes["items"].as_array())
+            .context("the output has no list of nodes")?;
         let votes = |node: &&Value| node["role"] == "leader" || node["role"] == "voter";
         let voters: Vec<_> = nodes.iter().filter(votes).filter_map(|node| node["name"].as_str()).collect();
         Ok((voters == wanted).then_some(()))

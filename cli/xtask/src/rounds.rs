@@ -9,10 +9,10 @@ use crate::interrupt;
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Arguments {
-    /// Begin no round after this many minutes.
+    /// Stop starting new rounds after this many minutes.
     #[arg(long, default_value_t = 10, value_name = "MINUTES")]
     minutes: u64,
-    /// The first round's seed, which rises by one each round [default: the time].
+    /// Seed of the first round. It increases by one per round [default: the current time].
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
 }
@@ -31,6 +31,6 @@ pub fn run(arguments: &Arguments, round: impl Fn(u64) -> anyhow::Result<()>) -> 
         round(seed)?;
         seed += 1;
     }
-    println!("{} rounds, nothing found", seed - first);
+    println!("{} rounds passed", seed - first);
     Ok(())
 }

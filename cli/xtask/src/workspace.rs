@@ -35,7 +35,7 @@ impl Programs {
     pub fn in_folder(folder: &Path) -> anyhow::Result<Self> {
         let program = |name: &str| {
             let path = folder.join(name);
-            path.canonicalize().with_context(|| format!("there is no program {}", path.display()))
+            path.canonicalize().with_context(|| format!("cannot find the program {}", path.display()))
         };
         Ok(Self { holm: program("holm")?, holmd: program("holmd")? })
     }
@@ -93,7 +93,7 @@ fn built<const N: usize>(arguments: &[&str], names: [&str; N]) -> anyhow::Result
     let messages = process::capture(cargo(arguments).args(["--quiet", "--message-format", "json"]))?;
     let mut paths = names.map(|name| (name, executable(&messages, name)));
     if let Some((missing, _)) = paths.iter().find(|(_, path)| path.is_none()) {
-        bail!("cargo built no `{missing}`");
+        bail!("cargo did not build `{missing}`");
     }
     Ok(paths.each_mut().map(|(_, path)| path.take().unwrap_or_default()))
 }

@@ -11,84 +11,83 @@ use crate::history::FaultKind;
 pub enum Nemesis {
     /// Kills a random daemon, and starts it after the others have continued without it.
     Kill,
-    /// Kills the leader and starts it again at once.
+    /// Kills the leader and restarts it immediately.
     LeaderRestart,
-    /// Cuts a minority off from the others.
+    /// Isolates a minority from the other nodes.
     PartitionHalves,
-    /// Cuts the leader off from the others.
+    /// Isolates the leader from the other nodes.
     PartitionLeader,
-    /// One node receives nothing from the others, or they receive nothing from it; the other direction stays open.
+    /// Blocks the traffic between one node and the others in one direction.
     PartitionOneWay,
-    /// Every node reaches a majority, no two the same one.
+    /// Lets every node reach a different majority.
     PartitionRing,
-    /// One node is cut off, loses power, and boots without a quorum; takes over a minute a round.
+    /// Isolates a node, cuts its power and boots it without a quorum. Takes more than a minute per round.
     PartitionPower,
     /// Stops a daemon with SIGSTOP and lets it continue later.
     Pause,
-    /// Every link loses a quarter of its packets.
+    /// Drops a quarter of the packets on every link.
     Loss,
-    /// Every node can send only little, and late.
+    /// Limits the bandwidth of every node and delays its packets.
     Slow,
-    /// One node loses power.
+    /// Cuts the power of one node.
     PowerOne,
-    /// Most nodes lose power at one moment.
+    /// Cuts the power of a majority at the same time.
     PowerMost,
-    /// All nodes lose power at one moment and come back in random order.
+    /// Cuts the power of all nodes at the same time, and boots them in random order.
     PowerAll,
-    /// Any of the short faults above, and a daemon killed while it is cut off.
+    /// Picks any of the short faults above, or kills an isolated daemon.
     Mix,
-    /// Two halves and one node that reaches both; needs five nodes to matter.
+    /// Splits the cluster into two halves, with one node that reaches both. Use at least five nodes.
     PartitionBridge,
-    /// Ends every process of a host.
+    /// Kills every process of a host.
     KillHost,
-    /// Ends the shim of some VM.
+    /// Kills the shim of a random VM.
     KillShim,
-    /// Ends the VMM of some VM.
+    /// Kills the VMM of a random VM.
     KillVmm,
-    /// Stops the VMM of some VM for a while.
+    /// Suspends the VMM of a random VM temporarily.
     PauseVmm,
     /// Fills a node's disk.
     DiskFull,
-    /// Stops a node's disk for moments, again and again.
+    /// Stalls a node's disk briefly and repeatedly.
     DiskSlow,
-    /// Stops a node's disk for seconds.
+    /// Stalls a node's disk for several seconds.
     DiskHung,
-    /// Bytes of a node's log change while it is off.
+    /// Corrupts a node's log while the node is off.
     Damage,
-    /// Cuts off the end of a node's log while it is off.
+    /// Truncates a node's log while the node is off.
     Truncate,
-    /// Replaces a node for good by a new one.
+    /// Replaces a node permanently with a new one.
     Replace,
     /// Stops and starts every daemon in turn.
     Rolling,
-    /// Sets the leader's wall clock, by minutes or hours.
+    /// Shifts the leader's wall clock by minutes or hours.
     ClockJump,
-    /// Stops a daemon for about as long as a lease lasts, shorter or longer.
+    /// Suspends a daemon for slightly less or more than the duration of a lease.
     LeasePause,
-    /// Cuts the leader off for longer than a lease.
+    /// Isolates the leader for longer than a lease.
     LeasePartition,
-    /// One node receives nothing from the others, or they receive nothing from it, for longer than a lease.
+    /// Blocks the traffic between one node and the others in one direction for longer than a lease.
     LeaseOneWay,
     /// Kills a daemon for longer than a lease.
     LeaseKill,
     /// Cuts the power of a host for longer than a lease.
     LeasePower,
-    /// A host is cut off, loses power, and boots without a quorum, all that for longer than a lease.
+    /// Isolates a host for longer than a lease, cuts its power and boots it without a quorum.
     LeasePartitionPower,
-    /// Ends every process of a host for longer than a lease.
+    /// Kills every process of a host, and keeps it down for longer than a lease.
     LeaseKillHost,
-    /// Stops a daemon for longer than a lease, lets it continue for moments, and stops it again.
+    /// Suspends a daemon for longer than a lease, resumes it briefly, and suspends it again.
     LeaseFlap,
-    /// Cuts the leader off for longer than a lease, while no two clocks run at the same rate, as far apart as Holm
-    /// tolerates.
+    /// Isolates the leader for longer than a lease while the clock rates differ as much as Holm tolerates.
     ClockRates,
-    /// The same, with clocks further apart than Holm tolerates: VMs then run twice, which the checkers must see.
+    /// Does the same with more clock drift than Holm tolerates. VMs then run twice, which the checkers must detect.
     ClockRatesBeyond,
-    /// Any fault that makes VMs fail over, and any that must not.
+    /// Picks any fault that must cause a failover, or any fault that must not.
     Failover,
-    /// Clients lose the connection to some nodes, in either direction; the nodes reach each other.
+    /// Disconnects the clients from some nodes in either direction. The nodes still reach each other.
     PartitionClients,
-    /// Stops every process of a host, its VMs included, and lets them continue later.
+    /// Suspends every process of a host, including its VMs, and resumes them later.
     PauseHost,
 }
 

@@ -31,7 +31,7 @@ pub async fn replay(folder: &Path) -> Result<Report> {
 pub async fn shrink(folder: &Path) -> Result<Report> {
     let (test, options, plan) = asked(folder)?;
     let by_rounds = plan.is_none_or(|plan| matches!(plan.extent, RunLength::Rounds(_)));
-    ensure!(by_rounds, "only runs of a number of rounds can be shrunk");
+    ensure!(by_rounds, "only runs with a fixed number of rounds can be shrunk");
     let mut last = None;
     for rounds in lengths(options.rounds) {
         for _ in 0..ATTEMPTS {
@@ -58,7 +58,10 @@ fn lengths(whole: u64) -> Vec<u64> {
 fn asked(folder: &Path) -> Result<(Test, Options, Option<FaultPlan>)> {
     let parameters = stored::parameters(folder)?;
     let below = folder.canonicalize()?;
-    let store = below.parent().and_then(Path::parent).context("a run's folder lies two below the store")?;
+    let store = below
+        .parent()
+        .and_then(Path::parent)
+        .context("the run's directory must be two levels below the store")?;
     parameters.asked(store)
 }
 

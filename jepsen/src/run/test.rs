@@ -7,23 +7,23 @@ use clap::ValueEnum;
 pub enum Test {
     /// Create and delete VMs while random nodes are killed.
     VmLifecycle,
-    /// Read through every node while leaders are killed and come back at once.
+    /// Read through every node while leaders are killed and restarted immediately.
     StaleRead,
-    /// Read, write and compare-and-set metadata; each key must be linearizable.
+    /// Read, write and compare-and-set metadata. Each key must be linearizable.
     Register,
-    /// Transactions that read and append to several lists; strictly serializable.
+    /// Read and append to several lists in transactions, which must be strictly serializable.
     Append,
     /// Create more VMs at once than quota and capacity allow.
     Limits,
-    /// Hit the nodes of failover VMs and pinned ones; needs real guests.
+    /// Inject faults into the nodes of failover and pinned VMs. Requires real guests.
     Failover,
-    /// Write so much while a node is away that it needs a snapshot when it is back; brings its own faults.
+    /// Write so much while a node is down that it needs a snapshot to catch up. Uses its own faults.
     CatchUp,
-    /// Bring a host back, cut off, with a replica that has not seen the VM that runs there; needs real guests.
+    /// Restart an isolated node whose replica predates a VM that runs on it. Requires real guests.
     LaggingHost,
-    /// Bring a host back, cut off, with a replica that has not seen that it gave a VM back; needs real guests.
+    /// Restart an isolated node whose replica predates its release of a VM. Requires real guests.
     GivenBack,
-    /// Lose the store of one of the only two nodes that have acknowledged writes; brings its own faults.
+    /// Erase the store of one of the only two nodes that have the acknowledged writes. Uses its own faults.
     Wiped,
 }
 

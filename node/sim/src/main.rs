@@ -66,12 +66,12 @@ fn main() -> anyhow::Result<()> {
 
 fn fencing(rules: Rules, seed: u64, steps: u64) -> anyhow::Result<()> {
     let Some(found) = walk::walk(rules, seed, steps) else {
-        println!("rules {rules}: nothing in {steps} steps from seed {seed}");
+        println!("rules {rules}: no violation in {steps} steps from seed {seed}");
         return Ok(());
     };
     let shrunk = walk::shrink(rules, &found);
     let (violation, availability) = (shrunk.violation, shrunk.availability);
-    println!("rules {rules}: {violation:?} after {} steps; the VM is {availability:?}", found.steps);
+    println!("rules {rules}: {violation:?} after {} steps with availability {availability:?}", found.steps);
     for (number, action) in shrunk.actions.iter().enumerate() {
         println!("{:>3}  {action}", number + 1);
     }
@@ -85,7 +85,7 @@ fn run(seeds: u64, from: u64, trace: bool, bug: Option<Bug>) -> anyhow::Result<(
         all.add(&outcome.figures);
         (outcome.trace, outcome.violation)
     })?;
-    println!("{seeds} seeds from {from} in {took_s:.1} s, nothing found: {all}");
+    println!("{seeds} seeds from {from} in {took_s:.1} s, no violation found: {all}");
     Ok(())
 }
 
@@ -96,7 +96,7 @@ fn run_cells(seeds: u64, from: u64, trace: bool, bug: Option<cells::Bug>) -> any
         all.add(&outcome.figures);
         (outcome.trace, outcome.violation)
     })?;
-    println!("{seeds} seeds from {from} in {took_s:.1} s, nothing found: {all}");
+    println!("{seeds} seeds from {from} in {took_s:.1} s, no violation found: {all}");
     Ok(())
 }
 

@@ -71,7 +71,7 @@ fn many(args: &Args) -> anyhow::Result<()> {
     let pace = args.seeds as f64 / seconds * 60.0;
     // On stderr, since the output for the seeds must be the same every time.
     eprintln!(
-        "{} seeds from {} in {seconds:.1} s ({pace:.0} a minute), nothing found",
+        "{} seeds from {} in {seconds:.1} s ({pace:.0} per minute), no violation found",
         args.seeds, args.from
     );
     Ok(())

@@ -50,7 +50,7 @@ pub struct Job<'a> {
 /// # Errors
 /// When the machine or the script fails.
 pub fn run(job: &Job, host: &Path, images: &Path, memory_mib: u32, scratch: &Path) -> anyhow::Result<()> {
-    let scratch = tempfile::tempdir_in(scratch).context("cannot make a folder for the machine")?;
+    let scratch = tempfile::tempdir_in(scratch).context("cannot create a directory for the emulated host")?;
     let shared = scratch.path().join("shared");
     share(job, &shared)?;
     let slow_clock = scratch.path().join("slowclock.so");
@@ -92,7 +92,10 @@ pub fn run(job: &Job, host: &Path, images: &Path, memory_mib: u32, scratch: &Pat
             let console = String::from_utf8_lossy(&console);
             let lines: Vec<&str> = console.lines().collect();
             let last = &lines[lines.len().saturating_sub(CONSOLE_LINES)..];
-            bail!("the emulated host ended before its script; its console's last lines:\n{}", last.join("\n"))
+            bail!(
+                "the emulated host stopped before its script finished. The last lines of its console were:\n{}",
+                last.join("\n")
+            )
         }
     }
 }
@@ -136,7 +139,7 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
     fs::write(shared.join("log"), "")?;
     for (files, folder) in [(job.programs, "bin"), (job.files, "files"), (units.as_slice(), "units")] {
         for file in files {
-            let name = file.file_name().with_context(|| format!("{} is no file", file.display()))?;
+            let name = file.file_name().with_context(|| format!("{} is not a file", file.display()))?;
             fs::copy(file, shared.join(folder).join(name))
                 .with_context(|| format!("cannot copy {}", file.display()))?;
         }
@@ -145,7 +148,7 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
 }
 
 fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(to).with_context(|| format!("cannot make {}", to.display()))?;
+    fs::create_dir_all(to).with_context(|| format!("cannot create {}", to.display()))?;
     process::show(Command::new("cp").arg("-r").arg(from.join(".")).arg(to))
 }
 

@@ -37,7 +37,8 @@ impl Needs {
                 "linux-6.1" => needs.old_kernel = true,
                 "real-time" => needs.real_time = true,
                 _ => bail!(
-                    "the lab has no `{word}` that the script needs: use `systemd`, `linux-6.1` or `real-time`"
+                    "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1` \
+                     or `real-time`"
                 ),
             }
         }

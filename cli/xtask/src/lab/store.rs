@@ -47,10 +47,10 @@ impl Part {
 
     fn what(self) -> &'static str {
         match self {
-            Self::Host => "the emulated host: a Debian with its kernel, and firmware for guests",
-            Self::OldHost => "the emulated host once more, with the kernel of Debian 12",
-            Self::Debian => "a guest image like Debian's own cloud image",
-            Self::Fast => "a guest image like Debian's own cloud image, with less to do at its boot",
+            Self::Host => "the emulated host, with Debian, its kernel and the guest firmware",
+            Self::OldHost => "the emulated host with the kernel of Debian 12",
+            Self::Debian => "a guest image similar to Debian's cloud image",
+            Self::Fast => "a guest image similar to Debian's cloud image that boots faster",
         }
     }
 }
@@ -72,11 +72,11 @@ impl Store {
         let cache = std::env::var_os("XDG_CACHE_HOME").filter(|name| !name.is_empty()).map(PathBuf::from);
         let home = || std::env::home_dir().map(|home| home.join(".cache"));
         let folder = named.or_else(|| cache.or_else(home).map(|cache| cache.join("holm/lab")));
-        Self::at(&folder.context("there is no home folder: name another in the variable HOLM_LAB")?)
+        Self::at(&folder.context("cannot find a home directory. Set HOLM_LAB to a directory for the lab")?)
     }
 
     fn at(folder: &Path) -> anyhow::Result<Self> {
-        fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
         let folder = fs::canonicalize(folder)?;
         let lock = File::create(folder.join("lock"))
             .with_context(|| format!("cannot write in {}", folder.display()))?;
@@ -96,7 +96,7 @@ impl Store {
         let made_by =
             made_by.into_iter().collect::<Result<String, _>>().context("cannot read the scripts")?;
         self.keep(part.name(), &made_by, |folder| {
-            step(&format!("Making {}", part.what()));
+            step(&format!("Building {}", part.what()));
             let mut command = Command::new(scripts().join(part.script()));
             process::show(command.arg(folder).arg(part.name()))
         })
@@ -108,13 +108,13 @@ impl Store {
         made_by: &str,
         make: impl FnOnce(&Path) -> anyhow::Result<()>,
     ) -> anyhow::Result<PathBuf> {
-        self.lock.lock().context("cannot lock the lab's folder")?;
+        self.lock.lock().context("cannot lock the lab's directory")?;
         let kept = self.folder.join(name);
         if fs::read_to_string(kept.join(MADE_BY)).is_ok_and(|text| text == made_by) {
             self.lock.unlock()?;
             return Ok(kept);
         }
-        let new = tempfile::tempdir_in(&self.folder).context("cannot write in the lab's folder")?;
+        let new = tempfile::tempdir_in(&self.folder).context("cannot write in the lab's directory")?;
         make(new.path())?;
         fs::write(new.path().join(MADE_BY), made_by)?;
         if kept.exists() {

@@ -24,15 +24,15 @@ const TOOLS: &[(&str, &str)] = &[
 /// When the user is not root, or a program is missing: the message says how to install all of them.
 pub fn check() -> anyhow::Result<PathBuf> {
     if !Uid::effective().is_root() {
-        bail!("the lab unpacks a Debian as root: run `sudo -E cargo xtask lab`");
+        bail!("the lab needs root to unpack Debian. Run `sudo -E cargo xtask lab`");
     }
     let missing: Vec<&str> =
         TOOLS.iter().filter(|(tool, _)| find(tool).is_none()).map(|(_, package)| *package).collect();
     if !missing.is_empty() {
-        bail!("the lab needs more programs: run `apt-get install {}`", missing.join(" "));
+        bail!("the lab needs more programs. Run `apt-get install {}`", missing.join(" "));
     }
     find("cloud-hypervisor").context(
-        "the lab needs `cloud-hypervisor` v53 or later on PATH: see https://www.cloudhypervisor.org/",
+        "the lab needs `cloud-hypervisor` v53 or later on PATH. See https://www.cloudhypervisor.org/",
     )
 }
 

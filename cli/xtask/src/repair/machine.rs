@@ -66,7 +66,7 @@ impl Room {
         let kernel = Running::start(boot.arg(&disk).arg(name).arg(self.dir.join("usb")))?;
         let pid = kernel.0.id().to_string();
         // The last step of the preparation.
-        wait_for("a machine to boot", START, || {
+        wait_for("a host to boot", START, || {
             let command = fs::read_to_string(format!("/proc/{pid}/comm"))?;
             Ok((command.trim() == "sleep").then_some(()))
         })?;
@@ -154,7 +154,7 @@ impl Machine {
     pub fn is_refused(&self, line: &str, why: &str) -> anyhow::Result<String> {
         let ended = self.show(line)?;
         if ended.status.success() || !ended.output.contains(why) {
-            bail!("`{line}` was to be refused on {} with `{why}`", self.name);
+            bail!("expected `{line}` to be refused on {} with `{why}`", self.name);
         }
         Ok(ended.output)
     }
@@ -193,7 +193,7 @@ impl Machine {
         let is_ready = wait_for("holmd to be ready", START, || {
             let ended = daemon.0.try_wait()?;
             if let Some(status) = ended {
-                bail!("it ended ({status})");
+                bail!("holmd exited ({status})");
             }
             Ok(std::os::unix::net::UnixStream::connect(&socket).is_ok().then_some(()))
         });
@@ -208,7 +208,7 @@ impl Machine {
     /// When the daemon does not run, or does not end.
     pub fn stops_holmd(&mut self) -> anyhow::Result<()> {
         println!("\n{}# systemctl stop holmd", self.name);
-        let mut daemon = self.daemon.take().context("holmd does not run")?;
+        let mut daemon = self.daemon.take().context("holmd is not running")?;
         kill(Pid::from_raw(i32::try_from(daemon.0.id())?), Signal::SIGTERM)?;
         wait_for("holmd to stop", START, || Ok(daemon.0.try_wait()?.map(drop)))
     }

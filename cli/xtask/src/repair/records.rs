@@ -31,8 +31,9 @@ pub fn read(machine: &Machine) -> anyhow::Result<Records> {
     let list = |(list, passing): &(&'static str, &[&str])| {
         let text = machine.quietly(&format!("holm {list} -o json"))?;
         let items: Value =
-            serde_json::from_str(&text).with_context(|| format!("`holm {list}` printed no JSON"))?;
-        let items = items.as_array().or_else(|| items["items"].as_array()).context("no list")?;
+            serde_json::from_str(&text).with_context(|| format!("`holm {list}` did not print valid JSON"))?;
+        let items =
+            items.as_array().or_else(|| items["items"].as_array()).context("the output has no list")?;
         let record = |item: &Value| {
             let mut item = item.clone();
             let fields = item.as_object_mut()?;
@@ -41,7 +42,7 @@ pub fn read(machine: &Machine) -> anyhow::Result<Records> {
             Some((id, item))
         };
         let records: Option<BTreeMap<_, _>> = items.iter().map(record).collect();
-        Ok((*list, records.with_context(|| format!("`holm {list}` has a record without id"))?))
+        Ok((*list, records.with_context(|| format!("`holm {list}` has a record without an id"))?))
     };
     LISTS.iter().map(list).collect()
 }
@@ -56,10 +57,10 @@ pub fn compare(before: &Records, after: &Records) -> anyhow::Result<()> {
         for id in records.keys().chain(restored.keys()) {
             let [was, is] = [records, restored].map(|records| records.get(id).unwrap_or(&Value::Null));
             if was != is {
-                bail!("`holm {list}` is not as before:\n  {was}\n  {is}");
+                bail!("the output of `holm {list}` has changed:\n  {was}\n  {is}");
             }
         }
-        println!("{:>4} equal in `holm {list}`", records.len());
+        println!("{:>4} unchanged in `holm {list}`", records.len());
     }
     Ok(())
 }
