@@ -93,7 +93,7 @@ mod tests {
             assert!(matches!(cli.command, Command::Watchdog(args) if args.timeout == seconds), "{text}");
         }
         for (text, why) in
-            [("1s", "from `2s` to `10m`"), ("11m", "from `2s` to `10m`"), ("soon", "not a duration")]
+            [("1s", "from `2s` to `10m`"), ("11m", "from `2s` to `10m`"), ("soon", "not a valid duration")]
         {
             let error =
                 Cli::try_parse_from(["holmd", "watchdog", "--timeout", text]).expect_err(text).to_string();

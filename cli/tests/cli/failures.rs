@@ -58,7 +58,7 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
         (&["vm", "create", "web"], "--flavor <FLAVOR>"),
         (&["vm", "show", ""], "names and ids begin with a letter or a digit"),
         (&["vm", "list", "--status", "running"], "one of BUILD, ACTIVE"),
-        (&["vm", "stop", "web", "--timeout", "soon"], "write for example `30s`"),
+        (&["vm", "stop", "web", "--timeout", "soon"], "Use a form such as `30s`"),
         (&["vm", "stop", "web", "--timeout", "1s", "--force"], "cannot be used with"),
         (&["vm", "list", "--endpoint", "https://a:1"], "requires a login"),
         (&["flavor", "create", "f", "--memory", "lots"], "invalid value 'lots'"),

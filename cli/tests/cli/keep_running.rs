@@ -13,7 +13,7 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
     let cases: [(Vec<&str>, &str); 13] = [
         (with(&["--availability", "always"]), "possible values: pinned, failover"),
         (with(&["--restart", "sometimes"]), "possible values: always, on-failure, never"),
-        (with(&["--start-delay", "soon"]), "is not a duration"),
+        (with(&["--start-delay", "soon"]), "is not a valid duration"),
         (vec!["vm", "set", "a"], "--availability <AVAILABILITY>"),
         (vec!["vm", "evacuate", "a"], "--confirm-node-off"),
         (vec!["vm", "evacuate", "--confirm-node-off"], "<VM|--node <NODE>>"),
@@ -23,7 +23,7 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
         (vec!["cluster", "freeze"], "--for <DURATION>|--end"),
         (vec!["cluster", "freeze", "--end", "--reason", "x"], "cannot be used with"),
         (vec!["cluster", "policy", "set"], "--lease-ttl <DURATION>"),
-        (vec!["cluster", "policy", "set", "--margin", "soon"], "is not a duration"),
+        (vec!["cluster", "policy", "set", "--margin", "soon"], "is not a valid duration"),
     ];
     for (args, expected) in cases {
         let (code, stdout, stderr) = run(&args).await;

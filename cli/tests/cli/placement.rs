@@ -11,11 +11,11 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
     let create = ["vm", "create", "a", "--flavor", "f", "--image", "i"];
     let with = |more: &[&'static str]| [&create[..], more].concat();
     let cases: [(Vec<&str>, &str); 18] = [
-        (with(&["--selector", "disk ~ x"]), "is not a selector; write `gpu`"),
-        (with(&["--toleration", "gpu:Never"]), "is not a toleration; write KEY"),
+        (with(&["--selector", "disk ~ x"]), "is not a valid selector. Use a form such as `gpu`"),
+        (with(&["--toleration", "gpu:Never"]), "is not a valid toleration. Use KEY"),
         (with(&["--atomic"]), "--count <N>"),
         (with(&["--priority", "high"]), "invalid value 'high'"),
-        (vec!["node", "taint", "n1", "gpu"], "is not a taint; write KEY=VALUE:EFFECT"),
+        (vec!["node", "taint", "n1", "gpu"], "is not a valid taint. Use KEY=VALUE:EFFECT"),
         (vec!["node", "label", "n1", "disk"], "KEY- to remove it"),
         (vec!["node", "set-inventory", "n1", "VCPU"], "--total <N>"),
         (vec!["node", "set-inventory", "n1", "VCPU", "--ratio", "inf"], "is not a number"),

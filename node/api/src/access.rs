@@ -8,27 +8,28 @@ use uuid::Uuid;
 
 use crate::time::Timestamp;
 
-/// Which credentials the cluster requires, and whether it is ready to require them.
+/// The credentials that the cluster requires, and whether it is ready to require them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AccessStatus {
     pub mode: AccessMode,
-    /// SHA-256 of the certificate (DER) of the cluster's certificate authority, in lower-case hex; `null` while the cluster
-    /// has no authority.
+    /// SHA-256 of the certificate (DER) of the cluster's certificate authority, in lower-case hex. Null while the
+    /// cluster has no authority.
     pub fingerprint: Option<String>,
-    /// Whether the leader has yet to replace the certificate authority, after `POST /v1/access/rotate`.
+    /// Whether the leader still has to replace the certificate authority after `POST /v1/access/rotate`.
     #[serde(default)]
     pub needs_new_authority: bool,
     pub nodes: Vec<NodeAccess>,
     pub revision: u64,
 }
 
-/// Whether a node has a key, by which it can prove its identity.
+/// Whether a node has a key with which it can prove its identity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeAccess {
     pub name: String,
     /// The cluster can be closed once every node has a key.
     pub has_key: bool,
-    /// Whether the node has yet to replace its key, after `POST /v1/access/rotate`. A node that is down does so when it is back.
+    /// Whether the node still has to replace its key after `POST /v1/access/rotate`. A node that is down replaces it
+    /// when it returns.
     #[serde(default)]
     pub needs_new_key: bool,
 }
@@ -37,7 +38,7 @@ pub struct NodeAccess {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetAccess {
-    /// `switching` lets nodes create their keys; `closed` is refused until every node has a key.
+    /// With `switching`, the nodes create their keys. `closed` is refused until every node has a key.
     pub mode: AccessMode,
 }
 
@@ -49,13 +50,14 @@ pub struct JoinToken {
     pub uses_left: u32,
     pub created_at: Timestamp,
     pub expires_at: Timestamp,
-    /// Name of the node whose place the admitted node takes; `null` if it takes none.
+    /// Name of the node that the new node replaces. Null if it replaces none.
     #[serde(default)]
     pub replaces: Option<String>,
-    /// Whether the token admits clusters as cells, not nodes.
+    /// Whether the token admits clusters as cells instead of nodes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub for_cells: bool,
-    /// The argument of `holmd join`, or of `holm cell join`. Only the first answer to the creation has it; otherwise `null`.
+    /// The argument for `holmd join` or `holm cell join`. It is returned only once, when the token is created, and is
+    /// null otherwise.
     pub token: Option<String>,
     pub revision: u64,
 }
@@ -64,38 +66,40 @@ pub struct JoinToken {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateJoinToken {
-    /// Validity in seconds: 3600 if not given, at most 30 days.
+    /// Lifetime in seconds, at most 30 days. The default is 3600.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u64>,
-    /// Number of nodes that the token admits; 1 if not given.
+    /// Number of nodes that the token admits. The default is 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uses: Option<u32>,
-    /// Name or id of a node whose machine is gone for good. The admitted node joins under its name and may have its addresses;
-    /// the old one is removed in the same moment.
+    /// Name or id of a permanently lost node. The new node joins under that name and can reuse its addresses. The old
+    /// node is removed at the same time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<String>,
-    /// You state that the machine of the replaced node is off and stays off. Needed if it holds VMs, which are lost.
+    /// Confirms that the replaced node is powered off and stays off. Required if the node has VMs, because they are
+    /// lost.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirm_node_off: bool,
-    /// Admits clusters as cells, not nodes.
+    /// Admits clusters as cells instead of nodes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub for_cells: bool,
 }
 
-/// A token of a person or a program. Requests carry it as `Authorization: Bearer`.
+/// A token for a person or a program. Send it in the header `Authorization: Bearer`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AccessToken {
-    /// The name again: access tokens have no other id.
+    /// Same as `name`. Access tokens have no separate id.
     pub id: String,
-    /// Events show the name as their actor.
+    /// The name that events show as their actor.
     pub name: String,
     pub role: AccessRole,
-    /// The only project that the token gives access to; `null` for all projects.
+    /// The only project that the token gives access to. Null for all projects.
     pub project: Option<String>,
     pub created_at: Timestamp,
-    /// `null` if the token does not expire.
+    /// Null if the token does not expire.
     pub expires_at: Option<Timestamp>,
-    /// `holm_` and the secret. Only the first answer to the creation has it; otherwise `null`.
+    /// The secret, which begins with `holm_`. It is returned only once, when the token is created, and is null
+    /// otherwise.
     pub token: Option<String>,
     pub revision: u64,
 }
@@ -104,17 +108,18 @@ pub struct AccessToken {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateAccessToken {
-    /// 1 to 63 of letters, digits, `-`, `_`, `.`; unique. The name of an expired token can be used again.
+    /// A unique name of 1 to 63 letters, digits, `-`, `_` and `.`. You can reuse the name of an expired token.
     pub name: String,
     pub role: AccessRole,
-    /// The only project that the token gives access to; all projects if not given. Administrators have access to all.
+    /// Limits the token to one project. Omit it to allow all projects. Administrators always have access to all
+    /// projects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
-    /// Validity in seconds; the token does not expire if not given.
+    /// Lifetime in seconds. Omit it for a token that never expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u64>,
-    /// A certificate in PEM. Whoever shows it over TLS needs no token, and none is made. Only its key counts, not its names, its
-    /// dates or who signed it.
+    /// A client certificate in PEM format. A client that presents it over TLS needs no token, so no secret is created.
+    /// Holm checks only the certificate's key, not its names, dates or issuer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<String>,
 }
@@ -122,10 +127,10 @@ pub struct CreateAccessToken {
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WhoAmI {
-    /// Name of the access token; `admin` for root on a node, and for requests without a token to an open cluster.
+    /// Name of the access token. It is `admin` for root on a node, and for requests without a token to an open cluster.
     pub name: String,
     pub role: AccessRole,
-    /// The only project that the caller has access to; `null` for all projects.
+    /// The only project that the caller has access to. Null for all projects.
     pub project: Option<String>,
 }
 

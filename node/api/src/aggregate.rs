@@ -19,11 +19,11 @@ pub struct Aggregate {
     pub id: Uuid,
     pub name: String,
     pub nodes: Vec<NodeRef>,
-    /// Availability zone that the aggregate makes, from its metadata `availability_zone`.
+    /// The availability zone that the aggregate defines with its metadata key `availability_zone`.
     pub availability_zone: Option<String>,
     pub metadata: BTreeMap<String, String>,
-    /// Inventory by resource class that replaces what the aggregate's nodes report. If two aggregates of a node differ,
-    /// the younger one counts; an override of the node itself counts more than either.
+    /// Inventory by resource class, which overrides the values that the aggregate's nodes report. If two aggregates of
+    /// a node differ, the newer one takes precedence. An override on the node itself takes precedence over both.
     pub inventory: BTreeMap<String, InventoryOverride>,
     pub created_at: Timestamp,
     pub revision: u64,
@@ -33,7 +33,7 @@ pub struct Aggregate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateAggregate {
-    /// 1 to 63 of letters, digits, `-`, `_`, `.`.
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
     /// Names or ids of nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -42,7 +42,7 @@ pub struct CreateAggregate {
     pub metadata: BTreeMap<String, String>,
 }
 
-/// Body of `PATCH /v1/aggregates/{aggregate}`: fields that are left out stay, a null removes a metadata key.
+/// Body of `PATCH /v1/aggregates/{aggregate}`. Omitted fields are unchanged, and null removes a metadata key.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct PatchAggregate {
@@ -65,10 +65,10 @@ pub struct PatchAggregate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AvailabilityZone {
     pub name: String,
-    /// Whether a node of the zone is up and takes new VMs.
+    /// Whether at least one node in the zone is up and accepts new VMs.
     pub available: bool,
     pub nodes: Vec<NodeRef>,
-    /// Names of the aggregates that make the zone.
+    /// Names of the aggregates that define the zone.
     pub aggregates: Vec<String>,
     /// Number of VMs with a claim on a node of the zone.
     pub vms: u64,

@@ -9,34 +9,36 @@ use crate::time::Timestamp;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AuditLog {
     pub items: Vec<AuditRecord>,
-    /// Value of `marker` for the next page; `null` on the last page.
+    /// Value of `marker` for the next page. Null on the last page.
     pub next: Option<String>,
     pub revision: u64,
-    /// Nodes whose records are missing on this page.
+    /// Nodes whose records are missing from this page.
     pub unanswered: Vec<UnreachableNode>,
 }
 
-/// A write, a join of a node, or a refused request.
+/// The record of a write, a node join or a refused request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AuditRecord {
-    /// Id of the request, as in its answer.
+    /// Id of the request, as in its response.
     pub id: String,
     pub at: Timestamp,
     /// The node that received the request.
     pub node: String,
-    /// Name of the caller, as events show it; `null` without a valid credential.
+    /// Name of the caller, as events show it. Null without a valid credential.
     pub actor: Option<String>,
-    /// The project that the request named, or the only project of its caller.
+    /// The project that the request specified, or the project that the caller is limited to.
     pub project: Option<String>,
-    /// Address of the client; `local` for root on the node.
+    /// Address of the client. It is `local` for root on the node.
     pub from: String,
-    /// Method and path of the request, such as `POST /v1/vms`; `join NAME`, `call` and `connect` for what is not an HTTP request.
+    /// Method and path of the request, such as `POST /v1/vms`. Peer requests appear as `join NAME`, `call` or
+    /// `connect`.
     pub what: String,
-    /// HTTP status of the answer; `null` if the client disconnected before it, after which a write may have taken effect.
+    /// HTTP status of the response. Null if the client disconnected first, in which case a write may still have taken
+    /// effect.
     pub status: Option<u16>,
-    /// Why the request was refused; `null` if it was not.
+    /// Why the request was refused. Null if it was not.
     pub reason: Option<String>,
-    /// Number of similar records that were left out before this one. A flood of refusals is recorded in part only.
+    /// Number of similar records that were omitted before this one. Holm records only part of a flood of refusals.
     pub left_out: u64,
 }
 
@@ -48,31 +50,31 @@ pub struct UnreachableNode {
     pub reason: String,
 }
 
-/// Query of the audit log.
+/// Query parameters for the audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct AuditQuery {
-    /// 1 to 1000, 100 if not given.
+    /// Page size, from 1 to 1000. The default is 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 1000)]
     pub limit: Option<u32>,
-    /// `next` of the previous page.
+    /// The value of `next` from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub marker: Option<String>,
-    /// Only requests of this caller.
+    /// Returns only requests from this caller.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub actor: Option<String>,
-    /// Only requests about this project.
+    /// Returns only requests for this project.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
-    /// Only requests that this node received (name or id).
+    /// Returns only requests that this node (name or id) received.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Only requests from this time on, in RFC 3339.
+    /// Returns only requests at or after this time, in RFC 3339 format.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
-    /// Only refused requests.
+    /// Returns only refused requests.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub refused: bool,
 }

@@ -19,9 +19,11 @@ pub const FORMAT: u32 = 1;
 /// A longer part is damage.
 const PART_MAX: usize = 16 << 20;
 
-/// All that is needed to make a VM again, but its disk. Holds the VM's user data, which may be secret.
+/// The data that is needed to recreate a VM, except its disk. It includes the VM's user data, which can contain
+/// secrets.
 ///
-/// Earlier releases refuse unknown fields in `vm` and ignore them beside it, so additions to format 1 belong beside it.
+/// Earlier releases refuse unknown fields inside `vm` and ignore them at the top level, so additions to format 1 belong
+/// at the top level.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VmBackup {
     pub format: u32,
@@ -32,30 +34,30 @@ pub struct VmBackup {
     /// Id of the VM's cluster. Earlier releases did not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<Uuid>,
-    /// The instance id that cloud-init got, if it is not the VM's id.
+    /// The instance id that cloud-init received, if it differs from the VM's id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance_id: Option<Uuid>,
-    /// The VMs that this one continues, the nearest first.
+    /// The VMs from whose backups this VM descends, the most recent first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub predecessors: Vec<Predecessor>,
     pub project: String,
     pub taken_at: Timestamp,
-    /// The request that creates the VM, with names that its cluster knew.
+    /// The request that creates the VM, with the names from its original cluster.
     pub vm: CreateVm,
     /// Whether the VM was on.
     pub was_on: bool,
-    /// The images that the request names.
+    /// The images that the request refers to.
     pub images: Vec<BackupImage>,
-    /// Size of the root disk; null if the VM has none.
+    /// Size of the root disk. Null if the VM has none.
     pub disk_bytes: Option<u64>,
-    /// For how long the guest was paused.
+    /// How long the guest was paused.
     pub paused_ms: u64,
-    /// Names the parts of the VM that the backup leaves out, for people.
+    /// Descriptions of the parts of the VM that the backup does not include.
     #[serde(default)]
     pub left_out: Vec<String>,
 }
 
-/// An image that a VM was made from. It is not part of the backup.
+/// An image that a VM was created from. The image is not part of the backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupImage {
     pub name: String,
@@ -66,23 +68,23 @@ pub struct BackupImage {
     pub properties: BTreeMap<String, String>,
 }
 
-/// News about a backup that is being made.
+/// A progress message of a running backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum BackupProgress {
-    /// The node copies the disk first, while the guest runs.
+    /// The node is copying the disk while the guest runs.
     Copying { done_bytes: u64, total_bytes: u64 },
-    /// The guest runs on, and its disk follows, if it has one.
+    /// The guest has resumed. Its disk follows, if it has one.
     Vm(Box<VmBackup>),
-    /// So much of the disk was sent.
+    /// The number of disk bytes that were sent so far.
     Sent { done_bytes: u64 },
-    /// The backup is whole.
+    /// The backup is complete.
     End,
-    /// There is no backup.
+    /// The backup failed.
     Failed { detail: String, hint: Option<String> },
 }
 
-/// One part of the answer.
+/// One part of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackupPart {
     News(BackupProgress),
@@ -109,7 +111,7 @@ impl BackupPart {
     }
 }
 
-/// Reads parts out of what has arrived.
+/// Splits the received bytes into parts.
 #[derive(Debug, Default)]
 pub struct BackupParts {
     received: Vec<u8>,
@@ -132,7 +134,7 @@ impl BackupParts {
         };
         let length = u32::from_be_bytes(length) as usize;
         if kind > 1 || length > PART_MAX {
-            return Err("the answer is not a backup".to_owned());
+            return Err("the response is not a valid backup".to_owned());
         }
         if self.received.len() < 5 + length {
             return Ok(None);

@@ -9,36 +9,36 @@ use utoipa::ToSchema;
 use crate::explain::Advice;
 use crate::vm::HostReason;
 
-/// Nodes that would now take a VM of a flavor, or of given amounts.
+/// Nodes that can currently accept a VM with a given flavor or given resources.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct AllocationCandidates {
-    /// Null when the request named amounts instead of a flavor.
+    /// Null if the request specified resources instead of a flavor.
     pub flavor: Option<String>,
-    /// Amounts that the VM asks for, by resource class.
+    /// Amounts that the VM requests, by resource class.
     #[serde(default)]
     pub requested: BTreeMap<String, u64>,
-    /// Amounts that the VM would claim: the requested ones, and the VMM's own memory.
+    /// Amounts that the VM would claim, which include the VMM's own memory.
     pub claim: BTreeMap<String, u64>,
-    /// Nodes that would take the VM, best first; at most `limit`.
+    /// Up to `limit` nodes that can accept the VM, the best first.
     pub candidates: Vec<Candidate>,
-    /// Number of further candidates beyond `limit`.
+    /// Number of additional candidates beyond `limit`.
     #[serde(default)]
     pub more: u64,
-    /// Why the other nodes refuse the VM; at most `limit`, by node.
+    /// The reasons why other nodes refuse the VM, for up to `limit` nodes.
     pub refusals: Vec<HostReason>,
-    /// How many nodes each filter refuses, in all.
+    /// Total number of nodes that each filter refuses.
     #[serde(default)]
     pub refused: BTreeMap<String, u64>,
-    /// Next steps against the refusals.
+    /// Suggested steps to resolve the refusals.
     #[serde(default)]
     pub advice: Vec<Advice>,
-    /// Requests that no node can meet; empty when all is well.
+    /// Requirements that no node can meet. Empty if there are none.
     #[serde(default)]
     pub warnings: Vec<String>,
     pub revision: u64,
 }
 
-/// A node that would take the VM.
+/// A node that can accept the VM.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Candidate {
     pub node: String,
@@ -49,9 +49,9 @@ pub struct Candidate {
     pub allocations: BTreeMap<String, u64>,
     /// Free amounts of the node, for each class of the claim.
     pub free: BTreeMap<String, u64>,
-    /// Number of such VMs that fit on the node one after the other, by every filter; at most 1000 are counted.
+    /// Number of such VMs that fit on the node and pass every filter. Counting stops at 1000.
     pub count: u64,
-    /// Resources and traits of the node, all classes included.
+    /// Resources of all classes and traits of the node.
     #[serde(default)]
     pub summary: ProviderSummary,
 }
@@ -61,7 +61,7 @@ pub struct Candidate {
 pub struct ProviderSummary {
     /// Capacity and usage by resource class.
     pub resources: BTreeMap<String, ClassSummary>,
-    /// Traits that the node reports or an operator gave it, by name.
+    /// Names of the traits that the node reports or that an operator has set.
     pub traits: Vec<String>,
 }
 

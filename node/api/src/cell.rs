@@ -11,42 +11,43 @@ use crate::time::Timestamp;
 /// A cluster that has joined this one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Cell {
-    /// The id of its cluster.
+    /// The cell's cluster id.
     pub id: Uuid,
     pub name: String,
-    /// Whether the cell gets new VMs.
+    /// Whether the cell accepts new VMs.
     pub enabled: bool,
-    /// Whether its VMs are being moved to other cells.
+    /// Whether the cell's VMs are being moved to other cells.
     pub draining: bool,
-    /// Why a draining cell cannot be emptied now; null if another cell can take each of its VMs. VMs that can move do so meanwhile.
+    /// Why a draining cell cannot be emptied yet. Null if each of its VMs fits in another cell. VMs that can move are
+    /// still moved.
     #[serde(default)]
     pub drain_waits_for: Option<String>,
-    /// Whether the cell answers. When false, its VMs are shown as they were at `up_changed_at`.
+    /// Whether the cell is responding. If false, its VMs are shown as they were at `up_changed_at`.
     pub up: bool,
     pub up_changed_at: Timestamp,
-    /// Number of nodes, and of those that are up.
+    /// Total number of nodes. `nodes_up` counts the nodes that are up.
     pub nodes: u32,
     pub nodes_up: u32,
-    /// Number of VMs in the cell, and of those that are being handed over to it.
+    /// Number of VMs in the cell. `vms_coming` counts the VMs that are being handed over to it.
     pub vms: u64,
     pub vms_coming: u64,
-    /// Room for new VMs in each availability zone.
+    /// Capacity for new VMs in each availability zone.
     pub zones: BTreeMap<String, ZoneCapacity>,
     pub joined_at: Timestamp,
     pub revision: u64,
 }
 
-/// Room for new VMs in one availability zone of a cell.
+/// Capacity for new VMs in one availability zone of a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ZoneRoom)]
 pub struct ZoneCapacity {
-    /// Free on all nodes of the zone together.
+    /// Total free capacity of all nodes in the zone.
     pub free: FreeCapacity,
-    /// Free on the node that has most free memory: the largest VM that fits.
+    /// Free capacity of the node with the most free memory. This is the largest VM that fits.
     pub largest: FreeCapacity,
 }
 
-/// Free amounts.
+/// Free capacity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Room)]
 pub struct FreeCapacity {
@@ -59,9 +60,10 @@ pub struct FreeCapacity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchCell {
-    /// Whether the cell gets new VMs.
+    /// Whether the cell accepts new VMs.
     pub enabled: bool,
-    /// Moves the VMs that it has, one after another, to cells that have room for them. Each is shut down for that, and started again.
+    /// Moves the cell's VMs, one at a time, to cells that have capacity for them. Each VM is shut down and started
+    /// again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub drain: bool,
 }
@@ -70,7 +72,7 @@ pub struct PatchCell {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MoveVm {
-    /// Name or id of the cell that the VM moves to.
+    /// Name or id of the destination cell.
     pub cell: String,
 }
 
@@ -78,9 +80,9 @@ pub struct MoveVm {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CellMove {
     pub to: String,
-    /// Whether it goes on. If not, it failed, and the VM is in its cell as before.
+    /// Whether the move is in progress. If false, the move failed and the VM is still in its original cell.
     pub under_way: bool,
-    /// How far it is, or why it failed.
+    /// The progress of the move, or the reason why it failed.
     pub message: String,
 }
 
@@ -91,7 +93,7 @@ pub struct Top {
     pub name: String,
     /// Name of this cluster among the cells of the top.
     pub cell: String,
-    /// Addresses of the top's REST services.
+    /// Addresses of the top's REST API.
     pub addresses: Vec<String>,
     pub revision: u64,
 }
@@ -100,12 +102,12 @@ pub struct Top {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JoinTop {
-    /// Token for cells of the top: `token` in the answer of `POST /v1/join-tokens` with `for_cells`.
+    /// A join token for cells. To create one, send `POST /v1/join-tokens` with `for_cells` to the top.
     pub token: String,
-    /// Name of this cluster among the cells of the top; its own name if not given.
+    /// Name of this cluster among the cells of the top. The default is the cluster's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Joins although the top has VMs of the same names. At the top, these are told apart by their ids.
+    /// Joins even if the top has VMs with the same names. At the top, use ids to distinguish these VMs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_equal_names: bool,
 }
@@ -117,14 +119,14 @@ impl std::fmt::Debug for JoinTop {
     }
 }
 
-/// Verdict on a cell for a VM that waits for one.
+/// Whether a cell can accept a waiting VM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CellVerdict {
     pub cell: String,
-    /// Whether the VM is in this cell, or being handed over to it.
+    /// Whether the VM is in this cell or is being handed over to it.
     pub chosen: bool,
-    /// Name of the rule that refuses the VM; null if the cell can take it.
+    /// Name of the rule that refuses the VM. Null if the cell can accept it.
     pub by: Option<String>,
-    /// Reason of that rule.
+    /// The reason for the refusal.
     pub message: Option<String>,
 }

@@ -10,7 +10,7 @@ use crate::node::NodeRef;
 use crate::policy::Freeze;
 use crate::time::Timestamp;
 
-/// The cluster as the answering node sees it.
+/// The cluster, as seen by the node that handles the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Cluster {
     pub id: Uuid,
@@ -18,21 +18,21 @@ pub struct Cluster {
     pub created_at: Timestamp,
     /// The format version that all members support.
     pub version: u32,
-    /// The next version, if the answering node knows one. Features of later releases are refused until the upgrade, and
-    /// until then the release before can still be put back.
+    /// The next version, if the responding node supports one. Until the upgrade, features of later releases are refused
+    /// and you can still reinstall the previous release.
     #[serde(default)]
     pub upgrade: Option<Upgrade>,
     /// Null while the cluster has no leader.
     pub leader: Option<NodeRef>,
     pub term: u64,
     pub members: Vec<Member>,
-    /// The answering node.
+    /// The responding node.
     pub node: NodeRef,
-    /// Log index of the last entry that the answering node has applied.
+    /// Log index of the last entry that the responding node has applied.
     pub applied_index: u64,
     pub last_log_index: u64,
     pub snapshot_index: u64,
-    /// Announced network work, if there is any.
+    /// The active failover freeze, if there is one.
     #[serde(default)]
     pub freeze: Option<Freeze>,
     /// Present if the cluster was ever recovered from quorum loss or restored from a backup.
@@ -46,7 +46,7 @@ pub struct Cluster {
 pub struct ClusterRecovery {
     /// Nodes that have not reported their VMs since changes were lost.
     pub unreported_nodes: Vec<UnreportedNode>,
-    /// VMs that have no node, or whose node is down, and that cannot start because they may run elsewhere.
+    /// VMs that have no node or whose node is down, and that cannot start because they may be running elsewhere.
     pub blocked_vms: Vec<Uuid>,
 }
 
@@ -54,7 +54,7 @@ pub struct ClusterRecovery {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnreportedNode {
     pub node: String,
-    /// The next step, in words.
+    /// A description of the next step.
     pub advice: String,
 }
 
@@ -62,16 +62,16 @@ pub struct UnreportedNode {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Upgrade {
     pub version: u32,
-    /// Members that hold the upgrade up; empty when `POST /v1/cluster/upgrade` would succeed.
+    /// Members that block the upgrade. Empty if `POST /v1/cluster/upgrade` would succeed.
     pub waits_for: Vec<UpgradeBlocker>,
 }
 
-/// A member that holds up the upgrade to the next version.
+/// A member that blocks the upgrade to the next version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Laggard)]
 pub struct UpgradeBlocker {
     pub node: String,
-    /// Why the member holds it up, and what to do about that.
+    /// Why the member blocks the upgrade, and how to fix it.
     pub message: String,
 }
 
@@ -84,9 +84,9 @@ pub struct Member {
     pub up: bool,
     pub peer_addr: String,
     pub api_addr: String,
-    /// Milliseconds since the leader last heard from this member; null if another node answers.
+    /// Milliseconds since the leader's last contact with this member. Null unless the leader handles the request.
     pub silent_ms: Option<u64>,
-    /// Log index up to which this member's log matches the leader's; null if another node answers.
+    /// Log index up to which this member's log matches the leader's. Null unless the leader handles the request.
     pub matched_index: Option<u64>,
 }
 
@@ -96,7 +96,7 @@ pub struct Member {
 pub enum Role {
     Leader,
     Voter,
-    /// Has the state but no vote.
+    /// Receives the log but does not vote.
     Learner,
     /// Added to the cluster, but not yet in Raft's membership.
     Joining,
@@ -120,7 +120,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// State that the answering node has applied: at equal indexes, all nodes have equal hashes.
+/// The state that the responding node has applied. Nodes with the same index have the same hash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Checkpoint {
     pub node: String,

@@ -7,11 +7,11 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Deleted {
     pub id: String,
-    /// Null when a repeated request finds the record gone.
+    /// Null if the request was repeated and the record was already deleted.
     pub name: Option<String>,
-    /// Revision at which the delete was accepted.
+    /// Revision at which the deletion was accepted.
     pub revision: u64,
-    /// Steps of the deletion that are not finished yet. Left out when all is well.
+    /// Steps of the deletion that are not finished yet. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }

@@ -8,34 +8,34 @@ use crate::node::DrainPinned;
 use crate::time::Timestamp;
 use crate::vm::{Availability, HostReason};
 
-/// Body of `POST /v1/nodes/{node}/drain`; may be empty when no pinned VM runs there.
+/// Body of `POST /v1/nodes/{node}/drain`. It can be empty if the node runs no pinned VMs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DrainNode {
-    /// Seconds a guest gets to shut down before it is powered off: 1 to 3600, 60 if not given.
+    /// Seconds to wait for a guest to shut down before it is powered off, from 1 to 3600. The default is 60.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u32>,
-    /// Treatment of pinned VMs. Required when some run on the node.
+    /// How to handle pinned VMs. Required if the node runs any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pinned: Option<DrainPinned>,
 }
 
-/// Body of `PUT /v1/nodes/{node}/maintenance`; `timeout_s` and `pinned` as for a drain, which it includes.
+/// Body of `PUT /v1/nodes/{node}/maintenance`. Maintenance includes a drain, which `timeout_s` and `pinned` control.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct BeginMaintenance {
     /// Reason to show to other operators.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Seconds a guest gets to shut down before it is powered off: 1 to 3600, 60 if not given.
+    /// Seconds to wait for a guest to shut down before it is powered off, from 1 to 3600. The default is 60.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u32>,
-    /// Treatment of pinned VMs. Required when some run on the node.
+    /// How to handle pinned VMs. Required if the node runs any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pinned: Option<DrainPinned>,
 }
 
-/// VMs that are left on a node that is being drained, and what happens to each.
+/// The VMs that remain on a draining node, with the next action for each.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DrainProgress {
     /// Name of the node.
@@ -43,23 +43,23 @@ pub struct DrainProgress {
     pub node_id: u64,
     /// Whether the node is up. While it is down, its VMs are neither moved nor stopped.
     pub node_up: bool,
-    /// Start of the drain; null in a dry run.
+    /// Start of the drain. Null in a dry run.
     pub since: Option<Timestamp>,
-    /// Whether the drain belongs to maintenance of the machine, whose end opens the node again.
+    /// Whether the drain is part of maintenance. The node accepts VMs again when the maintenance ends.
     #[serde(default)]
     pub maintenance: bool,
     pub stop_timeout_s: u32,
     pub pinned: DrainPinned,
-    /// Whether all VMs that were to leave have left.
+    /// Whether all VMs that must leave the node have left.
     pub done: bool,
-    /// VMs that may still run on the node, in the order in which they leave.
+    /// VMs that may still be running on the node, in the order in which they leave.
     pub left: Vec<RemainingVm>,
-    /// Whether this is a dry run, which changes nothing.
+    /// Whether this is a dry run, which makes no changes.
     pub dry_run: bool,
     pub revision: u64,
 }
 
-/// A VM that may still run on a node that is being drained.
+/// A VM that may still be running on a draining node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = LeftVm)]
 pub struct RemainingVm {
@@ -67,26 +67,26 @@ pub struct RemainingVm {
     pub id: Uuid,
     pub availability: Availability,
     pub next: DrainAction,
-    /// With `moves`: a host that now has room for the VM.
+    /// With `moves`, a node that currently has capacity for the VM.
     pub to: Option<String>,
-    /// With `stuck`: why hosts refuse the VM; 32 at most, with at least one of every filter.
+    /// With `stuck`, up to 32 reasons why nodes refuse the VM, including at least one per filter.
     pub refusals: Vec<HostReason>,
 }
 
-/// Next step for a VM on a node that is being drained.
+/// The next action for a VM on a draining node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schema(as = NextForVm)]
 pub enum DrainAction {
     /// The VM is being moved or deleted.
     Leaving,
-    /// The VM leaves after the ones before it have left.
+    /// The VM moves after the VMs before it have left.
     Moves,
-    /// The VM fits on no other host, and keeps running until one has room.
+    /// The VM fits on no other node. It keeps running until a node has capacity.
     Stuck,
     /// The VM is being shut down.
     Stopping,
-    /// The VM is shut down after the ones before it are off.
+    /// The VM is shut down after the VMs before it.
     Stops,
     /// The VM is pinned and keeps running.
     Kept,

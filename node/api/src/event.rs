@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use crate::time::Timestamp;
 
-/// A change in the cluster, in words and fields.
+/// A change in the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Event {
     pub revision: u64,
@@ -20,9 +20,9 @@ pub struct Event {
     pub id: String,
     /// Name of the record at the time.
     pub name: String,
-    /// The change as a past participle: `created`, `placed`, `deleted` …
+    /// The change as a past participle, such as `created`, `placed` or `deleted`.
     pub what: String,
-    /// A sentence for people; may be empty.
+    /// A human-readable description, which can be empty.
     pub message: String,
     /// The user or component that caused the event.
     pub actor: String,

@@ -19,56 +19,56 @@ pub struct Explanation {
     pub node: Option<String>,
     /// Summary in one sentence.
     pub summary: String,
-    /// In a cluster that has cells: the verdict on each cell, for a VM that a cell is to run.
+    /// In a cluster with cells, the result for each cell. Present only for a VM that runs in a cell.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cells: Vec<CellVerdict>,
-    /// The way of a VM that a cell runs, from the request on.
+    /// The history of a VM that runs in a cell, beginning with the request.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<Step>,
-    /// Every node: the best first, the ones that refuse the VM last.
+    /// All nodes, the best first. Nodes that refuse the VM come last.
     pub hosts: Vec<HostVerdict>,
-    /// How the VM's host was chosen; null if it was never placed.
+    /// How the VM's node was chosen. Null if the VM was never placed.
     #[serde(default)]
     pub decision: Option<Decision>,
-    /// VMs that the scheduler would now evict for this one; null when the VM fits somewhere, when evictions would not
-    /// help, or when the policy has preemption off.
+    /// VMs that the scheduler would currently evict for this VM. Null if the VM fits on a node, if evictions would not
+    /// help, or if preemption is disabled.
     #[serde(default)]
     pub eviction: Option<Eviction>,
-    /// Next steps against the refusals; the one that concerns most nodes comes first.
+    /// Suggested steps to resolve the refusals. The step that applies to the most nodes comes first.
     #[serde(default)]
     pub advice: Vec<Advice>,
-    /// In a dry run with `count`: the node for each VM, in order. Among equally good nodes the VM's id decides, so the
-    /// VMs that are really created may go to others.
+    /// In a dry run with `count`, the node for each VM, in order. The VM's id breaks ties between nodes, so real VMs
+    /// can be placed differently.
     #[serde(default)]
     pub placements: Vec<PlannedPlacement>,
-    /// In a dry run with `count`: VMs that would not be created, and why.
+    /// In a dry run with `count`, the VMs that would not be created, with the reasons.
     #[serde(default)]
     pub refused: Vec<RefusedVm>,
-    /// Requests of the VM that nothing looks at; in a dry run, also what the operator should know of the cluster with
-    /// these VMs. Empty when all is well.
+    /// Requirements of the VM that have no effect. A dry run also warns about the effect of these VMs on the cluster.
+    /// Empty if there are no warnings.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// Whether this is a dry run, which created nothing.
+    /// Whether this is a dry run, which creates no VMs.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// A step on the way of a VM.
+/// A step in the history of a VM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Step {
     pub at: Timestamp,
     pub what: String,
 }
 
-/// A next step against a filter, and the nodes where it helps.
+/// A suggested step to pass a filter, and the nodes that it applies to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Advice {
-    /// Name of the filter that refuses.
+    /// Name of the filter that refuses the VM.
     pub by: String,
-    /// Names of the nodes where the step helps.
+    /// Names of the nodes that the step applies to.
     pub nodes: Vec<String>,
-    /// The step as a clause, with commands or options of `holm vm create` in backquotes. In these, `NODE` is one of the
-    /// nodes, and the reader fills in other words in capitals.
+    /// A description of the step, with commands or options of `holm vm create` in backquotes. `NODE` stands for one of
+    /// the nodes. Replace other words in capitals with your own values.
     pub fix: String,
 }
 
@@ -86,15 +86,16 @@ pub struct Eviction {
 #[schema(as = Planned)]
 pub struct PlannedPlacement {
     pub vm: String,
-    /// Null when no host would have room for the VM.
+    /// Null if no node would have capacity for the VM.
     pub node: Option<String>,
-    /// Why no host would take the VM: how many nodes each filter refuses once the other VMs have theirs.
+    /// Why no node would accept the VM. It gives the number of nodes that each filter refuses after the other VMs are
+    /// placed.
     #[serde(default)]
     pub why: Option<String>,
 }
 
-/// The record of the last decision about a VM. The state at `seen` and the policy of that time give the same result
-/// again.
+/// The record of the last placement decision for a VM. The state at `seen` and the policy of that time reproduce the
+/// same result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Decision {
     pub at: Timestamp,
@@ -102,34 +103,34 @@ pub struct Decision {
     pub revision: u64,
     /// Revision of the state on which the leader decided.
     pub seen: u64,
-    /// Revision of the scheduler policy in force.
+    /// Revision of the scheduler policy that was used.
     pub policy: u64,
-    /// Name of the chosen node; null if no node fitted.
+    /// Name of the chosen node. Null if no node was suitable.
     pub chosen: Option<String>,
     /// Number of nodes that passed the filters.
     pub candidates: u32,
-    /// Names of nodes that were left out because they might have been down.
+    /// Names of nodes that were skipped because they might have been down.
     #[serde(default)]
     pub withheld: Vec<String>,
-    /// Names of VMs that were evicted to make room.
+    /// Names of VMs that were evicted to free capacity.
     #[serde(default)]
     pub evicted: Vec<String>,
-    /// Scores of the chosen node and then of the runners-up, of which at most three are kept.
+    /// Scores of the chosen node and of up to three runners-up.
     pub scores: Vec<Score>,
 }
 
-/// A comparison of the last decision about a VM with the same decision made again on the same state.
+/// A comparison of the last placement decision for a VM with a replay of it on the same state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Replay {
     pub vm: String,
-    /// Whether both decisions are equal, bit for bit.
+    /// Whether both decisions are identical.
     pub same: bool,
-    /// Differences between the two, in words.
+    /// Descriptions of the differences.
     #[serde(default)]
     pub differences: Vec<String>,
-    /// The decision as it was recorded.
+    /// The recorded decision.
     pub decision: Decision,
-    /// The decision as it was made again.
+    /// The replayed decision.
     pub again: Decision,
 }
 
@@ -141,7 +142,7 @@ pub struct Score {
     pub score: f64,
 }
 
-/// Verdict of the filters and weighers on one node for a VM.
+/// The result of the filters and weighers for one node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct HostVerdict {
     pub node: String,
@@ -149,12 +150,12 @@ pub struct HostVerdict {
     pub verdict: Verdict,
     /// Name of the filter that refuses the VM.
     pub by: Option<String>,
-    /// Reason of that filter.
+    /// The reason for the refusal.
     pub message: Option<String>,
-    /// Further filters that would refuse the VM, in the order in which they run.
+    /// Other filters that would also refuse the VM, in the order in which they run.
     #[serde(default)]
     pub also: Vec<Refusal>,
-    /// Sum of the weights, for a node that fits.
+    /// Sum of the weights, if the node passes the filters.
     pub score: Option<f64>,
     pub weights: Vec<Weight>,
 }
@@ -164,15 +165,15 @@ pub struct HostVerdict {
 pub struct Refusal {
     /// Name of the filter.
     pub by: String,
-    /// Reason of the filter.
+    /// The reason for the refusal.
     pub message: String,
 }
 
-/// Verdict on a node in one word.
+/// The result for a node in one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
-    /// The node holds the VM.
+    /// The VM is on this node.
     Holds,
     Fits,
     Refuses,
@@ -184,13 +185,13 @@ pub struct Weight {
     pub weigher: String,
     /// Multiplier × normalised weight.
     pub score: f64,
-    /// Measured value in the weigher's unit: MiB, vCPUs …
+    /// Measured value in the weigher's unit, such as MiB or vCPUs.
     #[serde(default)]
     pub raw: i64,
-    /// Measured value scaled to 0 to 1 over the nodes that fit.
+    /// Measured value, scaled to the range 0 to 1 across the nodes that pass the filters.
     #[serde(default)]
     pub normalised: f64,
-    /// Multiplier of the weigher; negative if the weight counts against the node.
+    /// Multiplier of the weigher. Negative if the weight counts against the node.
     #[serde(default)]
     pub multiplier: f64,
 }

@@ -15,9 +15,9 @@ pub struct CreateFlavor {
     pub name: String,
     /// Number of vCPUs, 1 to 254.
     pub vcpus: u32,
-    /// Memory: an even number from 16 to 12582912.
+    /// Memory in MiB, an even number from 16 to 12582912.
     pub memory_mib: u64,
-    /// Size of the root disk; 0 for a guest that needs none.
+    /// Size of the root disk. It is 0 for a guest that needs none.
     #[serde(default)]
     pub disk_gib: u64,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -35,7 +35,7 @@ pub struct Flavor {
     pub extra_specs: BTreeMap<String, String>,
     pub created_at: Timestamp,
     pub revision: u64,
-    /// Oddities of the flavor, reported once, when it is created.
+    /// Warnings about the flavor. They are returned only when it is created.
     #[serde(default)]
     pub warnings: Vec<String>,
 }

@@ -14,7 +14,7 @@ pub struct ServerGroup {
     pub name: String,
     pub project: String,
     pub policy: GroupPolicy,
-    /// With `anti-affinity`: number of members allowed on one host.
+    /// With `anti-affinity`, the maximum number of members per node.
     pub max_server_per_host: Option<u32>,
     pub members: Vec<GroupMember>,
     pub created_at: Timestamp,
@@ -26,7 +26,7 @@ pub struct ServerGroup {
 pub struct GroupMember {
     pub id: Uuid,
     pub name: String,
-    /// Name of the node that holds the VM; null while it is unplaced.
+    /// Name of the node that holds the VM. Null while it is unplaced.
     pub node: Option<String>,
 }
 
@@ -34,15 +34,15 @@ pub struct GroupMember {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateServerGroup {
-    /// 1 to 63 of letters, digits, `-`, `_`, `.`; unique within the project.
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project.
     pub name: String,
     pub policy: GroupPolicy,
-    /// With `anti-affinity` only: number of members allowed on one host; 1 if not given.
+    /// The maximum number of members per node, only for `anti-affinity`. The default is 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_server_per_host: Option<u32>,
 }
 
-/// Body of `PATCH /v1/server-groups/{group}`. A lower `max_server_per_host` moves no VM.
+/// Body of `PATCH /v1/server-groups/{group}`. Lowering `max_server_per_host` does not move any VM.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct PatchServerGroup {

@@ -1,27 +1,27 @@
 //! Names of Holm's own headers, in the lower case that HTTP libraries want. Standard headers in use are `If-Match`,
 //! `Range` and `Retry-After`.
 
-/// Request: makes a write happen once however often it is sent; 1 to 128 visible ASCII characters. Remembered for
-/// the last 16,384 changes of the cluster.
+/// Request header that makes a repeated write take effect only once. It has 1 to 128 visible ASCII characters. The
+/// cluster stores the keys of its last 16,384 changes.
 pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
-/// Request: the revision that the client knew before its first attempt. A key that is sent again after it was forgotten
-/// is then refused as expired; without this header the write takes effect a second time.
+/// Request header with the revision that the client had seen before its first attempt. If the cluster no longer stores
+/// the idempotency key, it refuses the request as expired. Without this header, the write would take effect again.
 pub const SEEN: &str = "holm-seen";
-/// Request: the project by name; `default` if not given. Names are looked up in this project, new records belong to it,
-/// and lists show its records.
+/// Request header with the name of the project. The default is `default`. Names are looked up in this project, new
+/// records belong to it, and lists show its records.
 pub const PROJECT: &str = "holm-project";
-/// Request (RFC 7240): `wait=N` bounds how many seconds a write may take before it is answered; 10 if not given, and at
-/// most. A client that can ask other nodes sends it, and learns in time that nothing was changed.
+/// Request header (RFC 7240). `wait=N` limits a write to N seconds. The default and maximum is 10. A client can use it
+/// to fail early and try another node.
 pub const PREFER: &str = "prefer";
-/// Request: SHA-256 the uploaded bytes must have, in hex.
+/// Request header with the expected SHA-256 of the uploaded bytes, in hex.
 pub const SHA256: &str = "holm-sha256";
-/// Response: the revision of the state the answer was made from.
+/// Response header with the revision of the state that the response is based on.
 pub const REVISION: &str = "holm-revision";
-/// Response: `true` when an earlier request had the same key and this answer repeats its answer.
+/// Response header that is `true` if this response repeats the result of an earlier request with the same key.
 pub const DUPLICATE: &str = "holm-duplicate";
-/// Response: `stale` when the local replica answered without asking the leader.
+/// Response header that is `stale` if the node responded from its local state without contacting the leader.
 pub const CONSISTENCY: &str = "holm-consistency";
-/// Response: id of the request, under which the daemon logs it; `request_id` in a problem.
+/// Response header with the id under which the daemon logs the request. A problem has the same id in `request_id`.
 pub const REQUEST_ID: &str = "holm-request-id";
 /// Between nodes, response: how many bytes of data follow at most, when an image is sent without its holes.
 pub const DATA_BYTES: &str = "holm-data-bytes";

@@ -3,26 +3,26 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Answer of `GET /health`: status 200 when ready, 503 when not.
+/// Response of `GET /health`. The status is 200 if the daemon is ready, and 503 otherwise.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Health {
-    /// Whether the daemon answers.
+    /// Whether the daemon is responding.
     pub live: bool,
-    /// Whether the daemon can now serve linearizable reads and writes.
+    /// Whether the daemon can currently serve linearizable reads and writes.
     pub ready: bool,
     /// Why the daemon is not ready.
     pub reason: Option<String>,
     pub node: String,
     pub node_id: u64,
-    /// Name of the leader that the daemon knows of.
+    /// Name of the current leader, as seen by this node.
     pub leader: Option<String>,
     pub version: String,
     pub uptime_s: u64,
     pub revision: u64,
-    /// Whether the cluster removed this node for good.
+    /// Whether this node was permanently removed from the cluster.
     #[serde(default)]
     pub removed: bool,
-    /// The address at which the other nodes look for this one, if it has moved from there and they do not know.
+    /// The node's previous address, if its address has changed and the other nodes still use the old one.
     #[serde(default)]
     pub moved_from: Option<String>,
 }

@@ -20,17 +20,17 @@ pub struct Image {
     pub size_bytes: u64,
     /// SHA-256 of the image's bytes, in lower-case hex.
     pub sha256: String,
-    /// The disk that VMs get copies of; null for a kernel.
+    /// The disk that is copied for each VM. Null for a kernel.
     #[serde(default)]
     pub disk: Option<ImageDisk>,
-    /// Demands of the image on its host: `hw_architecture`, `trait:…`, or an operator's own keys.
+    /// The image's requirements for a node, such as `hw_architecture`, `trait:…` or your own keys.
     #[serde(default)]
     pub properties: BTreeMap<String, String>,
-    /// Nodes that hold the bytes and have verified them.
+    /// Nodes that have a verified copy of the image.
     pub holders: Vec<NodeRef>,
     pub created_at: Timestamp,
     pub revision: u64,
-    /// Why VMs may not boot from the image. Reported once, in the answer to its import.
+    /// Reasons why VMs might not boot from the image. They are returned only when it is imported.
     #[serde(default)]
     pub warnings: Vec<String>,
 }
@@ -38,9 +38,9 @@ pub struct Image {
 /// The disk in an uploaded file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ImageDisk {
-    /// Format of the disk once unpacked: `raw`, `qcow2`, `vmdk`, `vdi`, `vhd` or `vhdx`.
+    /// Format of the unpacked disk: `raw`, `qcow2`, `vmdk`, `vdi`, `vhd` or `vhdx`.
     pub format: String,
-    /// Packing of the file, from the outside in: `gzip`, `zip`, `ova` …
+    /// Archive and compression formats of the file, the outermost first. Examples are `gzip`, `zip` and `ova`.
     #[serde(default)]
     pub packed: Option<String>,
     /// Size of the disk as the guest sees it. VMs need a disk at least as large.
@@ -50,6 +50,6 @@ pub struct ImageDisk {
 /// An upload that is not an image yet. The node keeps it for an hour after its last byte.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Upload {
-    /// Number of bytes received so far: the offset of the next part.
+    /// Number of bytes received so far. This is the offset of the next part.
     pub received_bytes: u64,
 }

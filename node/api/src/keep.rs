@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use crate::time::Timestamp;
 
-/// Body of `PATCH /v1/vms/{vm}`: how the VM is kept running. Fields that are left out stay as they are.
+/// Body of `PATCH /v1/vms/{vm}`, which changes how the VM is kept running. Omitted fields are unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct PatchVm {
@@ -16,13 +16,13 @@ pub struct PatchVm {
     pub disk_loss: Option<DiskLoss>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restart_policy: Option<RestartPolicy>,
-    /// Order of starts after a boot of the host: from -1000000 to 1000000.
+    /// Position in the start order after the host boots, from -1000000 to 1000000.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_order: Option<i32>,
-    /// Delay in seconds after the VMs of lower order have started; at most 3600.
+    /// Delay in seconds after the VMs of lower order have started. The maximum is 3600.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_delay_s: Option<u32>,
-    /// Frees a VM that was created for one node, so that it may run on any.
+    /// Allows a VM that was created for one specific node to run on any node.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub any_node: bool,
 }
@@ -31,41 +31,42 @@ pub struct PatchVm {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct EvacuateVm {
-    /// Confirms that the machine of the VM is off, and reaches the cluster when it is switched on again: without the
-    /// cluster it would start its VMs after `autostart_wait`. If that is untrue, the VM may run twice.
+    /// Confirms that the VM's host is powered off, and that it will reach the cluster when it is powered on again.
+    /// Without the cluster, the host would start its VMs after `autostart_wait`. If this is not true, the VM can run
+    /// twice.
     pub confirm_node_off: bool,
 }
 
-/// Progress of a VM's recovery from a failure, or of its way to another node.
+/// Progress of a VM's recovery from a failure, or of its move to another node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Recovery {
-    /// Start of the present `task_state`.
+    /// Start of the current `task_state`.
     pub task_since: Option<Timestamp>,
-    /// Whether the present step takes longer than it should; the node goes on trying.
+    /// Whether the current step is taking longer than expected. The node keeps trying.
     pub overdue: bool,
-    /// Time at which the step fails or counts as overdue. Null while the VM's node is down, because it cannot be late
-    /// then.
+    /// Time at which the step fails or becomes overdue. Null while the VM's node is down, because the deadline does not
+    /// apply then.
     pub task_deadline: Option<Timestamp>,
-    /// Whether the VM lost its node and waits for another one, without a time-out.
+    /// Whether the VM lost its node and is waiting for another one, without a timeout.
     pub failing_over: bool,
     /// Why the VM lost its node: a fence, a drain, a move or an eviction. Cleared when the VM runs again.
     #[serde(default)]
     pub lost_host: Option<String>,
-    /// Number of restarts by the restart policy within ten minutes; after five it gives up.
+    /// Number of restarts by the restart policy within ten minutes. Holm stops restarting the VM after five.
     pub restarts: u32,
-    /// While the VM is `restarting`: start of its next run.
+    /// While the VM is `restarting`, the time of its next start.
     pub next_restart_at: Option<Timestamp>,
-    /// Why the VM has to leave its node; null if it stays.
+    /// Why the VM has to leave its node. Null if it stays.
     pub leaving: Option<PendingMove>,
-    /// Name of the node whose drain stopped the VM; the end of the drain starts it again.
+    /// Name of the node whose drain stopped the VM. The VM starts again when the drain ends.
     pub stopped_for_drain_of: Option<String>,
     /// Name of the node to which the VM was moved while it was off. It starts there if it still fits.
     #[serde(default)]
     pub moved_to: Option<String>,
 }
 
-/// Why a VM leaves its node, on which it is stopped before it is placed anew.
+/// Why a VM is leaving its node. The VM is stopped before it is placed again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Leaving)]
 pub struct PendingMove {

@@ -24,7 +24,7 @@ pub struct Keypair {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateKeypair {
-    /// 1 to 63 of letters, digits, `-`, `_`, `.`; unique within the project.
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project.
     pub name: String,
     /// The key as one line, copied from a file that ends in `.pub`.
     pub public_key: String,

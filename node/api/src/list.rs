@@ -12,7 +12,7 @@ pub const MAX_LIMIT: u32 = 1000;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct List<T> {
     pub items: Vec<T>,
-    /// Value of `marker` for the next page; null on the last page.
+    /// Value of `marker` for the next page. Null on the last page.
     pub next: Option<String>,
     /// Revision of the state that the page shows.
     pub revision: u64,

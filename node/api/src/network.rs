@@ -16,20 +16,20 @@ pub struct Network {
     /// Project that the network belongs to. Every project may use the networks of `default`.
     pub project: String,
     pub kind: NetworkKind,
-    /// Subnet from which Holm gives out addresses; null if the site's own DHCP gives them.
+    /// Subnet from which Holm assigns addresses. Null if the site's DHCP server assigns them.
     pub subnet: Option<String>,
     pub gateway: Option<String>,
-    /// First and last address for VMs, as `192.168.1.100-192.168.1.150`.
+    /// First and last address for VMs, such as `192.168.1.100-192.168.1.150`.
     pub range: Option<String>,
-    /// With `bridge`: the bridge or interface of each node.
+    /// With `bridge`, the bridge or interface of each node.
     pub device: Option<String>,
-    /// With `bridge`: the VLAN on that device.
+    /// With `bridge`, the VLAN on that device.
     pub vlan: Option<u16>,
     /// Number of VMs on the network.
     pub vm_count: u64,
     pub created_at: Timestamp,
     pub revision: u64,
-    /// Only in the answer to the network's creation: nodes on which it may not work.
+    /// Warnings about nodes on which the network might not work. They are returned only when it is created.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -38,7 +38,7 @@ pub struct Network {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum NetworkKind {
-    /// A network of Holm's own across all nodes; other machines see the node's address.
+    /// A private network that spans all nodes. Other machines see the node's address.
     #[default]
     Nat,
     /// The site's own LAN.
@@ -65,25 +65,26 @@ impl fmt::Display for NetworkKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateNetwork {
-    /// 1 to 63 of letters, digits, `-`, `_`, `.`; unique within the project.
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project.
     pub name: String,
     #[serde(default)]
     pub kind: NetworkKind,
-    /// Subnet such as `10.90.0.0/16`. With `nat`, a free one is chosen if it is left out. With `bridge`, the subnet of
-    /// the LAN, needed only if Holm gives out addresses there; `range` says which.
+    /// A subnet such as `10.90.0.0/16`. With `nat`, Holm chooses a free subnet if you omit it. With `bridge`, it is the
+    /// subnet of the LAN. Set it, together with `range`, only if Holm should assign addresses there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subnet: Option<String>,
-    /// With `bridge` and `subnet`: address of the LAN's router.
+    /// With `bridge` and `subnet`, address of the LAN's router.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<String>,
-    /// With `bridge` and `subnet`: addresses that no other machine of the LAN uses, such as
+    /// With `bridge` and `subnet`, addresses that no other machine of the LAN uses, such as
     /// `192.168.1.100-192.168.1.150`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub range: Option<String>,
-    /// With `bridge`: a bridge, or an interface that Holm adds to one; it has the same name on each node.
+    /// With `bridge`, an existing bridge or an interface that Holm adds to a bridge. It must have the same name on each
+    /// node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub device: Option<String>,
-    /// With `bridge`: the VLAN on that device.
+    /// With `bridge`, the VLAN on that device.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 4094)]
     pub vlan: Option<u16>,
@@ -93,7 +94,7 @@ pub struct CreateNetwork {
     pub force: bool,
 }
 
-/// Answer of `GET /v1/nodes/{node}/interfaces`.
+/// Response of `GET /v1/nodes/{node}/interfaces`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct HostInterfaces {
     /// The interfaces that have an address or a manager, except the gateways of `nat` networks.
@@ -108,36 +109,36 @@ pub struct HostInterface {
     pub addresses: Vec<String>,
     /// `systemd-networkd` or `NetworkManager`, if one of them configures the interface.
     pub manager: Option<String>,
-    /// Instructions that make the manager put the interface into a bridge; null if a `bridge` network can use the
-    /// interface as it is.
+    /// Instructions for configuring a bridge on the interface with its manager. Null if a `bridge` network can use the
+    /// interface unchanged.
     pub bridge_config: Option<String>,
-    /// For a VLAN interface: the number of its VLAN.
+    /// For a VLAN interface, the number of its VLAN.
     pub vlan: Option<u16>,
-    /// For a VLAN interface: the interface that carries it.
+    /// For a VLAN interface, the interface that carries it.
     pub vlan_device: Option<String>,
 }
 
-/// A network for a VM, with the address that the VM asks for.
+/// A network for a VM, with an optional fixed address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PortRequest {
     /// Name or id of the network.
     pub network: String,
-    /// Address in the network's subnet; a free one if not given.
+    /// Address in the network's subnet. Holm chooses a free one if you omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ip: Option<String>,
-    /// MAC address, such as `52:54:00:12:34:56`; a free one if not given.
+    /// MAC address, such as `52:54:00:12:34:56`. Holm chooses a free one if you omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mac: Option<String>,
 }
 
-/// Body of `PUT /v1/vms/{vm}/networks`: replaces the networks of a VM. The VM must be off, unless only `publish`
-/// changes. On a network that it stays on, the VM keeps its address and MAC unless others are given.
+/// Body of `PUT /v1/vms/{vm}/networks`, which replaces the networks of a VM. The VM must be off, unless only `publish`
+/// changes. On a network that remains, the VM keeps its address and MAC unless you specify new ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetVmNetworks {
     pub networks: Vec<PortRequest>,
-    /// Published ports, written as when a VM is created.
+    /// Published ports, in the same form as when you create a VM.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publish: Vec<String>,
     /// Allows ports that the nodes need themselves: 22, 7460, 7461, 4789/udp and the configured ports of their daemons.
@@ -146,7 +147,7 @@ pub struct SetVmNetworks {
     pub allow_reserved_ports: bool,
 }
 
-/// Body of `PATCH /v1/vms/{vm}/networks`: publishes and closes single ports, and keeps the others.
+/// Body of `PATCH /v1/vms/{vm}/networks`, which publishes and closes individual ports and keeps the others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchVmNetworks {
@@ -169,9 +170,9 @@ pub struct Port {
     pub network: String,
     pub network_id: Uuid,
     pub mac: String,
-    /// Address of the VM; null if the site's own DHCP gives it.
+    /// Address of the VM. Null if the site's DHCP server assigns it.
     pub ip: Option<String>,
-    /// Ports of the nodes that lead to the VM, such as `8080:80` or `5353:53/udp`.
+    /// Node ports that are forwarded to the VM, such as `8080:80` or `5353:53/udp`.
     #[serde(default)]
     pub publish: Vec<String>,
 }

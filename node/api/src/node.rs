@@ -11,7 +11,7 @@ use crate::cluster::Role;
 use crate::scheduling::Taint;
 use crate::time::Timestamp;
 
-/// A host that runs the daemon and VMs.
+/// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Node {
     pub id: u64,
@@ -20,28 +20,29 @@ pub struct Node {
     pub peer_addr: String,
     /// `host:port` of the REST API.
     pub api_addr: String,
-    /// Role in Raft, as the answering node sees it.
+    /// Role in Raft, as seen by the responding node.
     pub role: Role,
-    /// Whether the node is a witness: it votes and holds no VMs.
+    /// Whether the node is a witness, which votes but runs no VMs.
     #[serde(default)]
     pub witness: bool,
-    /// Whether the leader hears from the node.
+    /// Whether the leader is in contact with the node.
     pub up: bool,
     /// Time at which the node last went up or down.
     pub up_changed_at: Timestamp,
-    /// Whether the node takes new VMs. False when it is cordoned; its VMs keep running.
+    /// Whether the node accepts new VMs. False if it is cordoned, in which case its VMs keep running.
     pub enabled: bool,
     pub disabled_reason: Option<String>,
-    /// Version of the node's daemon; null before its first report, as is `hypervisor`.
+    /// Version of the node's daemon. This field and `hypervisor` are null before the node's first report.
     pub version: Option<String>,
     pub hypervisor: Option<Hypervisor>,
-    /// Resources by class: `VCPU`, `MEMORY_MB` (MiB), `DISK_GB` (GiB) … The node's own overrides come first, then those
-    /// of its aggregates, then its report. If two aggregates differ, the younger one counts.
+    /// Resources by class, such as `VCPU`, `MEMORY_MB` (MiB) and `DISK_GB` (GiB). The node's own overrides take
+    /// precedence, then those of its aggregates, then its report. If two aggregates differ, the newer one takes
+    /// precedence.
     pub inventory: BTreeMap<String, Inventory>,
-    /// Inventory that an operator set for this node, whatever it reports.
+    /// Inventory values that an operator set for this node. They override the reported values.
     #[serde(default)]
     pub inventory_overrides: BTreeMap<String, InventoryOverride>,
-    /// Availability zone of the node; `default` if it is in none.
+    /// Availability zone of the node. It is `default` if the node is not in a zone.
     #[serde(default)]
     pub availability_zone: String,
     /// Names of the aggregates that contain the node.
@@ -51,42 +52,43 @@ pub struct Node {
     pub labels: BTreeMap<String, String>,
     #[serde(default)]
     pub taints: Vec<Taint>,
-    /// Traits that an operator gave the node.
+    /// Traits that an operator set on the node.
     #[serde(default)]
     pub traits: Vec<String>,
-    /// Traits that the node reports, in Placement's words: `HW_CPU_X86_AVX2` …
+    /// Traits that the node reports, with the names of OpenStack Placement, such as `HW_CPU_X86_AVX2`.
     #[serde(default)]
     pub reported_traits: Vec<String>,
     /// Facts that the node reports: `arch`, `cpu_model`, `hypervisor_type`, `hypervisor_version`, `firmware`.
     #[serde(default)]
     pub capabilities: BTreeMap<String, String>,
-    /// CPUs set apart for VMs with `hw:cpu_policy=dedicated`, each with its NUMA node.
+    /// CPUs that are reserved for VMs with `hw:cpu_policy=dedicated`, each with its NUMA node.
     #[serde(default)]
     pub dedicated_cpus: BTreeMap<u32, u32>,
-    /// PCI devices that VMs may have, by address.
+    /// PCI devices that are available to VMs, by address.
     #[serde(default)]
     pub pci_devices: BTreeMap<String, PciDevice>,
-    /// One-minute load average per CPU, as the answering node last heard of it; null if it has not.
+    /// The latest one-minute load average per CPU that the responding node has received. Null if it has received none.
     #[serde(default)]
     pub load: Option<f64>,
-    /// Age of `load` in seconds; null if only the node's own report has it.
+    /// Age of `load` in seconds. Null if the value comes from the node's stored report.
     #[serde(default)]
     pub load_age_s: Option<u64>,
     /// Number of recent builds that failed on the node.
     #[serde(default)]
     pub failed_builds: u32,
-    /// Problems of the node, by name; empty when all is well.
+    /// Problems of the node, by name. Empty if there are none.
     pub conditions: BTreeMap<String, Condition>,
-    /// Present if the node was fenced and has not yet shown that none of its lost VMs run there.
+    /// Present if the node was fenced and has not yet confirmed that it no longer runs the VMs that were moved away.
     #[serde(default)]
     pub fence: Option<Fence>,
     /// Progress of the node's drain, if it is being drained.
     #[serde(default)]
     pub drain: Option<NodeDrain>,
-    /// Announced work on the machine: meanwhile no VM is placed there and the node is not fenced, even if it reboots.
+    /// The node's maintenance, if it is active. During maintenance, the node gets no new VMs and is not fenced, even if
+    /// it reboots.
     #[serde(default)]
     pub maintenance: Option<Maintenance>,
-    /// VMs found on the host that this cluster never placed there; Holm leaves them alone.
+    /// VMs that exist on the host but that this cluster never placed there. Holm does not change them.
     #[serde(default)]
     pub orphans: Vec<Orphan>,
     /// Number of VMs with a claim on the node.
@@ -101,7 +103,7 @@ pub struct Inventory {
     pub total: u64,
     /// Amount kept for the host itself.
     pub reserved: u64,
-    /// Overcommit; 4.0 for CPUs if not configured.
+    /// Overcommit ratio. The default for CPUs is 4.0.
     pub allocation_ratio: f64,
     /// Amount that VMs may claim: (total - reserved) × ratio.
     pub capacity: u64,
@@ -110,7 +112,7 @@ pub struct Inventory {
     /// Smallest amount of one claim.
     #[serde(default = "one")]
     pub min_unit: u64,
-    /// Largest amount of one claim; null if unlimited.
+    /// Largest amount of one claim. Null if unlimited.
     #[serde(default)]
     pub max_unit: Option<u64>,
     /// Every claim is a multiple of this amount.
@@ -122,7 +124,7 @@ fn one() -> u64 {
     1
 }
 
-/// Values by which an operator overrides a node's report; fields that are left out stay as reported.
+/// Values that override a node's report. Omitted fields keep the reported value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct InventoryOverride {
@@ -130,7 +132,7 @@ pub struct InventoryOverride {
     pub total: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reserved: Option<u64>,
-    /// Overcommit: above 0, at most 1000; three decimals count.
+    /// Overcommit ratio, above 0 and at most 1000, with up to three decimals.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub allocation_ratio: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -145,9 +147,9 @@ pub struct InventoryOverride {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Hypervisor {
     pub kind: HypervisorKind,
-    /// Version of the VMM; empty for the simulated one.
+    /// Version of the VMM. Empty for the simulated one.
     pub version: String,
-    /// Why the simulated hypervisor is in use, or why the real one cannot be; empty when all is well.
+    /// Why the node uses the simulated hypervisor, or why it cannot use Cloud Hypervisor. Empty if there is no problem.
     pub reason: String,
 }
 
@@ -158,19 +160,19 @@ pub struct Condition {
     pub message: String,
 }
 
-/// Record of a node that was fenced: its leases had ended, and its failover VMs were taken from it.
+/// The record of a fenced node. Its lease expired, and its failover VMs were moved to other nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Fence {
     pub since: Timestamp,
-    /// VMs that were taken from the node.
+    /// VMs that were moved away from the node.
     pub lost: Vec<LostVm>,
 }
 
-/// A VM that a fenced node lost, with the placement that this ended.
+/// A VM that a fenced node lost, with the placement that ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVm {
     pub id: Uuid,
-    /// Name of the VM; null if it was deleted since.
+    /// Name of the VM. Null if it has been deleted.
     pub name: Option<String>,
     pub epoch: u64,
 }
@@ -179,29 +181,29 @@ pub struct LostVm {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeDrain {
     pub since: Timestamp,
-    /// Seconds that a guest gets to shut down.
+    /// Seconds to wait for a guest to shut down.
     pub stop_timeout_s: u32,
     pub pinned: DrainPinned,
-    /// Whether all VMs that were to leave have left.
+    /// Whether all VMs that must leave the node have left.
     pub done: bool,
-    /// Names of the failover VMs that may still run there.
+    /// Names of the failover VMs that may still be running on the node.
     pub left_failover: Vec<String>,
-    /// Names of the pinned VMs that may still run there.
+    /// Names of the pinned VMs that may still be running on the node.
     pub left_pinned: Vec<String>,
 }
 
-/// Announced work on the machine of a node.
+/// Planned maintenance of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Maintenance {
     pub since: Timestamp,
     pub reason: Option<String>,
 }
 
-/// A VM found on a host that this cluster never placed there.
+/// A VM that exists on a host but that this cluster never placed there.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Orphan {
     pub id: Uuid,
-    /// Facts that the node knows about the VM.
+    /// Details that the node reports about the VM.
     pub message: String,
 }
 
@@ -212,8 +214,7 @@ pub struct NodeRef {
     pub name: String,
 }
 
-/// A change of an inventory override: given fields are set, a null restores the reported value, and the rest stays as
-/// it is.
+/// A change to an inventory override. Null restores the reported value, and omitted fields are unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct PatchInventory {
@@ -223,7 +224,7 @@ pub struct PatchInventory {
     #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub reserved: Option<Option<u64>>,
-    /// Overcommit: above 0, at most 1000; three decimals count.
+    /// Overcommit ratio, above 0 and at most 1000, with up to three decimals.
     #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     pub allocation_ratio: Option<Option<f64>>,
@@ -254,26 +255,26 @@ pub enum InventoryChange {
     Reset,
 }
 
-/// Body of `PATCH /v1/nodes/{node}`: only given fields are changed. `enabled` goes in a request of its own.
+/// Body of `PATCH /v1/nodes/{node}`. Omitted fields are unchanged. Send `enabled` in a separate request.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct PatchNode {
-    /// False cordons the node: its VMs keep running, and it takes no new ones.
+    /// Set to false to cordon the node. Its VMs keep running, but it accepts no new ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
-    /// With `enabled: false`: reason to show to other operators.
+    /// With `enabled, false`: reason to show to other operators.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Labels to set, by key; a null removes a label.
+    /// Labels to set, by key. Null removes a label.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, Option<String>>,
-    /// New taints, in place of all present ones.
+    /// Taints that replace all current taints.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub taints: Option<Vec<Taint>>,
-    /// New traits, in place of all that operators gave.
+    /// Traits that replace all traits that operators have set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub traits: Option<Vec<String>>,
-    /// Overrides by resource class; a null restores what the node reports.
+    /// Overrides by resource class. Null restores the reported values.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(value_type = BTreeMap<String, InventoryChange>)]
     pub inventory: BTreeMap<String, Option<PatchInventory>>,
@@ -282,11 +283,11 @@ pub struct PatchNode {
 /// A PCI device of a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PciDevice {
-    /// Name by which VMs ask for the device: `pci_passthrough:alias=NAME:COUNT`.
+    /// The name with which VMs request the device, as in `pci_passthrough:alias=NAME:COUNT`.
     pub alias: String,
     pub vendor: String,
     pub product: String,
     pub numa_node: Option<u32>,
-    /// Name of the VM that has the device.
+    /// Name of the VM that uses the device.
     pub vm: Option<String>,
 }

@@ -8,24 +8,25 @@ use crate::time::Timestamp;
 /// The cluster's policy. All durations are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterPolicy {
-    /// How long a node may run failover VMs after the heartbeat for which it got its lease.
+    /// How long a node may run failover VMs after the heartbeat that renewed its lease.
     pub lease_ttl_ms: BoundedValue,
-    /// Extra wait after a lease ends, before its node is fenced: time for clock drift, wake-up and ending the VMs.
+    /// Extra time between the end of a lease and the fencing of its node. It allows for clock drift, scheduling delays
+    /// and stopping the VMs.
     pub margin_ms: BoundedValue,
-    /// How long a node that booted waits for a quorum before it starts its pinned VMs.
+    /// How long a node waits for a quorum after a boot before it starts its pinned VMs.
     pub autostart_wait_ms: BoundedValue,
-    /// A node that is silent for longer than this is fenced, and its failover VMs are placed elsewhere. More than ttl
-    /// and margin while leases of an earlier, longer ttl may be valid.
+    /// A node that does not respond for longer than this is fenced, and its failover VMs are placed on other nodes. The
+    /// value exceeds the lease time plus the margin while earlier, longer leases can still be valid.
     pub fence_after_ms: u64,
-    /// Number of nodes that may be fenced within one ttl; if more fail, an operator must decide.
+    /// Number of nodes that may be fenced within one lease time. If more nodes fail, an operator must intervene.
     pub fences_at_once: u64,
-    /// Whether failover is possible, which takes three nodes.
+    /// Whether failover is possible. It requires three nodes.
     pub failover_possible: bool,
-    /// Revision of the policy's last change; 0 for the default.
+    /// Revision of the policy's last change. It is 0 for the default.
     pub revision: u64,
 }
 
-/// A number with its least and greatest allowed value.
+/// A number with its minimum and maximum allowed values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Bounded)]
 pub struct BoundedValue {
@@ -34,7 +35,7 @@ pub struct BoundedValue {
     pub most: u64,
 }
 
-/// Body of `PATCH /v1/policy`: only given fields are changed.
+/// Body of `PATCH /v1/policy`. Omitted fields are unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct PatchClusterPolicy {
@@ -50,25 +51,25 @@ pub struct PatchClusterPolicy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BeginFreeze {
-    /// Duration from now; at most 24 hours.
+    /// Duration from now. The maximum is 24 hours.
     pub for_ms: u64,
     /// Reason to show to other operators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
-/// Announced network work: leases last as long as it does, and no node is fenced meanwhile.
+/// A period for planned network work. Leases last until it ends, and no node is fenced during it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Freeze {
     pub since: Timestamp,
-    /// Latest end of the leases that were given for the work.
+    /// The time at which the last lease of the freeze expires.
     pub until: Timestamp,
-    /// Time left until then by the cluster's clock, since the reader's may differ.
+    /// Time left until `until`. It is measured with the cluster's clock, because the client's clock can differ.
     #[serde(default)]
     pub left_ms: Option<u64>,
     pub reason: Option<String>,
-    /// Whether the work was called off or has run out, while its leases are still waited for: no node is fenced before
-    /// `until` and the margin have passed.
+    /// Whether the freeze was cancelled or has ended while its leases can still be valid. No node is fenced before
+    /// `until` plus the margin.
     pub over: bool,
     pub revision: u64,
 }

@@ -17,16 +17,16 @@ pub struct Problem {
     /// Type of the problem: `urn:holm:problem:<code>`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Title, the same for every problem of this code.
+    /// A short title, which is the same for every problem with this code.
     pub title: String,
     /// The HTTP status.
     pub status: u16,
     pub code: Code,
     /// Description of the error in this request.
     pub detail: String,
-    /// The offending field of the body, parameter of the query, or header.
+    /// The body field, query parameter or header that caused the error.
     pub field: Option<String>,
-    /// Id of the request, also in the daemon's log.
+    /// Id of the request, which also appears in the daemon's log.
     pub request_id: String,
     /// Next step for the user.
     pub hint: Option<String>,
@@ -41,7 +41,7 @@ pub struct QuotaExceeded {
     pub project: String,
     /// Resource class, or `VMS` for the number of VMs.
     pub class: String,
-    /// Additional amount that the request asked for.
+    /// Additional amount that was requested.
     pub wanted: u64,
     pub used: u64,
     pub limit: u64,
@@ -49,7 +49,7 @@ pub struct QuotaExceeded {
 
 macro_rules! codes {
     ($($(#[$doc:meta])* $name:ident $text:literal $status:literal $title:literal;)*) => {
-        /// Stable names of problems: programs match these, never the sentences.
+        /// The stable identifier of a problem. Programs match on the code, never on the message.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
         pub enum Code {
             $($(#[$doc])* #[serde(rename = $text)] $name,)*
@@ -84,13 +84,13 @@ codes! {
     /// The body is not JSON.
     MalformedJson "malformed_json" 400 "The body is not valid JSON";
     /// A parameter of the query is unknown or has a bad value.
-    InvalidQuery "invalid_query" 400 "A query parameter is not acceptable";
+    InvalidQuery "invalid_query" 400 "Invalid query parameter";
     /// A header has a bad value.
-    InvalidHeader "invalid_header" 400 "A header is not acceptable";
-    /// The upload ended before it was complete; nothing was stored.
+    InvalidHeader "invalid_header" 400 "Invalid header";
+    /// The upload ended before it was complete. No data was stored.
     TruncatedUpload "truncated_upload" 400 "The upload is incomplete";
     /// The request has no valid credential, and the cluster requires one.
-    Unauthenticated "unauthenticated" 401 "A credential is needed";
+    Unauthenticated "unauthenticated" 401 "Authentication required";
     /// The caller's role or project does not allow the request.
     Forbidden "forbidden" 403 "Not allowed";
     /// The path names no record.
@@ -100,21 +100,21 @@ codes! {
     /// The path exists, but not for this method.
     MethodNotAllowed "method_not_allowed" 405 "Method not allowed";
     /// Another record has the name.
-    NameTaken "name_taken" 409 "The name is taken";
-    /// Other records depend on the record.
+    NameTaken "name_taken" 409 "The name is already in use";
+    /// Other records depend on this record.
     InUse "in_use" 409 "In use";
     /// The record's status does not allow the action.
-    WrongState "wrong_state" 409 "Not possible in the present state";
+    WrongState "wrong_state" 409 "Not possible in the current state";
     /// A limit of the cluster is reached.
-    LimitReached "limit_reached" 409 "A limit is reached";
+    LimitReached "limit_reached" 409 "Limit reached";
     /// The project would hold more than its quota.
     QuotaExceeded "quota_exceeded" 409 "The quota would be exceeded";
-    /// With this VM, the cluster could no longer lose any one node and still hold its failover VMs.
-    NPlusOne "n_plus_one" 409 "The cluster could not lose a node any longer";
+    /// With this VM, the failover VMs would no longer fit after the loss of one node.
+    NPlusOne "n_plus_one" 409 "Not enough failover capacity";
     /// The request is older than the idempotency window.
     Expired "expired" 409 "The request is too old";
     /// The events asked for are no longer kept.
-    Compacted "compacted" 410 "These events are no longer kept";
+    Compacted "compacted" 410 "These events are no longer available";
     /// The record is no longer at the revision in `If-Match`.
     RevisionMismatch "revision_mismatch" 412 "The record has changed";
     /// The body is larger than the limit.
@@ -124,16 +124,16 @@ codes! {
     /// The range lies outside the data.
     RangeNotSatisfiable "range_not_satisfiable" 416 "Range not satisfiable";
     /// A field has a bad value.
-    InvalidField "invalid_field" 422 "A field is not acceptable";
+    InvalidField "invalid_field" 422 "Invalid field";
     /// A required field is missing.
-    MissingField "missing_field" 422 "A field is missing";
+    MissingField "missing_field" 422 "Missing field";
     /// The request has a field that does not exist.
     UnknownField "unknown_field" 422 "Unknown field";
     /// A field names a record that does not exist.
-    UnknownReference "unknown_reference" 422 "A named record does not exist";
+    UnknownReference "unknown_reference" 422 "A referenced record does not exist";
     /// An earlier, different request had the same idempotency key.
     KeyReused "key_reused" 422 "The idempotency key was used for another request";
-    /// The bytes do not have the announced SHA-256; nothing was stored.
+    /// The bytes do not have the announced SHA-256. No data was stored.
     ChecksumMismatch "checksum_mismatch" 422 "Checksum mismatch";
     /// The path only speaks the protocol of an HTTP upgrade.
     UpgradeRequired "upgrade_required" 426 "Upgrade required";
@@ -141,19 +141,19 @@ codes! {
     TooManyRequests "too_many_requests" 429 "Too many requests";
     /// A fault of the daemon.
     Internal "internal" 500 "Internal error";
-    /// The node that holds the VM or the bytes does not answer.
-    NodeUnreachable "node_unreachable" 502 "The node does not answer";
-    /// The cell that has the VM does not answer.
-    CellUnreachable "cell_unreachable" 502 "The cell does not answer";
-    /// No node of the cluster that this one wants to join or leave as a cell answers.
-    TopUnreachable "top_unreachable" 502 "The top does not answer";
-    /// The guest refuses the connection; it may still boot.
-    GuestUnreachable "guest_unreachable" 502 "The guest does not take the connection";
-    /// The cluster has no leader or no quorum; nothing was changed.
-    Unavailable "unavailable" 503 "The cluster cannot answer now";
+    /// The node that holds the VM or the bytes is not responding.
+    NodeUnreachable "node_unreachable" 502 "The node is not responding";
+    /// The cell that has the VM is not responding.
+    CellUnreachable "cell_unreachable" 502 "The cell is not responding";
+    /// No node of the cluster that this one wants to join or leave as a cell is responding.
+    TopUnreachable "top_unreachable" 502 "The top is not responding";
+    /// The guest refuses the connection. It may still be booting.
+    GuestUnreachable "guest_unreachable" 502 "The guest did not accept the connection";
+    /// The cluster has no leader or no quorum. No change was made.
+    Unavailable "unavailable" 503 "The cluster is temporarily unavailable";
     /// The write may or may not take effect.
-    OutcomeUnknown "outcome_unknown" 504 "The outcome is not known";
-    /// The node has no room for the bytes.
+    OutcomeUnknown "outcome_unknown" 504 "The outcome is unknown";
+    /// The node does not have enough disk space.
     StorageFull "storage_full" 507 "Not enough storage";
 }
 
@@ -162,8 +162,8 @@ codes! {
 impl PartialSchema for Code {
     fn schema() -> RefOr<Schema> {
         let codes = Self::ALL.iter().map(|code| code.as_str());
-        let description = "Stable names of problems: programs match these, never the sentences. Later versions may add \
-                           some.";
+        let description = "The stable identifier of a problem. Match on this code, not on the message. Later releases \
+             can add codes.";
         let schema = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(codes));
         schema.description(Some(description)).into()
     }

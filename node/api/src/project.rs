@@ -7,10 +7,10 @@ use uuid::Uuid;
 
 use crate::time::Timestamp;
 
-/// An owner of VMs, images and other records, with names and quotas of its own.
+/// A scope for VMs, images and other records, with its own names and quotas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Project {
-    /// Id of the project; nil for `default`, which always exists.
+    /// Id of the project. The project `default` always exists and has the nil UUID.
     pub id: Uuid,
     pub name: String,
     pub description: String,
@@ -29,7 +29,7 @@ pub struct Project {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateProject {
-    /// 1 to 63 of letters, digits, `-`, `_`, `.`; unique. The name never changes.
+    /// A unique name of 1 to 63 letters, digits, `-`, `_` and `.`. You cannot change it later.
     pub name: String,
     /// Description, at most 1024 bytes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -40,6 +40,6 @@ pub struct CreateProject {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchProject {
-    /// New description; an empty one removes the present one.
+    /// The new description. An empty string removes the description.
     pub description: String,
 }

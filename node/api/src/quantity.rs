@@ -10,9 +10,10 @@ pub const MIB: u64 = 1 << 20;
 /// Bytes of a GiB, in which disks are counted.
 pub const GIB: u64 = 1 << 30;
 
-const DURATIONS: &str = "is not a duration; write for example `30s`, `90 min`, `1h30m`, `1.5h` or `1d`";
-const SIZES: &str = "is not a size; write for example `512M`, `2G` or `1.5 GiB`";
-const COMMA: &str = "has a comma; write decimals with a point, such as `1.5`";
+const DURATIONS: &str =
+    "is not a valid duration. Use a form such as `30s`, `90 min`, `1h30m`, `1.5h` or `1d`";
+const SIZES: &str = "is not a valid size. Use a form such as `512M`, `2G` or `1.5 GiB`";
+const COMMA: &str = "contains a comma. Use a decimal point, for example `1.5`";
 
 /// Reads a duration to the millisecond, rounded up; a bare number counts seconds.
 ///
@@ -147,10 +148,10 @@ mod tests {
             .chain(&too_long)
         {
             let message = duration(text).expect_err(text).to_string();
-            assert!(message.contains("write for example `30s`"), "{message}");
+            assert!(message.contains("Use a form such as `30s`"), "{message}");
         }
         let message = duration("1,5h").unwrap_err().to_string();
-        assert_eq!(message, "`1,5h` has a comma; write decimals with a point, such as `1.5`");
+        assert_eq!(message, "`1,5h` contains a comma. Use a decimal point, for example `1.5`");
     }
 
     #[test]
@@ -173,9 +174,9 @@ mod tests {
     fn a_wrong_size_is_answered_with_the_accepted_forms() {
         for text in ["", "G", "-1", "2 gigs", "2G5", "1.G", "G2", "99999999999999999999"] {
             let message = size(text, MIB).expect_err(text).to_string();
-            assert!(message.contains("write for example `512M`"), "{message}");
+            assert!(message.contains("Use a form such as `512M`"), "{message}");
         }
-        assert!(size("1,5G", MIB).unwrap_err().to_string().contains("has a comma"));
+        assert!(size("1,5G", MIB).unwrap_err().to_string().contains("contains a comma"));
     }
 
     #[test]

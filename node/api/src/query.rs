@@ -12,14 +12,14 @@ use crate::vm::VmStatus;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Consistency {
-    /// Holds every write acknowledged before the request.
+    /// The state includes every write that was acknowledged before the request.
     #[default]
     Linearizable,
-    /// The answering node's own copy of the state; works without a leader.
+    /// The responding node's local copy of the state. This works without a leader.
     Stale,
 }
 
-/// Query of a read of one record.
+/// Query parameters for reading one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
@@ -29,16 +29,16 @@ pub struct ReadQuery {
     pub consistency: Consistency,
 }
 
-/// Query of a list.
+/// Query parameters for a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct ListQuery {
-    /// 1 to 1000, 100 if not given.
+    /// Page size, from 1 to 1000. The default is 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 1000)]
     pub limit: Option<u32>,
-    /// `next` of the previous page.
+    /// The value of `next` from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub marker: Option<String>,
     /// `linearizable` (default) or `stale`.
@@ -46,55 +46,55 @@ pub struct ListQuery {
     pub consistency: Consistency,
 }
 
-/// Query of a list of records that belong to projects.
+/// Query parameters for a list of records that belong to projects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct ProjectListQuery {
-    /// 1 to 1000, 100 if not given.
+    /// Page size, from 1 to 1000. The default is 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 1000)]
     pub limit: Option<u32>,
-    /// `next` of the previous page.
+    /// The value of `next` from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub marker: Option<String>,
     /// `linearizable` (default) or `stale`.
     #[param(inline)]
     pub consistency: Consistency,
-    /// Lists records of every project, not only that of `Holm-Project`.
+    /// Lists the records of all projects, not only those of `Holm-Project`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub all_projects: bool,
 }
 
-/// Query of the list of VMs.
+/// Query parameters for the list of VMs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct VmListQuery {
-    /// 1 to 1000, 100 if not given.
+    /// Page size, from 1 to 1000. The default is 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 1000)]
     pub limit: Option<u32>,
-    /// `next` of the previous page.
+    /// The value of `next` from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub marker: Option<String>,
     /// `linearizable` (default) or `stale`.
     #[param(inline)]
     pub consistency: Consistency,
-    /// Only VMs on this node (name or id).
+    /// Returns only VMs on this node (name or id).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Only VMs in this cell (name or id).
+    /// Returns only VMs in this cell (name or id).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cell: Option<String>,
-    /// Only VMs in this status.
+    /// Returns only VMs with this status.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(inline)]
     pub status: Option<VmStatus>,
-    /// Only the VM with this name.
+    /// Returns only the VM with this name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Lists records of every project, not only that of `Holm-Project`.
+    /// Lists the records of all projects, not only those of `Holm-Project`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub all_projects: bool,
 }
@@ -111,31 +111,31 @@ impl From<VmListQuery> for ListQuery {
     }
 }
 
-/// Query of a VM's console log.
+/// Query parameters for a VM's console log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct LogQuery {
-    /// Number of bytes from the end of the log: 65536 if not given, at most 16777216.
+    /// Number of bytes from the end of the log, at most 16777216. The default is 65536.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 16_777_216)]
     pub bytes: Option<u64>,
-    /// Keeps the answer open for new output of the guest.
+    /// Keeps the response open and streams new output from the guest.
     pub follow: bool,
 }
 
-/// Query of a VM's backup.
+/// Query parameters for a VM backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct BackupQuery {
-    /// For how many seconds the guest may be paused: 60 if not given, at most 3600.
+    /// Maximum number of seconds for which the guest is paused, at most 3600. The default is 60.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 3600)]
     pub max_pause_s: Option<u32>,
 }
 
-/// Query of a connection to a guest.
+/// Query parameters for a connection to a guest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -145,13 +145,13 @@ pub struct TunnelQuery {
     pub port: u16,
 }
 
-/// Query of an image upload.
+/// Query parameters for an image upload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct CreateImageQuery {
     pub name: String,
-    /// `kernel`, or any other kind for a disk, whose format is recognised by its content.
+    /// `kernel`, or any other kind for a disk. Holm detects the format of a disk from its content.
     #[param(inline)]
     pub kind: ImageKind,
     /// Name of the file. It identifies the distribution, or a piece of a split disk, if the content does not.
@@ -160,51 +160,51 @@ pub struct CreateImageQuery {
     /// Uses the data sent to `/v1/uploads/{upload}` instead of the body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Uuid>,
-    /// Imports the file although it is shorter than its partition table or file system, or differs from its manifest.
+    /// Imports the file even if it is shorter than its partition table or file system, or differs from its manifest.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_damaged: bool,
 }
 
-/// Query of a part of an upload.
+/// Query parameters for one part of an upload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct UploadQuery {
-    /// Offset in the file at which the body begins: the number of bytes received so far.
+    /// Offset in the file at which the body begins. It must equal the number of bytes received so far.
     pub offset: u64,
 }
 
-/// Query of the creation of a VM.
+/// Query parameters for creating a VM.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct CreateVmQuery {
-    /// Creates nothing, and explains the request on every node instead.
+    /// Explains the placement on every node instead of creating the VM.
     pub dry_run: bool,
 }
 
-/// Query of the drain of a node.
+/// Query parameters for draining a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct DrainQuery {
-    /// Changes nothing, and reports what would happen to each VM there instead.
+    /// Reports the planned action for each VM instead of draining the node.
     pub dry_run: bool,
 }
 
-/// Query of the allocation candidates, without `required` and `member_of`, which may be repeated.
+/// Query parameters for allocation candidates, except the repeatable `required` and `member_of`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct CandidatesQuery {
-    /// Name or id of a flavor; give this or `resources`.
+    /// Name or id of a flavor. Specify either this or `resources`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub flavor: Option<String>,
-    /// Amounts that the VM asks for, by resource class, as in Placement: `VCPU:2,MEMORY_MB:1024,CUSTOM_GPU:1`. The
-    /// VMM's own memory comes on top, as it does for flavors.
+    /// Amounts that the VM requests, by resource class, for example `VCPU:2,MEMORY_MB:1024,CUSTOM_GPU:1`. Holm adds the
+    /// VMM's own memory, as it does for flavors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<String>,
-    /// Greatest number of candidates, and of refusals in words; 1 to 1000, 100 if not given.
+    /// Maximum number of candidates and of refusal messages, from 1 to 1000. The default is 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 1000)]
     pub limit: Option<u32>,
@@ -214,56 +214,57 @@ pub struct CandidatesQuery {
     pub consistency: Consistency,
 }
 
-/// Query of the events.
+/// Query parameters for events.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct EventsQuery {
-    /// Only events after this revision. Without it, a stream begins with the next event, and a list with the oldest
-    /// event kept.
+    /// Returns only events after this revision. If you omit it, a stream begins with the next event, and a list begins
+    /// with the oldest stored event.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
-    /// `true` (default): a stream of server-sent events. `false`: a JSON list.
+    /// `true` (the default) returns a stream of server-sent events. `false` returns a JSON list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub follow: Option<bool>,
-    /// Greatest length of a JSON list: 1 to 1000, 100 if not given.
+    /// Maximum length of a JSON list, from 1 to 1000. The default is 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 1000)]
     pub limit: Option<u32>,
 }
 
-/// Query of the deletion of a VM.
+/// Query parameters for deleting a VM.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
 #[into_params(parameter_in = Query)]
 pub struct DeleteVmQuery {
-    /// If the VM's cell does not answer: keeps the request, and deletes the VM when the cell is back. Refused otherwise.
+    /// If the VM's cell is not responding, stores the request and deletes the VM when the cell returns. Without this
+    /// parameter, the request is refused.
     pub when_back: bool,
 }
 
-/// Query of the departure from a top.
+/// Query parameters for leaving a top.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct LeaveTopQuery {
-    /// Leaves although the top cannot be reached; it has to remove this cell itself.
+    /// Leaves even if the top cannot be reached. You must then also remove this cell at the top.
     pub without_top: bool,
 }
 
-/// Query of the removal of a cell.
+/// Query parameters for removing a cell.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct RemoveCellQuery {
-    /// Confirms that the cell is gone for good: VMs that were being handed over to it go to other cells.
+    /// Confirms that the cell is permanently lost. VMs that were being handed over to it are placed in other cells.
     pub confirm_cell_gone: bool,
 }
 
-/// Query of the removal of a node.
+/// Query parameters for removing a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct RemoveNodeQuery {
-    /// Confirms that the machine is off and stays off: the claims of its VMs end.
+    /// Confirms that the host is powered off and stays off. The claims of its VMs are released.
     pub confirm_node_off: bool,
 }

@@ -6,18 +6,18 @@ use uuid::Uuid;
 
 use crate::query::Consistency;
 
-/// A plan of moves for a better balance. VMs that are being moved count on their new node.
+/// A plan of moves that balances the nodes better. VMs that are being moved count on their new node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Rebalance {
-    /// How unevenly hosts are used: the standard deviation of their used shares, in percentage points, over the classes
-    /// that the weighers Cpu, Ram and Disk weigh. Negative if the policy packs: less is better then too.
+    /// How unevenly the nodes are used. It is the standard deviation of their usage in percentage points, across the
+    /// classes of the weighers Cpu, Ram and Disk. It is negative if the policy packs VMs. Lower is always better.
     pub imbalance: f64,
     /// The imbalance after all moves.
     pub imbalance_after: f64,
-    /// Planned moves, the greatest gain first; in an applied plan, only the moves that were begun.
+    /// Planned moves, the greatest gain first. An applied plan lists only the moves that were started.
     pub moves: Vec<PlannedMove>,
-    /// Number of moves in the plan. Only a few are made at a time, each while its host has room; call again for the
-    /// rest.
+    /// Number of moves in the plan. Each request starts only a few moves, and only to nodes with free capacity. Repeat
+    /// the request for the rest.
     #[serde(default)]
     pub planned: u64,
     /// VMs of earlier moves that have not arrived yet.
@@ -25,25 +25,25 @@ pub struct Rebalance {
     pub under_way: u64,
     /// VMs that cannot be moved, by reason.
     pub staying: Vec<UnmovableVms>,
-    /// Whether the request began the moves.
+    /// Whether the request started the moves.
     pub applied: bool,
-    /// Moves that had become impossible when they were to begin.
+    /// Moves that were no longer possible when they were due to start.
     pub refused: Vec<RefusedMove>,
     pub revision: u64,
 }
 
-/// A planned move. The VM is stopped, and started on its new node; its local disk is written anew.
+/// A planned move. The VM is stopped and then started on its new node. Its local disk is recreated from the image.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PlannedMove {
     pub vm: String,
     pub vm_id: Uuid,
     pub from: String,
     pub to: String,
-    /// Amount by which the move lowers the imbalance after the moves before it, in percentage points.
+    /// Amount by which this move lowers the imbalance after the earlier moves, in percentage points.
     pub gain: f64,
 }
 
-/// VMs that cannot be moved for one common reason.
+/// VMs that cannot be moved for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Staying)]
 pub struct UnmovableVms {
@@ -53,34 +53,34 @@ pub struct UnmovableVms {
     pub vms: Vec<String>,
 }
 
-/// A move that had become impossible when it was to begin.
+/// A move that was no longer possible when it was due to start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RefusedMove {
     pub vm: String,
     pub detail: String,
 }
 
-/// Body of `POST /v1/rebalance`; may be empty.
+/// Body of `POST /v1/rebalance`. The body can be empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct StartRebalance {
-    /// Greatest number of moves, 1 to 100; 10 if not given.
+    /// Maximum number of moves, from 1 to 100. The default is 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_moves: Option<u32>,
-    /// Least gain of a move, in percentage points; 1 if not given.
+    /// Minimum gain of a move, in percentage points. The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_gain: Option<f64>,
 }
 
-/// Query of a rebalancing plan.
+/// Query parameters for a rebalancing plan.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct RebalanceQuery {
-    /// Greatest number of moves, 1 to 100; 10 if not given.
+    /// Maximum number of moves, from 1 to 100. The default is 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_moves: Option<u32>,
-    /// Least gain of a move, in percentage points; 1 if not given.
+    /// Minimum gain of a move, in percentage points. The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_gain: Option<f64>,
     /// `linearizable` (default) or `stale`.

@@ -10,13 +10,14 @@ use serde::de::{self, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
-/// A demand on a node's labels. It may also be sent in its short form: `gpu`, `!slow`, `disk = nvme`, `disk != hdd`,
-/// `disk in (nvme,ssd)`, `disk notin (hdd)`, `cores > 8`, `cores < 64`.
+/// A requirement for a node's labels. You can also send it in short form, such as `gpu`, `!slow`, `disk = nvme`,
+/// `disk != hdd`, `disk in (nvme,ssd)`, `disk notin (hdd)`, `cores > 8` or `cores < 64`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Requirement {
     pub key: String,
     pub operator: Operator,
-    /// Values to compare with: for `In` and `NotIn` at least one, for `Gt` and `Lt` one whole number, otherwise none.
+    /// Values to compare with. `In` and `NotIn` need at least one value, `Gt` and `Lt` need one whole number, and other
+    /// operators need none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub values: Vec<String>,
@@ -46,18 +47,18 @@ pub struct Taint {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Toleration {
-    /// Key of the taint. Without it, all keys are tolerated, and `value` must be absent too.
+    /// Key of the taint. To tolerate all keys, omit both `key` and `value`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// Value of the taint; all values if not given.
+    /// Value of the taint. Omit it to tolerate all values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// Effect of the taint; all effects if not given.
+    /// Effect of the taint. Omit it to tolerate all effects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<Effect>,
 }
 
-/// All demands of a VM on its host, as its record shows them.
+/// A VM's requirements for its node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Scheduling {
     pub availability_zone: Option<String>,
@@ -65,13 +66,13 @@ pub struct Scheduling {
     pub tolerations: Vec<Toleration>,
     /// Name of the VM's server group.
     pub group: Option<String>,
-    /// Names of VMs that must not be on the same host.
+    /// Names of VMs that must not be on the same node.
     pub different_host: Vec<String>,
-    /// Names of VMs, at least one of which must be on the same host.
+    /// Names of VMs, at least one of which must be on the same node.
     pub same_host: Vec<String>,
-    /// Network that must contain the API address of the host.
+    /// Network that must contain the node's API address.
     pub near: Option<String>,
-    /// Priority; VMs with a higher one are placed first.
+    /// VMs with a higher priority are placed first.
     pub priority: i32,
     /// Whether the VM may be evicted, and lose its disks, for a VM of higher priority.
     #[serde(default)]
@@ -113,7 +114,7 @@ struct LongForm {
     values: Vec<String>,
 }
 
-/// The error for a short form that cannot be read; names the accepted forms.
+/// The error for a short form that cannot be parsed. Its message lists the accepted forms.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShortFormError {
     text: String,
@@ -132,8 +133,8 @@ pub(crate) fn unreadable(text: &str, message: &str) -> ShortFormError {
     ShortFormError { text: text.to_owned(), message: message.to_owned() }
 }
 
-const SELECTORS: &str = "is not a selector; write `gpu`, `!slow`, `disk = nvme`, `disk != hdd`, \
-    `disk in (nvme,ssd)`, `disk notin (hdd)`, `cores > 8` or `cores < 64`";
+const SELECTORS: &str = "is not a valid selector. Use a form such as `gpu`, `!slow`, `disk = nvme`, `disk != hdd`, \
+     `disk in (nvme,ssd)`, `disk notin (hdd)`, `cores > 8` or `cores < 64`";
 
 /// Splits `text` into its leading key and the rest.
 fn leading_key(text: &str) -> (&str, &str) {
@@ -226,7 +227,8 @@ impl FromStr for Taint {
             }
             _ => Err(unreadable(
                 text,
-                "is not a taint; write KEY=VALUE:EFFECT or KEY:EFFECT, the effect `NoSchedule` or `PreferNoSchedule`",
+                "is not a valid taint. Use KEY=VALUE:EFFECT or KEY:EFFECT, where EFFECT is `NoSchedule` or \
+                 `PreferNoSchedule`",
             )),
         }
     }
@@ -246,7 +248,8 @@ impl FromStr for Toleration {
         let wrong = || {
             unreadable(
                 text,
-                "is not a toleration; write KEY, KEY=VALUE, KEY=VALUE:EFFECT, KEY:EFFECT, :EFFECT or `*` for every taint",
+                "is not a valid toleration. Use KEY, KEY=VALUE, KEY=VALUE:EFFECT, KEY:EFFECT, :EFFECT, or \
+                 `*` for every taint",
             )
         };
         let (key, value, effect) = parts(text).ok_or_else(wrong)?;
@@ -292,7 +295,7 @@ mod tests {
             ["", "!", "disk in nvme", "disk in ()", "disk in (a", "= a", "disk =", "a b", "a >= 3", "!a = b"]
         {
             let refusal = read(text).expect_err(text).to_string();
-            assert!(refusal.contains("is not a selector; write `gpu`"), "{refusal}");
+            assert!(refusal.contains("is not a valid selector. Use a form such as `gpu`"), "{refusal}");
         }
     }
 

@@ -20,12 +20,12 @@ impl std::error::Error for Refusal {}
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Private => "is a private key, which must stay secret: give the file that ends in .pub",
-            Self::Rfc4716 => {
-                "is in the format of other SSH programs: `ssh-keygen -i -f FILE` prints it as OpenSSH does"
+            Self::Private => "is a private key, which must stay secret. Use the file that ends in .pub",
+            Self::Rfc4716 => "is not in OpenSSH format. Convert it with `ssh-keygen -i -f FILE`",
+            Self::Several => {
+                "has several lines that are not comments. Provide one key at a time, on one line"
             }
-            Self::Several => "has several lines that are not comments: give one key at a time, on one line",
-            Self::Invalid => "is not a public SSH key: give a line as `ssh-ed25519 AAAA… name`",
+            Self::Invalid => "is not a public SSH key. Provide a line such as `ssh-ed25519 AAAA… name`",
         })
     }
 }

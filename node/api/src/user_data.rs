@@ -168,41 +168,46 @@ impl fmt::Display for Refusal {
         match self {
             Self::TooLarge { bytes } => write!(
                 f,
-                "has {bytes} bytes, at most {MAX_BYTES} are allowed: let it fetch the rest, with `#include URL`"
+                "has {bytes} bytes, but at most {MAX_BYTES} are allowed. Use `#include URL` to download \
+                 the rest in the guest"
             ),
             Self::Utf16 => {
-                write!(f, "is UTF-16, as Windows writes it under the name Unicode: save it as UTF-8")
+                write!(f, "is encoded as UTF-16, which Windows calls Unicode. Save the file as UTF-8")
             }
-            Self::NotUtf8 { line } => write!(f, "line {line} is not UTF-8: save the file as UTF-8"),
-            Self::Gzip => write!(f, "is packed with gzip: unpack it first, with `gunzip`"),
-            Self::Base64 => write!(f, "is encoded in base64: give the text itself"),
+            Self::NotUtf8 { line } => write!(f, "line {line} is not valid UTF-8. Save the file as UTF-8"),
+            Self::Gzip => write!(f, "is compressed with gzip. Decompress it first with `gunzip`"),
+            Self::Base64 => write!(f, "is encoded in base64. Provide the decoded text"),
             Self::SpaceAfterHash => {
-                write!(f, "cloud-init wants `{CLOUD_CONFIG}` as the first line, without a space after the #")
+                write!(
+                    f,
+                    "cloud-init requires `{CLOUD_CONFIG}` as the first line, without a space after the #"
+                )
             }
             Self::NoMimeVersion => {
-                write!(f, "is a message in parts without the line `MIME-Version: 1.0`: add it")
+                write!(f, "is a multipart message without the line `MIME-Version: 1.0`. Add that line")
             }
             Self::UnknownBeginning { first_line } => write!(
                 f,
-                "cloud-init does not accept user data that begins with {first_line:?}: begin with the line `{CLOUD_CONFIG}` for \
-                 YAML, or with `#!/bin/sh` for a script"
+                "cloud-init does not accept user data that begins with {first_line:?}. Begin with the line \
+                 `{CLOUD_CONFIG}` for YAML, or with `#!/bin/sh` for a script"
             ),
             Self::Tab { line } => {
-                write!(f, "line {line} is indented with a tab, which YAML forbids: use spaces")
+                write!(f, "line {line} is indented with a tab, which YAML does not allow. Use spaces")
             }
             Self::Yaml { line: Some(line), why } => write!(f, "line {line} is not valid YAML: {why}"),
             Self::Yaml { line: None, why } => write!(f, "is not valid YAML: {why}"),
             Self::PrivateKey => {
-                write!(f, "is a private key, not user data: give the public key with --ssh-key")
+                write!(f, "is a private key, not user data. Pass the public key with --ssh-key")
             }
             Self::AuthorizesPrivateKey => {
                 write!(
                     f,
-                    "has a private key in `ssh_authorized_keys`: use the line from the file that ends in .pub"
+                    "has a private key in `ssh_authorized_keys`. Use the line from the file that ends in \
+                     .pub"
                 )
             }
             Self::NotAMapping => {
-                write!(f, "has no keys under `{CLOUD_CONFIG}`: write lines as `packages: [htop]`")
+                write!(f, "has no keys under `{CLOUD_CONFIG}`. Add lines such as `packages: [htop]`")
             }
         }
     }
@@ -290,7 +295,7 @@ fn kind(text: &str) -> Result<Kind, Refusal> {
 
 /// Refuses what is not YAML, and names keys that cloud-init would pass over.
 fn check_cloud_config(text: &str) -> Result<Vec<String>, Refusal> {
-    // Checks the syntax alone: cloud-init takes the last of two equal keys.
+    // Checks the syntax alone: cloud-init takes the last value of a duplicate key.
     if let Err(error) = serde_yaml_ng::from_str::<IgnoredAny>(text) {
         return Err(not_yaml(text, &error));
     }
@@ -298,10 +303,12 @@ fn check_cloud_config(text: &str) -> Result<Vec<String>, Refusal> {
         Ok(Value::Mapping(config)) => config,
         Ok(Value::Null) => return Ok(Vec::new()),
         Ok(_) => return Err(Refusal::NotAMapping),
-        Err(error) => return Ok(vec![format!("cloud-init uses only the last of two equal keys: {error}")]),
+        Err(error) => {
+            return Ok(vec![format!("cloud-init uses only the last value of a duplicate key: {error}")]);
+        }
     };
     let unknown = config.keys().filter_map(Value::as_str).filter(|key| !KEYS.contains(key));
-    Ok(unknown.map(|key| format!("cloud-init knows no key `{key}`, and ignores it")).collect())
+    Ok(unknown.map(|key| format!("cloud-init ignores the unknown key `{key}`")).collect())
 }
 
 fn not_yaml(text: &str, error: &serde_yaml_ng::Error) -> Refusal {
@@ -350,10 +357,10 @@ mod tests {
             (b"\xff\xfe#\0c\0", "UTF-16"),
             (b"#\0c\0", "UTF-16"),
             (b"\x1f\x8b\x08\0", "gunzip"),
-            (b"#cloud-config\nhostname: caf\xe9\n", "line 2 is not UTF-8"),
+            (b"#cloud-config\nhostname: caf\xe9\n", "line 2 is not valid UTF-8"),
             (b"I2Nsb3VkLWNvbmZpZwo=", "base64"),
             (b"# cloud-config\nhostname: a\n", "without a space"),
-            (b"packages: [htop]\n", "begin with the line `#cloud-config`"),
+            (b"packages: [htop]\n", "Begin with the line `#cloud-config`"),
             (b"Content-Type: multipart/mixed\n\n", "MIME-Version: 1.0"),
             (b"#cloud-config\npackages:\n\t- htop\n", "line 3 is indented with a tab"),
             (b"#cloud-config\nruncmd:\n  - [ls\nhostname: a\n", "not valid YAML"),
@@ -376,8 +383,8 @@ mod tests {
     #[test]
     fn keys_that_cloud_init_does_not_know_are_warned_of() {
         let taken = check("#cloud-config\npackage: [htop]\nhostname: a\n").expect("taken");
-        assert_eq!(taken.warnings, ["cloud-init knows no key `package`, and ignores it"]);
+        assert_eq!(taken.warnings, ["cloud-init ignores the unknown key `package`"]);
         let taken = check("#cloud-config\nruncmd: [a]\nruncmd: [b]\n").expect("taken");
-        assert!(taken.warnings[0].contains("the last of two equal keys"), "{:?}", taken.warnings);
+        assert!(taken.warnings[0].contains("the last value of a duplicate key"), "{:?}", taken.warnings);
     }
 }

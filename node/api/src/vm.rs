@@ -20,21 +20,22 @@ use crate::time::Timestamp;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateVm {
-    /// 1 to 63 of letters, digits, `-`, `_`, `.`; unique within the project.
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project.
     pub name: String,
-    /// Name or id of a flavor. Without it, `memory_mib` is needed.
+    /// Name or id of a flavor. If you omit it, `memory_mib` is required.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub flavor: String,
-    /// Number of vCPUs, in place of the flavor's; 1 without a flavor.
+    /// Number of vCPUs, which overrides the flavor. Without a flavor, the default is 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vcpus: Option<u32>,
-    /// Memory, in place of the flavor's.
+    /// Memory in MiB, which overrides the flavor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_mib: Option<u64>,
-    /// Size of the root disk, in place of the flavor's; without a flavor, as much as the image needs.
+    /// Size of the root disk, which overrides the flavor. Without a flavor, the default is the size that the image
+    /// needs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_gib: Option<u64>,
-    /// Name or id of the image that the VM boots: a kernel or a disk.
+    /// Name or id of the kernel or disk image that the VM boots.
     pub image: String,
     /// Name or id of a kernel image that boots the disk instead of the node's firmware.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -45,8 +46,9 @@ pub struct CreateVm {
     /// Name or id of the only node on which the VM may run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// In a cluster that has cells: name or id of the only cell that may run the VM; the name of the cluster itself for its own
-    /// nodes. Any cell if not given, unless the request names a node, server group, VM, volume or network of the cluster itself.
+    /// In a cluster with cells, the name or id of the cell that must run the VM. Use the cluster's own name for its own
+    /// nodes. If you omit it, any cell can be chosen, unless the request refers to a node, server group, VM, volume or
+    /// network of the cluster itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cell: Option<String>,
     #[serde(default)]
@@ -57,16 +59,18 @@ pub struct CreateVm {
     pub disk_loss: DiskLoss,
     #[serde(default, skip_serializing_if = "is_default")]
     pub restart_policy: RestartPolicy,
-    /// Order of starts after a boot of the host: lower goes first, equal ones together; from -1000000 to 1000000.
+    /// Position in the start order after the host boots, from -1000000 to 1000000. Lower values start first, and equal
+    /// values start together.
     #[serde(default, skip_serializing_if = "is_default")]
     pub start_order: i32,
-    /// Delay after a boot of the host, in seconds after the VMs of lower order have started; at most 3600.
+    /// After the host boots, the delay in seconds after the VMs with a lower order have started. The maximum is 3600.
     #[serde(default, skip_serializing_if = "is_default")]
     pub start_delay_s: u32,
     /// Availability zone of the nodes on which the VM may run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub availability_zone: Option<String>,
-    /// Demands on the node's labels; all must hold. Each an object, or in short: `disk in (nvme,ssd)`.
+    /// Requirements for the node's labels, all of which must be met. Each is an object or a short form such as
+    /// `disk in (nvme,ssd)`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<Term>)]
     pub node_selector: Vec<Requirement>,
@@ -76,32 +80,32 @@ pub struct CreateVm {
     /// Name or id of a server group for the VM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
-    /// Names or ids of VMs that must not be on the same host.
+    /// Names or ids of VMs that must not be on the same node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub different_host: Vec<String>,
-    /// Names or ids of VMs, at least one of which must be on the same host.
+    /// Names or ids of VMs, at least one of which must be on the same node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub same_host: Vec<String>,
-    /// Network that must contain the API address of the host, such as `10.1.0.0/16`; for the filter
+    /// Network that must contain the node's API address, such as `10.1.0.0/16`. It requires the filter
     /// `SimpleCidrAffinity`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub near: Option<String>,
-    /// Priority: VMs with a higher one are placed first; 0 if not given, from -1000000 to 1000000.
+    /// Priority from -1000000 to 1000000. VMs with a higher priority are placed first. The default is 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<i32>,
-    /// Whether the VM may be evicted, and lose its disks, for a VM of higher priority; only if the scheduler's policy
-    /// has `preemption` on.
+    /// Whether the VM may be evicted, and lose its disks, for a VM with a higher priority. This has an effect only if
+    /// `preemption` is enabled in the scheduler policy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub preemptible: bool,
     /// Names or ids of shared volumes, in the order in which the guest sees them after its root disk.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
-    /// Networks of the VM, in the order in which the guest sees them. The network `default` if this is left out; none
-    /// if it is empty.
+    /// Networks of the VM, in the order in which the guest sees them. If you omit this field, the VM gets the network
+    /// `default`. An empty list means no network.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub networks: Option<Vec<PortRequest>>,
-    /// Ports of the nodes that lead to the VM, the node's port first: `8080:80`, `5353:53/udp`. They belong to the VM's
-    /// first network of the kind `nat`.
+    /// Node ports to forward to the VM, with the node's port first, such as `8080:80` or `5353:53/udp`. They use the
+    /// VM's first `nat` network.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publish: Vec<String>,
     /// Allows ports that the nodes need themselves: 22, 7460, 7461, 4789/udp and the configured ports of their daemons.
@@ -114,26 +118,25 @@ pub struct CreateVm {
     /// Names of key pairs that may log in.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keypairs: Vec<String>,
-    /// Public SSH keys that may log in if neither `ssh_keys` nor `keypairs` names one and the image is a disk.
+    /// Public SSH keys to use if the image is a disk and both `ssh_keys` and `keypairs` are empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub default_ssh_keys: Vec<String>,
-    /// User data for the guest's cloud-init, such as `#cloud-config` and YAML; at most 64 KiB.
+    /// User data for the guest's cloud-init, such as `#cloud-config` and YAML. The maximum is 64 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user_data: Option<String>,
-    /// Gives the VM a host, and leaves it off there until it is started.
+    /// Places the VM on a node without starting it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub off: bool,
-    /// Creates the VM off, with this restore begun.
+    /// Creates the VM powered off and begins this restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<BeginRestore>,
-    /// Number of VMs to create, named NAME-1, NAME-2 …; the answer is then a list.
+    /// Number of VMs to create, named NAME-1, NAME-2 and so on. The response is then a list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 1000)]
     pub count: Option<u32>,
-    /// With `count`: creates all records or none, and gives hosts to all VMs at once or to none: if there is room for
-    /// only some, all wait or fail, as `on_no_host` says. Once they have hosts, each VM is on its own. No host is
-    /// reserved and no VM evicted for them. Otherwise as many VMs are created as the quota allows, and as many run as
-    /// there is room for.
+    /// With `count`, creates and places either all VMs or none. If only some VMs fit, all of them wait or fail,
+    /// depending on `on_no_host`. After placement, the VMs are independent. No node is reserved and no VM is evicted
+    /// for them. Without `atomic`, Holm creates as many VMs as the quota allows and runs as many as fit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub atomic: Option<bool>,
 }
@@ -142,14 +145,14 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// Answer of `POST /v1/vms` to a request with `count`.
+/// Response of `POST /v1/vms` to a request with `count`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CreatedVms {
     /// Created VMs, in the order of their numbers.
     pub items: Vec<Vm>,
-    /// VMs that were not created, and why.
+    /// VMs that were not created, with the reasons.
     pub refused: Vec<RefusedVm>,
-    /// Warnings about the cluster with these VMs; empty when all is well.
+    /// Warnings about the effect of these VMs on the cluster. Empty if there are none.
     #[serde(default)]
     pub warnings: Vec<String>,
     pub revision: u64,
@@ -163,24 +166,24 @@ pub struct RefusedVm {
     pub detail: String,
 }
 
-/// Body of `POST /v1/vms/{vm}/stop`; may be empty.
+/// Body of `POST /v1/vms/{vm}/stop`. The body can be empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct StopVm {
-    /// Powers off at once, without asking the guest.
+    /// Powers the VM off immediately, without a guest shutdown.
     pub force: bool,
-    /// Seconds that the guest gets to shut down; 60 if not given, at most 3600.
+    /// Seconds to wait for the guest to shut down, at most 3600. The default is 60.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u32>,
 }
 
-/// Body of `POST /v1/vms/{vm}/reboot`; may be empty.
+/// Body of `POST /v1/vms/{vm}/reboot`. The body can be empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct RebootVm {
-    /// Power cycles at once, without asking the guest.
+    /// Power cycles the VM immediately, without a guest shutdown.
     pub hard: bool,
-    /// Seconds that the guest gets to shut down; 60 if not given, at most 3600.
+    /// Seconds to wait for the guest to shut down, at most 3600. The default is 60.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u32>,
 }
@@ -192,28 +195,29 @@ pub struct Vm {
     pub name: String,
     pub project: String,
     pub status: VmStatus,
-    /// Present step of a transitional status.
+    /// Current step of a transitional status.
     pub task_state: Option<TaskState>,
-    /// Name of the cell that has the VM; null for a VM of the answering cluster itself, and while a cell is being chosen.
+    /// Name of the VM's cell. Null if the VM runs in this cluster itself, and while a cell is being chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cell: Option<String>,
-    /// Its move to another cell, under way or failed.
+    /// The VM's move to another cell, if it is in progress or has failed.
     #[serde(default)]
     pub cell_move: Option<CellMove>,
-    /// Whether the VM's cell responds; left out for a VM without a cell. When false, this record is the last known state.
+    /// Whether the VM's cell is responding. Omitted for a VM without a cell. If false, this record is the last known
+    /// state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cell_up: Option<bool>,
     /// Settings that the VM could not keep in its last move to another cell, one sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub move_changes: Vec<String>,
-    /// Name of the node that holds the VM; null while the VM is unplaced.
+    /// Name of the node that holds the VM. Null while the VM is unplaced.
     pub node: Option<String>,
     pub node_id: Option<u64>,
     /// Whether the VM's node is up. When false, `status` is the last one known.
     pub node_up: Option<bool>,
-    /// Hypervisor on the VM's node; a simulated one runs no guest.
+    /// Hypervisor on the VM's node. The simulated hypervisor does not run a guest.
     pub hypervisor: Option<Hypervisor>,
-    /// Fencing token of the VM's present placement.
+    /// Fencing token of the VM's current placement.
     pub epoch: Option<u64>,
     pub flavor: VmFlavor,
     pub image: ImageRef,
@@ -225,13 +229,13 @@ pub struct Vm {
     /// Network interfaces of the VM, in the order in which the guest sees them.
     #[serde(default)]
     pub ports: Vec<Port>,
-    /// Name of the only node on which the operator allowed the VM.
+    /// Name of the node that the operator restricted the VM to.
     pub requested_node: Option<String>,
     pub on_no_host: OnNoHost,
-    /// Availability that the operator asked for.
+    /// The requested availability.
     pub availability: Availability,
-    /// Availability in force on the VM's node: `failover` only while all processes of the VM are bound to the node's
-    /// lease. Null while the VM is unplaced.
+    /// The effective availability on the VM's node. It is `failover` only while all processes of the VM are bound to
+    /// the node's lease. Null while the VM is unplaced.
     #[serde(default)]
     pub availability_in_force: Option<Availability>,
     #[serde(default)]
@@ -242,7 +246,7 @@ pub struct Vm {
     pub start_order: i32,
     #[serde(default)]
     pub start_delay_s: u32,
-    /// Progress of the VM's recovery from a failure, or of its way to another node.
+    /// Progress of the VM's recovery from a failure, or of its move to another node.
     #[serde(default)]
     pub recovery: Recovery,
     /// The VM's restore from a backup, until it is closed.
@@ -251,52 +255,54 @@ pub struct Vm {
     /// The identity that the VM has taken from a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
-    /// Further demands of the VM on its host.
+    /// The VM's other requirements for its node.
     #[serde(default)]
     pub scheduling: Scheduling,
-    /// How the VM's host was chosen; null if it was never placed.
+    /// How the VM's node was chosen. Null if the VM was never placed.
     #[serde(default)]
     pub decision: Option<Decision>,
-    /// Power state that the operator asked for.
+    /// The requested power state.
     pub power: Power,
-    /// Number of power-ons that were asked for.
+    /// Number of requested power-ons.
     pub run: u64,
-    /// Why the status is what it is.
+    /// The reason for the current status.
     pub fault: Option<Fault>,
-    /// Last report of the VM's node about it.
+    /// The node's latest report about the VM.
     pub observed: Option<Observed>,
-    /// Hosts on which the VM failed to build.
+    /// Nodes on which the VM failed to build.
     pub excluded: Vec<HostReason>,
-    /// Why hosts refused the VM at the last decision: reasons of 32 at most, with at least one of every filter. The
-    /// fault's message counts all.
+    /// Up to 32 reasons why nodes refused the VM in the last decision, including at least one per filter. The fault's
+    /// message counts all nodes.
     pub refusals: Vec<HostReason>,
-    /// Next steps against the refusals that still hold; only when this VM alone is read, and has no host.
+    /// Suggested steps to resolve the current refusals. Present only when you read a single VM that has no node.
     #[serde(default)]
     pub advice: Vec<Advice>,
-    /// Amounts that the VM holds on its node, by resource class, the VMM's own memory included; empty while it is
+    /// Amounts that the VM holds on its node, by resource class, including the VMM's own memory. Empty while the VM is
     /// unplaced.
     #[serde(default)]
     pub allocations: BTreeMap<String, u64>,
     /// Host CPUs dedicated to the VM, in the order of its vCPUs.
     #[serde(default)]
     pub cpus: Vec<u32>,
-    /// Addresses of host PCI devices that the VM has.
+    /// Addresses of the host PCI devices that the VM uses.
     #[serde(default)]
     pub pci_devices: Vec<String>,
-    /// Name of the node that is reserved for the VM while it waits; null if there is none.
+    /// Name of the node that is reserved for the VM while it waits. Null if there is none.
     #[serde(default)]
     pub reserved_node: Option<String>,
-    /// While the VM is unplaced: time since which it waits.
+    /// While the VM is unplaced, the time at which it began to wait.
     pub waiting_since: Option<Timestamp>,
-    /// While the VM is unplaced: time at which its status becomes ERROR.
+    /// While the VM is unplaced, time at which its status becomes ERROR.
     pub build_deadline: Option<Timestamp>,
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub revision: u64,
-    /// Only in the first answer to a change of the VM's networks: the published ports that the change closed.
+    /// The published ports that a change of the VM's networks closed. They are returned only in the first response to
+    /// that change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub closed_ports: Vec<String>,
-    /// Only in the answer to the VM's creation, start or change: warnings about the cluster with this VM.
+    /// Warnings about the effect of this VM on the cluster. They are returned only when you create, start or change the
+    /// VM.
     #[serde(default)]
     pub warnings: Vec<String>,
 }
@@ -308,7 +314,7 @@ impl Vm {
     }
 }
 
-/// The flavor that the VM was made from, with the sizes it had then.
+/// The flavor that the VM was created from, with its sizes at that time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct VmFlavor {
     pub id: Uuid,
@@ -329,7 +335,7 @@ pub struct ImageRef {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Fault {
     pub message: String,
-    /// Name of the node where the error happened, if on one.
+    /// Name of the node on which the error occurred, if any.
     pub node: Option<String>,
     pub at: Timestamp,
 }
@@ -338,9 +344,9 @@ pub struct Fault {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Observed {
     pub state: ObservedState,
-    /// With `progress`: the present step.
+    /// With `progress`, the current step.
     pub step: Option<String>,
-    /// With `failed` and `unknown`: the reason.
+    /// With `failed` and `unknown`, the reason.
     pub reason: Option<String>,
     /// The run of the VM that the report is about.
     pub run: u64,
@@ -360,7 +366,7 @@ pub enum ObservedState {
     Unknown,
 }
 
-/// A host that refused or failed a VM, and the reason.
+/// A node that refused the VM or failed to build it, and the reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct HostReason {
     pub node: String,

@@ -17,7 +17,7 @@ pub struct Volume {
     pub path: String,
     pub read_only: bool,
     pub lock: VolumeLock,
-    /// Names of the VMs that have the volume.
+    /// Names of the VMs that use the volume.
     pub vms: Vec<String>,
     pub created_at: Timestamp,
     pub revision: u64,
@@ -27,11 +27,11 @@ pub struct Volume {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateVolume {
-    /// 1 to 63 of letters, digits, `-`, `_`, `.`; unique within the project.
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project.
     pub name: String,
-    /// Absolute path that leads to the same storage on every node, such as `/dev/disk/by-id/wwn-0x5000c500a0b1c2d3`.
+    /// Absolute path that refers to the same storage on every node, such as `/dev/disk/by-id/wwn-0x5000c500a0b1c2d3`.
     pub path: String,
-    /// Whether no VM writes to the volume: any number of VMs may then have it, and it needs no lock.
+    /// Whether the volume is read-only. Any number of VMs can use a read-only volume, and it needs no lock.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub read_only: bool,
     #[serde(default)]

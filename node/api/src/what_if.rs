@@ -10,7 +10,7 @@ use crate::explain::{Advice, PlannedPlacement};
 use crate::scheduler::NPlusOne;
 use crate::vm::HostReason;
 
-/// The fate of the VMs on nodes that would be lost or drained.
+/// The predicted outcome for the VMs on nodes that are lost or drained.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct WhatIf {
     /// Names of the nodes that would be lost.
@@ -19,24 +19,24 @@ pub struct WhatIf {
     pub drain: Vec<String>,
     /// Summary in one sentence.
     pub summary: String,
-    /// Causes other than missing room that keep VMs from recovering by themselves or nodes from being drained, a
-    /// sentence each: no majority would be left, no node can be fenced.
+    /// Reasons other than capacity that prevent automatic recovery or a drain, one sentence each. For example, the
+    /// cluster would lose its quorum, or no node can be fenced.
     #[serde(default)]
     pub hindrances: Vec<String>,
-    /// Every VM on those nodes except the ones being deleted: first the VMs that fit, in the order of their placement,
-    /// then the ones that do not fit, then the ones that a drain does not move.
+    /// All VMs on those nodes, except VMs that are being deleted. VMs that fit come first, in placement order. They are
+    /// followed by VMs that do not fit, and then by VMs that a drain does not move.
     pub vms: Vec<Move>,
-    /// Waiting VMs that take part, in the order of the queue.
+    /// Waiting VMs that the prediction includes, in queue order.
     #[serde(default)]
     pub waiting: Vec<PlannedPlacement>,
-    /// Next steps against the refusals of the other nodes.
+    /// Suggested steps to resolve the refusals of the other nodes.
     #[serde(default)]
     pub advice: Vec<Advice>,
-    /// Number of `vms` that would find a host.
+    /// Number of `vms` that would find a node.
     pub fits: u64,
-    /// Number of `vms` that would find no host.
+    /// Number of `vms` that would not find a node.
     pub stranded: u64,
-    /// Revision of the state on which the answer is based.
+    /// Revision of the state on which the response is based.
     pub revision: u64,
 }
 
@@ -45,70 +45,70 @@ pub struct WhatIf {
 pub struct Move {
     pub vm: String,
     pub vm_id: Uuid,
-    /// Name of the VM's present node.
+    /// Name of the VM's current node.
     pub from: String,
-    /// Name of the VM's new node; null when no host fits, or when the VM stays.
+    /// Name of the VM's new node. Null if no node is suitable, or if the VM stays.
     pub to: Option<String>,
-    /// Whether the VM moves by itself, by failover or by the drain. Otherwise it stays with its node until somebody
-    /// moves it, and `to` is where it would go then.
+    /// Whether failover or the drain moves the VM automatically. If false, the VM stays on its node until an operator
+    /// moves it, and `to` is the node that it would then get.
     #[serde(default)]
     pub by_itself: bool,
-    /// Treatment of the VM on a drained node, if it is not moved.
+    /// How the drain handles the VM if it does not move it.
     #[serde(default)]
     pub stays: Option<StayReason>,
-    /// Why hosts would refuse the VM; 32 at most, with at least one of every filter. Empty when a host fits, and after
-    /// the first hundred VMs that fit nowhere.
+    /// Up to 32 reasons why nodes would refuse the VM, including at least one per filter. Empty if a node is suitable,
+    /// and after the first 100 VMs that do not fit.
     pub refusals: Vec<HostReason>,
-    /// Number of hosts on which each filter would refuse the VM.
+    /// Number of nodes on which each filter would refuse the VM.
     #[serde(default)]
     pub refused: BTreeMap<String, u32>,
 }
 
-/// Treatment of a VM on a drained node, if it is not moved.
+/// How a drain handles a VM that it does not move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schema(as = Stay)]
 pub enum StayReason {
-    /// The VM is off, and stays there.
+    /// The VM is off and stays on its node.
     Off,
-    /// The VM is pinned: it is shut down or keeps running, as the drain's request says.
+    /// The VM is pinned. It is shut down or keeps running, depending on the drain request.
     StopsOrKept,
     /// The VM is pinned, and is shut down.
     Stops,
     /// The VM is pinned, and keeps running.
     Kept,
-    /// The VM is already on its way to another node.
+    /// The VM is already being moved to another node.
     Leaving,
 }
 
-/// Whether the cluster could lose any one node and still hold its failover VMs.
+/// Whether the failover VMs would still fit after the loss of any one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NPlusOneVerdict {
-    /// Treatment of new failover VMs by the scheduler's policy if the answer is no.
+    /// How the scheduler policy handles new failover VMs if the check fails.
     pub policy: NPlusOne,
     pub holds: bool,
     /// Summary in one sentence.
     pub summary: String,
     /// Number of failover VMs.
     pub vms: u64,
-    /// Names of the failover VMs that fit nowhere even with all nodes.
+    /// Names of the failover VMs that do not fit even with all nodes available.
     pub waiting: Vec<String>,
-    /// Nodes that the cluster could not lose.
+    /// Nodes whose loss would leave failover VMs without a node.
     pub losses: Vec<NodeLoss>,
-    /// Reasons why the answer is no, for people; empty when it is yes.
+    /// Human-readable reasons why the check fails. Empty if it passes.
     pub sentences: Vec<String>,
-    /// Revision of the state on which the answer is based.
+    /// Revision of the state on which the response is based.
     pub revision: u64,
 }
 
-/// A node whose loss would leave failover VMs without a host.
+/// A node whose loss would leave failover VMs without a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeLoss {
     pub node: String,
     pub node_id: u64,
     /// Number of failover VMs on the node.
     pub vms: u64,
-    /// Names of the VMs that would fit nowhere.
+    /// Names of the VMs that would not fit on any node.
     pub stuck: Vec<String>,
     /// Sum of these VMs' claims, by resource class.
     pub missing: BTreeMap<String, u64>,

@@ -6,7 +6,9 @@ use serde_yaml_ng::Value;
 use crate::ssh_key;
 
 /// The warning for a list of users that replaces the image's default user.
-pub const NO_DEFAULT_USER: &str = "the user data has `users:` without `default`, so cloud-init does not create the image's default user, and the VM's SSH keys reach no account. Add `- default` to the list, or give a user its own `ssh_authorized_keys`";
+pub const NO_DEFAULT_USER: &str = "the user data has `users:` without `default`, so cloud-init does not create the image's default user, \
+     and the VM's SSH keys are not installed for any account. Add `- default` to the list, or give a user \
+     its own `ssh_authorized_keys`";
 
 /// Whether `text` is a cloud-config whose `users` leaves out the default user, who gets the VM's SSH keys.
 pub fn omits_default_user(text: &str) -> bool {

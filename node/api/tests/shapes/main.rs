@@ -1,0 +1,49 @@
+//! JSON shapes of all responses. A changed snapshot is a changed API. This file has the samples that several modules use.
+
+mod cluster;
+mod placement;
+mod problems;
+mod vms;
+
+use holm_api::*;
+use uuid::Uuid;
+
+fn advice() -> Advice {
+    let fix = "open it again: `holm node uncordon n2`".to_owned();
+    Advice { by: "ComputeStatus".to_owned(), nodes: vec!["n2".to_owned()], fix }
+}
+
+fn id(n: u128) -> Uuid {
+    Uuid::from_u128(0x01a2_2c88_f0f8_7341_ad8a_0000_0000_0000 + n)
+}
+
+fn at(second: u32) -> Timestamp {
+    Timestamp(format!("2026-11-30T12:00:{second:02}.000Z"))
+}
+
+fn hypervisor() -> Hypervisor {
+    Hypervisor {
+        kind: HypervisorKind::Simulated,
+        version: String::new(),
+        reason: "/dev/kvm is missing".to_owned(),
+    }
+}
+
+fn decision() -> Decision {
+    let score = |node: &str, node_id, score| Score { node: node.to_owned(), node_id, score };
+    Decision {
+        at: at(2),
+        revision: 7,
+        seen: 6,
+        policy: 1,
+        chosen: Some("n1".to_owned()),
+        withheld: vec!["c".into()],
+        evicted: vec!["batch".into()],
+        candidates: 2,
+        scores: vec![score("n1", 1, 2.5), score("n3", 3, 1.25)],
+    }
+}
+
+fn over() -> InventoryOverride {
+    InventoryOverride { allocation_ratio: Some(1.5), max_unit: Some(2), ..InventoryOverride::default() }
+}
