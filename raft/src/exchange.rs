@@ -30,7 +30,7 @@ impl Handle {
             match answer.await {
                 Ok(heard) => core.loads.learn(heard, boot_ms()),
                 Err(error) => {
-                    tracing::debug!(%error, "the leader does not answer with the loads of the hosts")
+                    tracing::debug!(%error, "cannot fetch the host loads from the leader")
                 }
             }
         })

@@ -12,7 +12,6 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 use crate::core::Core;
-use crate::peers::calls::UNKNOWN_CALL;
 use crate::peers::outbox::{OutgoingProposal, Queue};
 use crate::peers::rpc::{CallRefusal, Commit, ProposalResult, ProposalResults};
 use crate::peers::{CallError, Lane};
@@ -80,7 +79,7 @@ impl Core {
             Some(Err(CallError::Refused(_, CallRefusal::Protocol(_)))) => {
                 let published = self.state();
                 let name = published.state.nodes.get(&leader).map_or("the leader", |node| &node.name);
-                let message = format!("{name} runs an older release: upgrade it, then try again");
+                let message = format!("{name} runs an older release. Upgrade it, then try again");
                 ProposalResult::Refused(Reason::WrongState { message })
             }
             Some(Err(error)) => failed(&error),
@@ -119,12 +118,11 @@ async fn forward_together(core: Arc<Core>, leader: NodeId, all: Vec<OutgoingProp
     });
     let (outcomes, commit) = match core.while_leader(leader, answer).await {
         Some(Ok(ProposalResults { outcomes, commit })) => (outcomes.into_iter().map(Some).collect(), commit),
-        Some(Err(CallError::Refused(_, refused))) => {
-            if matches!(refused, CallRefusal::Failed(why) if why == UNKNOWN_CALL) {
-                *core.older_leader.lock() = vote;
-            }
+        Some(Err(CallError::UnknownCall(_))) => {
+            *core.older_leader.lock() = vote;
             (vec![None; proposers.len()], None)
         }
+        Some(Err(CallError::Refused(..))) => (vec![None; proposers.len()], None),
         Some(Err(error)) => (vec![Some(failed(&error)); proposers.len()], None),
         None => (vec![Some(replaced(leader)); proposers.len()], None),
     };
@@ -171,5 +169,5 @@ fn failed(error: &CallError) -> ProposalResult {
 }
 
 fn replaced(leader: NodeId) -> ProposalResult {
-    ProposalResult::Unknown(format!("node {leader} was replaced as leader before it answered"))
+    ProposalResult::Unknown(format!("node {leader} lost its leadership before it responded"))
 }

@@ -230,7 +230,7 @@ impl Handle {
         Box::pin(async move {
             if self.core.is_leader() {
                 let handed_over = timeout(HANDOVER, self.core.transfer_leadership(None)).await;
-                tracing::debug!(?handed_over, "leadership before the stop");
+                tracing::debug!(?handed_over, "attempted to transfer leadership before stopping");
             }
             self.end_tasks().await;
             self.core.store.close().await;

@@ -18,15 +18,17 @@ use crate::types::{Entry, UnknownEntry};
 /// Why a past state cannot be computed.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
-    #[error("revision {wanted} is not applied here yet, revision {applied} is")]
+    #[error("this node has not applied revision {wanted} yet. Its latest revision is {applied}")]
     Ahead { wanted: Revision, applied: Revision },
-    #[error("this node's snapshot is of revision {snapshot}, and its log of before {wanted} is gone")]
+    #[error(
+        "this node no longer has the log before revision {wanted}. Its snapshot is at revision {snapshot}"
+    )]
     Gone { wanted: Revision, snapshot: Revision },
-    #[error("the snapshot cannot be read")]
+    #[error("cannot read the snapshot")]
     Snapshot(#[source] snapshot::Error),
-    #[error("the log cannot be read")]
+    #[error("cannot read the log")]
     Log(#[source] io::Error),
-    #[error("the log cannot be understood")]
+    #[error("cannot decode the log")]
     Entry(#[source] UnknownEntry),
 }
 

@@ -65,17 +65,20 @@ pub enum Error {
     Read(PathBuf, #[source] io::Error),
     #[error("cannot write {}", .0.display())]
     Write(PathBuf, #[source] io::Error),
-    #[error("{} is damaged; {REJOIN}", .0.display())]
+    #[error("{} is damaged. {REJOIN}", .0.display())]
     Parse(PathBuf, #[source] serde_json::Error),
-    #[error("{} has format {found}, this binary knows {CLUSTER_VERSION}: install the version that wrote it", path.display())]
+    #[error("{} has format {found}, but this release supports formats up to {CLUSTER_VERSION}. Install the \
+         release that wrote the file", path.display())]
     Format { path: PathBuf, found: u32 },
-    #[error("there is no node in {}: run `holmd init` for a new cluster, or `holmd join` for an existing one", .0.display())]
+    #[error("there is no node in {}. Run `holmd init` to create a cluster, or `holmd join` to join an existing \
+         one", .0.display())]
     Missing(PathBuf),
-    #[error("there is already a node in {}: start it with `holmd run`, or choose another data directory", .0.display())]
+    #[error("there is already a node in {}. Start it with `holmd run`, or choose another data directory", .0.display())]
     Exists(PathBuf),
     #[error(
-        "{} was last used on another machine ({found}; this is {here}). If it was copied, do not start it: two nodes \
-         with one id can make the cluster lose acknowledged writes. If it was moved, and runs nowhere else any more, start it once with \
+        "{} was last used on another machine (id {found}, but this machine has id {here}). If the \
+         directory was copied, do not start it, because two nodes with the same id can make the cluster \
+         lose acknowledged writes. If it was moved and no longer runs elsewhere, start it once with \
          `holmd run --moved`", path.display()
     )]
     Elsewhere { path: PathBuf, found: String, here: String },
@@ -156,7 +159,9 @@ impl Identity {
         moved: bool,
     ) -> Result<bool, Error> {
         let Some(here) = here else {
-            tracing::warn!("{MACHINE_ID} has no id: holmd cannot detect whether this node's data was copied");
+            tracing::warn!(
+                "{MACHINE_ID} contains no id, so holmd cannot detect whether this node's data was copied"
+            );
             return Ok(false);
         };
         match &self.machine {
@@ -231,7 +236,10 @@ mod tests {
         assert!(!identity.settle(dir, here("a"), false).unwrap());
         assert!(!identity.settle(dir, here("a"), true).unwrap());
         let error = identity.settle(dir, here("b"), false).unwrap_err().to_string();
-        assert!(error.contains("/data was last used on another machine (a; this is b)"), "{error}");
+        assert!(
+            error.contains("/data was last used on another machine (id a, but this machine has id b)"),
+            "{error}"
+        );
         assert!(error.contains("holmd run --moved"), "{error}");
         assert!(!identity.settle(dir, None, false).unwrap(), "nothing to compare with");
         assert!(identity.settle(dir, here("b"), true).unwrap());
@@ -263,6 +271,6 @@ mod tests {
         identity.require(CLUSTER_VERSION + 1);
         identity.save(dir.path()).unwrap();
         let error = Identity::load(dir.path()).unwrap_err().to_string();
-        assert!(error.contains("install the version that wrote it"), "{error}");
+        assert!(error.contains("Install the release that wrote the file"), "{error}");
     }
 }

@@ -58,7 +58,7 @@ impl Core {
         match timeout_at(deadline, self.stamping.read()).await {
             Ok(_stamping) => self.stamp_and_write(proposal, Some(read.leadership), deadline).await,
             Err(_) => {
-                ProposalResult::Unavailable("the clock or the cluster's version is being set".to_owned())
+                ProposalResult::Unavailable("the cluster's clock or version is being updated".to_owned())
             }
         }
     }

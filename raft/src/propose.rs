@@ -50,7 +50,7 @@ impl Core {
                 ProposalResult::Unknown(why) => (false, why),
                 // The node that refuses this attempt does not know the outcome of an earlier one.
                 ProposalResult::Refused(_) if unknown.is_some() => {
-                    (true, "the cluster refuses it by now".to_owned())
+                    (true, "the cluster refused a repeated attempt".to_owned())
                 }
                 ProposalResult::Refused(reason) => return Ok(self.refused(reason)),
             };
@@ -120,7 +120,7 @@ impl Core {
         match timeout_at(deadline, self.stamping.read()).await {
             Ok(_stamping) => self.stamp_and_commit(proposal, deadline).await,
             Err(_) => {
-                ProposalResult::Unavailable("the clock or the cluster's version is being set".to_owned())
+                ProposalResult::Unavailable("the cluster's clock or version is being updated".to_owned())
             }
         }
     }
@@ -153,7 +153,7 @@ impl Core {
         match written {
             Ok(response) => match response.data {
                 Some(reply) => ProposalResult::Committed { log_index: response.log_id.index, reply },
-                None => ProposalResult::Unknown(format!("{name} was applied without an answer")),
+                None => ProposalResult::Unknown(format!("{name} was applied but returned no result")),
             },
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => match forward.reason {
                 ForwardReason::LeaseExpired => ProposalResult::Unavailable(
@@ -176,7 +176,7 @@ impl Core {
     }
 
     async fn ask_for_leader(&self, deadline: Instant) -> Result<NodeId, String> {
-        let mut why = "no leader is known".to_owned();
+        let mut why = "this node cannot find a leader".to_owned();
         for node in self.peers.known() {
             let left = deadline.saturating_duration_since(Instant::now()).min(Duration::from_secs(1));
             let answer = self.peers.call(node, Lane::Calls, left, |client, context, caller| async move {

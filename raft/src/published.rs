@@ -57,7 +57,7 @@ impl fmt::Display for Removed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("this node was removed from the cluster")?;
         if !self.0.is_empty() {
-            write!(f, "; members are {}", self.0.join(", "))?;
+            write!(f, ". The remaining members are {}", self.0.join(", "))?;
         }
         f.write_str(". To make this host a member again, run `holmd reset` and `holmd join` on it")
     }

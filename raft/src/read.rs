@@ -26,7 +26,7 @@ impl Core {
             let why = match timeout_at(deadline, self.read_index(deadline)).await {
                 Ok(Ok(index)) => break index,
                 Ok(Err(why)) => why,
-                Err(_) => "no quorum confirmed it in time".to_owned(),
+                Err(_) => "a quorum did not confirm the state in time".to_owned(),
             };
             if Instant::now() + PAUSE >= deadline || self.is_leaving() {
                 let removed = self.removed();
@@ -38,7 +38,7 @@ impl Core {
             }
             sleep(PAUSE).await;
         };
-        let why = || format!("this replica has not applied log index {index} in time");
+        let why = || format!("this node did not apply log index {index} in time");
         let applied = self.wait_applied(index, deadline).await;
         applied.ok_or_else(|| ReadError { why: why(), lags: true, removed: false })
     }
@@ -69,7 +69,8 @@ impl Core {
 pub(crate) async fn run_rounds(core: Arc<Core>, mut queue: Queue) {
     while let Some(group) = queue.next().await {
         let result = tokio::time::timeout(ROUND, round(&core)).await;
-        let result = result.unwrap_or_else(|_| Err(Failure::NoQuorum("the round took too long".to_owned())));
+        let result =
+            result.unwrap_or_else(|_| Err(Failure::NoQuorum("the quorum check timed out".to_owned())));
         for request in group {
             // The caller may have given up.
             let _ = request.send(result.clone());

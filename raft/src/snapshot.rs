@@ -38,23 +38,26 @@ pub(crate) struct Header {
 /// Why a snapshot cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("not a snapshot, or cut short")]
+    #[error("the file is truncated or is not a snapshot")]
     Shape,
     #[error("the checksum does not match")]
     Checksum,
-    #[error("snapshot file format {0}, this binary knows {FORMAT}: install the version that wrote it")]
+    #[error(
+        "the snapshot has format {0}, but this release supports format {FORMAT}. Install the release that \
+         wrote the file"
+    )]
     Format(u32),
-    #[error("the header cannot be decoded")]
+    #[error("cannot decode the header")]
     Header(#[source] rmp_serde::decode::Error),
     #[error(transparent)]
     State(#[from] holm_model::snapshot::Error),
-    #[error("the snapshot {} is damaged ({source}); {REJOIN}", path.display())]
+    #[error("the snapshot {} is damaged ({source}). {REJOIN}", path.display())]
     Damaged { path: PathBuf, source: Box<Error> },
-    #[error("the snapshot {} belongs to cluster {cluster}, not to that of node.json; {REJOIN}", path.display())]
+    #[error("the snapshot {} belongs to cluster {cluster}, not to the cluster in node.json. {REJOIN}", path.display())]
     WrongOwner { path: PathBuf, cluster: ClusterId },
-    #[error("{} has a snapshot but no node.json: {HELD_A_NODE}", .0.display())]
+    #[error("{} has a snapshot but no node.json. {HELD_A_NODE}", .0.display())]
     Orphan(PathBuf),
-    #[error("the log was purged up to {purged}, but the snapshot reaches {found} only; {REJOIN}")]
+    #[error("the log was purged up to index {purged}, but the snapshot ends at index {found}. {REJOIN}")]
     Behind { purged: u64, found: u64 },
     #[error("cannot read or write {}", .0.display())]
     Io(PathBuf, #[source] io::Error),

@@ -95,17 +95,17 @@ pub enum StartError {
     Snapshot(#[from] snapshot::Error),
     #[error("cannot listen for peers on {0}")]
     Listen(SocketAddr, #[source] std::io::Error),
-    #[error("the timing is not usable: {0}")]
+    #[error("the Raft timing settings are not valid: {0}")]
     Timing(String),
-    #[error("Raft did not start: {0}")]
+    #[error("cannot start Raft: {0}")]
     Raft(String),
     #[error(transparent)]
     Copy(#[from] DuplicateDataDir),
-    #[error("cannot tell whether this data directory is a copy")]
+    #[error("cannot check whether this data directory is a copy")]
     CopyFile(#[from] std::io::Error),
     #[error(transparent)]
     Superseded(#[from] Superseded),
-    #[error("cannot tell whether the cluster goes on as a later generation")]
+    #[error("cannot check whether the cluster has a newer generation")]
     Marks(#[source] std::io::Error),
     #[error(transparent)]
     Generation(#[from] plan::Error),
@@ -238,13 +238,13 @@ fn tasks(
     spawn("leases", leases::run(share()).boxed());
     spawn("leadership", leadership::begin::run(share()).boxed());
     spawn("membership", members::run(share(), replace_voter_after).boxed());
-    spawn("addresses of members", members::follow(share()).boxed());
+    spawn("member addresses", members::follow(share()).boxed());
     spawn("generation", superseded::watch(share()).boxed());
     spawn("forwarding", forward::run(share(), outgoing).boxed());
     spawn("keys", keys::run(share(), members).boxed());
     spawn("status", status::publish(share()).boxed());
-    spawn("watch over Raft", status::watch(share()).boxed());
-    spawn("watch over the disk", stall::run(share()).boxed());
+    spawn("Raft monitor", status::watch(share()).boxed());
+    spawn("disk monitor", stall::run(share()).boxed());
     tasks
 }
 
@@ -277,7 +277,7 @@ async fn open(
         let credentials = Credentials::open(&data_dir)?;
         if let Err(error) = credentials.save_key() {
             // The disk may be full. The key is reported to the cluster only once it is saved.
-            tracing::warn!(%error, "this node's key is not saved yet");
+            tracing::warn!(%error, "cannot save this node's key yet");
         }
         Ok((identity, store, file, state_machine, credentials))
     });

@@ -241,7 +241,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     /// Writes a snapshot. An error would end the node, and the log is purged only after a success: so if a snapshot
     /// cannot be written (disk full), the problem is shown, and writing is tried again until the disk has room.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let source = self.source.clone().ok_or_else(|| io::Error::other("nothing to snapshot"))?;
+        let source = self.source.clone().ok_or_else(|| io::Error::other("there is no state to snapshot"))?;
         loop {
             let (file, source) = (self.file.clone(), Arc::clone(&source));
             let attempt = unblocked(move || {
@@ -259,7 +259,10 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
                 Err(error) => {
                     let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
                     let problem = format!("{error}{cause}");
-                    tracing::warn!(problem, "cannot write a snapshot; the log grows until it can be");
+                    tracing::warn!(
+                        problem,
+                        "cannot write a snapshot. The log will grow until a snapshot succeeds"
+                    );
                     *self.problem.lock() = Some(problem);
                     tokio::time::sleep(RETRY).await;
                 }

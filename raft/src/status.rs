@@ -119,7 +119,10 @@ pub(crate) async fn watch(core: Arc<Core>) {
         match probed {
             Ok(Ok(())) => {}
             Ok(Err(fatal)) => return fail(&core, &fatal),
-            Err(_) => tracing::warn!("Raft has not answered for {} s; is the disk slow?", SLOW.as_secs()),
+            Err(_) => tracing::warn!(
+                "Raft has not responded for {} s. Check whether the disk is slow",
+                SLOW.as_secs()
+            ),
         }
     }
 }

@@ -45,8 +45,8 @@ pub struct Data {
 #[derive(Debug, thiserror::Error)]
 pub enum UnknownEntry {
     #[error(
-        "an entry of cluster version {found} cannot be understood by this binary, which knows version \
-         {CLUSTER_VERSION}: install the version that wrote it"
+        "an entry has cluster version {found}, but this release supports versions up to {CLUSTER_VERSION}. \
+         Install the release that wrote the entry"
     )]
     Version {
         found: u32,
@@ -56,8 +56,8 @@ pub enum UnknownEntry {
     },
     /// The entry can be decoded, but this binary would judge it by other rules than the leader that accepted it.
     #[error(
-        "an entry was accepted by rules {found}, and this binary knows the rules up to {RULES}: install the version \
-         that wrote it"
+        "an entry uses rules version {found}, but this release supports versions up to {RULES}. Install \
+         the release that wrote the entry"
     )]
     Rules { found: u32 },
 }
@@ -152,7 +152,7 @@ mod tests {
             assert_eq!(Data::encode(&of(known)).decode().unwrap(), of(known));
         }
         let refused = Data::encode(&of(RULES + 1)).decode().unwrap_err().to_string();
-        assert!(refused.contains(&format!("by rules {}", RULES + 1)), "{refused}");
-        assert!(refused.contains(&format!("up to {RULES}:")), "{refused}");
+        assert!(refused.contains(&format!("rules version {}", RULES + 1)), "{refused}");
+        assert!(refused.contains(&format!("up to {RULES}.")), "{refused}");
     }
 }

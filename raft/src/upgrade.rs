@@ -47,9 +47,9 @@ impl fmt::Display for UpgradeBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = &self.name;
         match self.lags {
-            BlockReason::OlderRelease => write!(f, "{name} runs an older release: upgrade it"),
+            BlockReason::OlderRelease => write!(f, "{name} runs an older release. Upgrade it"),
             BlockReason::Silent => {
-                write!(f, "{name} does not answer: start it, or remove it with `holm node remove {name}`")
+                write!(f, "{name} is not responding. Start it, or remove it with `holm node remove {name}`")
             }
         }
     }
@@ -111,15 +111,17 @@ impl Core {
                 return Ok(());
             }
             if to > CLUSTER_VERSION {
-                return refuse(format!("cluster version {to} is of a later release than the leader runs"));
+                return refuse(format!("cluster version {to} requires a newer release than the leader runs"));
             }
             if actor.is_daemon() {
-                return refuse(format!("it needs cluster version {to}: `holm cluster upgrade` raises it"));
+                return refuse(format!(
+                    "this change requires cluster version {to}. Run `holm cluster upgrade` first"
+                ));
             }
             let laggards = self.laggards(to).await;
             if !laggards.is_empty() {
                 let laggards: Vec<String> = laggards.iter().map(ToString::to_string).collect();
-                return refuse(format!("{}, then try again", laggards.join("; ")));
+                return refuse(format!("{}. Then try again", laggards.join(". ")));
             }
             let nodes = published.state.nodes.keys().copied().collect();
             // In a task of its own, since this call may be dropped, and a raise that has begun must be followed to its
@@ -131,7 +133,7 @@ impl Core {
                 Ok(Ok(RaiseResult::No(outcome))) => return Err(outcome),
                 Ok(Err(_)) | Err(_) => {
                     return Err(ProposalResult::Unavailable(
-                        "the cluster's version is being raised".to_owned(),
+                        "the cluster version is being raised".to_owned(),
                     ));
                 }
             }
@@ -164,7 +166,7 @@ async fn raise(core: Arc<Core>, to: u32, actor: Actor, asked: BTreeSet<NodeId>) 
             let published = core.state();
             let state = &published.state;
             if state.version() >= to {
-                tracing::info!(version = to, "the cluster's version is raised");
+                tracing::info!(version = to, "raised the cluster version");
                 return RaiseResult::Done;
             }
             if !state.nodes.keys().copied().eq(asked.iter().copied()) {

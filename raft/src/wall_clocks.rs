@@ -102,12 +102,12 @@ impl Core {
             // Entries stamped before are applied before, and no entry is stamped until the clock is set.
             let Ok(_alone) = tokio::time::timeout(ASK, self.stamping.write()).await else { return };
             let Some(command) = command() else { return };
-            tracing::info!(?command, "the clock of the log is compared with the wall clocks");
+            tracing::info!(?command, "adjusting the cluster's clock to the clocks of the hosts");
             let actor = Actor { name: format!("node/{}", self.node()), project: String::new() };
             let proposal = Proposal { key: None, seen: self.state().state.revision, actor, command };
             let outcome = self.stamp_and_commit(proposal, Instant::now() + COMMIT).await;
             if !matches!(outcome, ProposalResult::Committed { .. }) {
-                return tracing::debug!(?outcome, "the clock is not set yet");
+                return tracing::debug!(?outcome, "cannot set the cluster's clock yet");
             }
         }
         *self.clocks_compared.lock() = Some((leadership.revision, asked_at));

@@ -103,7 +103,7 @@ fn a_full_disk_ends_the_node_and_loses_no_acknowledged_write() {
     let output = child.wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(EXIT_CODE), "{said}");
-    assert!(said.contains("cannot go on") && said.contains("No space left"), "{said}");
+    assert!(said.contains("cannot continue") && said.contains("No space left"), "{said}");
     assert!(wrote > 100, "{wrote}");
     assert!(!disk.path().join("data/reserve").exists(), "the reserve was given up");
 

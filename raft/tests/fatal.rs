@@ -88,14 +88,14 @@ fn a_panic_in_apply_ends_the_process() {
 fn a_panic_of_the_core_ends_the_process() {
     let dir = tempfile::tempdir().unwrap();
     let (_, said) = fails("core", dir.path());
-    assert!(said.contains("holm: cannot go on: Raft has failed"), "{said}");
+    assert!(said.contains("holm: cannot continue: Raft has failed"), "{said}");
 }
 
 #[test]
 fn a_panic_of_a_task_beside_raft_ends_the_process() {
     let dir = tempfile::tempdir().unwrap();
     let (_, said) = fails("task", dir.path());
-    assert!(said.contains("the task `addresses of members` panicked: planted in a task"), "{said}");
+    assert!(said.contains("the task `member addresses` panicked: planted in a task"), "{said}");
 }
 
 #[test]
@@ -133,7 +133,7 @@ async fn a_task_may_end_while_the_node_stops() {
 fn a_failed_fsync_ends_the_process_before_another_fsync() {
     let dir = tempfile::tempdir().unwrap();
     let (output, said) = fails("fsync", dir.path());
-    assert!(said.contains("the store cannot be written: planted in the fsync"), "{said}");
+    assert!(said.contains("cannot write the store: planted in the fsync"), "{said}");
     assert!(!String::from_utf8_lossy(&output.stdout).contains("VOTED"));
 }
 
@@ -143,7 +143,7 @@ fn an_entry_of_a_later_version_ends_the_process_and_every_restart() {
     for _ in 0..2 {
         let (_, said) = fails("future", dir.path());
         let (known, next) = (CLUSTER_VERSION, CLUSTER_VERSION + 1);
-        let words = [format!("cluster version {next}"), format!("knows version {known}")];
+        let words = [format!("cluster version {next}"), format!("versions up to {known}")];
         assert!(words.iter().all(|words| said.contains(words)), "{said}");
     }
 }

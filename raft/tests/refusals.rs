@@ -75,7 +75,7 @@ async fn a_store_of_zeros_is_refused() {
     let cluster = used().await;
     std::fs::write(segment(&cluster), vec![0; 1 << 20]).unwrap();
     let refusal = refusal(&cluster).await;
-    assert!(refusal.contains("has no sound header") && refusal.contains("holmd join"), "{refusal}");
+    assert!(refusal.contains("has no valid header") && refusal.contains("holmd join"), "{refusal}");
 }
 
 #[tokio::test]
@@ -91,7 +91,7 @@ async fn a_store_that_lost_its_end_is_refused() {
     remove(&log);
     std::fs::rename(&earlier, &log).unwrap();
     let refusal = refusal(&cluster).await;
-    assert!(refusal.contains("lost its end") && refusal.contains("holmd join"), "{refusal}");
+    assert!(refusal.contains("lost its latest writes") && refusal.contains("holmd join"), "{refusal}");
 }
 
 #[tokio::test]
@@ -119,7 +119,7 @@ async fn a_store_in_use_is_refused() {
     let mut config = cluster.places[0].config();
     config.listen.set_port(0);
     let refusal = start(config).await.err().expect("it must not start").to_string();
-    assert!(refusal.contains("another process uses"), "{refusal}");
+    assert!(refusal.contains("another process is using"), "{refusal}");
     cluster.stop_all().await;
 }
 
@@ -153,7 +153,7 @@ async fn the_node_of_another_machine_is_refused() {
     identity["machine"] = "0123".into();
     std::fs::write(&file, identity.to_string()).unwrap();
     let refusal = refusal(&cluster).await;
-    assert!(refusal.contains("another machine (0123;") && refusal.contains("--moved"), "{refusal}");
+    assert!(refusal.contains("another machine (id 0123,") && refusal.contains("--moved"), "{refusal}");
     let moved = start(Config { moved: true, ..cluster.places[0].config() }).await.unwrap();
     moved.stop().await;
     cluster.start(0).await;
@@ -201,7 +201,7 @@ fn directories_of_other_programs_keep_a_node_from_being_made_there() {
         std::fs::write(&file, "needed").unwrap();
         let refused =
             init_cluster(dir.path(), "c", "a", "127.0.0.1:1", "127.0.0.1:1").unwrap_err().to_string();
-        assert!(refused.contains("files that are not Holm's"), "{other}: {refused}");
+        assert!(refused.contains("contains other files"), "{other}: {refused}");
         assert_eq!(std::fs::read_to_string(&file).unwrap(), "needed");
     }
 }
@@ -213,7 +213,7 @@ async fn a_directory_whose_store_is_in_use_or_damaged_is_not_cleared() {
     remove(&dir.join("node.json"));
     let again = || init_cluster(&dir, "c", "b", "127.0.0.1:1", "127.0.0.1:1").err().unwrap().to_string();
     let refusal = again();
-    assert!(refusal.contains("another process uses"), "{refusal}");
+    assert!(refusal.contains("another process is using"), "{refusal}");
     cluster.stop_all().await;
     // The running node has written `node.json` anew.
     remove(&dir.join("node.json"));
@@ -250,8 +250,11 @@ async fn unusable_names_and_addresses_are_refused() {
     assert!(attempt("", "a", good, good).starts_with("cluster name: must not be empty"));
     assert!(attempt("c", "-a", good, good).starts_with("node name: must begin with a letter"));
     assert!(attempt("c", "a", "nowhere", good).starts_with("peer address: `nowhere` has no port"));
-    assert!(attempt("c", "a", "h:0", good).starts_with("peer address: `h:0` has no usable port"));
-    assert!(attempt("c", "a", good, "0.0.0.0:7").starts_with("API address: `0.0.0.0:7` is not an address"));
+    assert!(attempt("c", "a", "h:0", good).starts_with("peer address: `h:0` does not have a valid port"));
+    assert!(
+        attempt("c", "a", good, "0.0.0.0:7")
+            .starts_with("API address: other nodes cannot connect to `0.0.0.0:7`")
+    );
     let long = format!("{}:1", "h".repeat(300));
     assert!(attempt("c", "a", &long, good).starts_with("first node: peer_addr: "));
     assert!(!dir.path().join("data").exists(), "nothing was made");
@@ -266,7 +269,7 @@ async fn a_join_without_a_member_or_under_a_taken_name_is_refused() {
     let taken = join_cluster(dir.path(), &seeds, "node-1", me, me, PATIENCE).await.err().unwrap().to_string();
     assert!(taken.contains("refused") && taken.contains("`node-1` is taken"), "{taken}");
     assert!(
-        taken.contains("`holm node replace node-1`") && taken.contains("lost with their disks"),
+        taken.contains("`holm node replace node-1`") && taken.contains("including its VMs and their disks"),
         "{taken}"
     );
     assert!(!dir.path().join("node.json").exists());

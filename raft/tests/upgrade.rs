@@ -46,7 +46,7 @@ async fn the_version_waits_for_members_that_do_not_know_it_or_do_not_answer() {
     let name = format!("node-{}", cluster.node(late).node_id());
 
     faults::claim_first_release(cluster.node(late), true);
-    let upgrade = format!("{name} runs an older release: upgrade it, then try again");
+    let upgrade = format!("{name} runs an older release. Upgrade it. Then try again");
     for at in [leader, other] {
         assert_eq!(refusal(cluster.node(at)).await, upgrade);
     }
@@ -56,7 +56,7 @@ async fn the_version_waits_for_members_that_do_not_know_it_or_do_not_answer() {
 
     cluster.stop(late).await;
     let start = format!(
-        "{name} does not answer: start it, or remove it with `holm node remove {name}`, then try again"
+        "{name} is not responding. Start it, or remove it with `holm node remove {name}`. Then try again"
     );
     assert_eq!(refusal(cluster.node(other)).await, start);
     cluster.start(late).await;
@@ -65,7 +65,7 @@ async fn the_version_waits_for_members_that_do_not_know_it_or_do_not_answer() {
     // A leader of that release would skip fields that it does not know.
     let leader = cluster.leader().await;
     faults::claim_first_release(cluster.node(leader), true);
-    let upgrade = format!("node-{} runs an older release: upgrade it", cluster.node(leader).node_id());
+    let upgrade = format!("node-{} runs an older release. Upgrade it", cluster.node(leader).node_id());
     assert!(refusal(cluster.node((leader + 1) % 3)).await.starts_with(&upgrade));
     faults::claim_first_release(cluster.node(leader), false);
     assert_eq!(cluster.node(leader).state().state.version(), 1);

@@ -58,15 +58,15 @@ pub struct CloudHypervisor {
 /// Why the driver cannot be made.
 #[derive(Debug, thiserror::Error)]
 pub enum NewError {
-    #[error("the run directory {} is too long for sockets, it may have {} bytes: choose a shorter one", path.display(), SOCKET_PATH_LIMIT - SOCKET_PATH_TAIL)]
+    #[error("the path of the run directory {} is too long for sockets. Choose a path of at most {} bytes", path.display(), SOCKET_PATH_LIMIT - SOCKET_PATH_TAIL)]
     RunDirTooLong { path: PathBuf },
-    #[error("{} cannot be made", path.display())]
+    #[error("cannot create {}", path.display())]
     Directory {
         path: PathBuf,
         #[source]
         source: std::io::Error,
     },
-    #[error("this host has no boot id")]
+    #[error("cannot read this host's boot id")]
     BootId(#[source] std::io::Error),
 }
 
@@ -249,7 +249,8 @@ impl Hypervisor for CloudHypervisor {
                 {
                     Err(match self.dir(vm).path().exists() {
                         true => Error::Refused(
-                            "the VM does not run, so it has no console: start it, or read its log".to_owned(),
+                            "the VM is not running, so it has no console. Start the VM, or read its log"
+                                .to_owned(),
                         ),
                         false => Error::NotHere,
                     })

@@ -24,12 +24,14 @@ const STEP_BYTES: u64 = 64 << 20;
 pub enum Error {
     /// The flavor's disk is smaller than the image.
     #[error(
-        "the image holds a disk of {image_bytes} bytes, the flavor gives {disk_gib} GiB: use a larger flavor"
+        "the image contains a disk of {image_bytes} bytes, but the flavor provides only {disk_gib} GiB. \
+         Use a larger flavor"
     )]
     TooSmall { image_bytes: u64, disk_gib: u64 },
     /// The image's first-level table has no room for a disk of this size.
     #[error(
-        "this qcow2 image cannot be grown to {disk_gib} GiB, its table ends at {limit_bytes} bytes: convert it to raw"
+        "this qcow2 image cannot grow to {disk_gib} GiB, because its table is limited to {limit_bytes} \
+         bytes. Convert the image to raw"
     )]
     TableFull { disk_gib: u64, limit_bytes: u64 },
     /// The image was imported as qcow2 and is something else.
@@ -39,10 +41,10 @@ pub enum Error {
     #[error(transparent)]
     NoSpace(#[from] Shortage),
     /// The VM was removed or started anew while its disk was being made.
-    #[error("another start of the VM makes its root disk, or the VM is gone")]
+    #[error("another start of the VM is creating its root disk, or the VM was deleted")]
     Superseded,
     /// A file operation failed.
-    #[error("the root disk cannot be made")]
+    #[error("cannot create the root disk")]
     Io(#[from] io::Error),
 }
 

@@ -14,7 +14,8 @@ const SHARE: u64 = 10;
 /// There is less free space than is needed above the floor. In bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "no space left: {needed_bytes} bytes are needed and {free_bytes} are free, of which {floor_bytes} are kept for the cluster's log: delete VMs or images on this node, or enlarge its disk"
+    "no space left: {needed_bytes} bytes are needed and {free_bytes} are free, of which {floor_bytes} are \
+     reserved for the cluster's log. Delete VMs or images on this node, or enlarge its disk"
 )]
 pub struct Shortage {
     pub needed_bytes: u64,

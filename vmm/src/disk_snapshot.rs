@@ -33,12 +33,15 @@ use crate::hypervisor::{self, Hypervisor, InstanceState, Observation, Pause};
 pub enum Error {
     #[error("the VM's state is unknown: {0}")]
     Unknown(String),
-    #[error("the VM was moved, and the disk here is outdated")]
+    #[error("the VM was moved, so its disk on this node is outdated")]
     Moved,
-    #[error("the guest cannot be paused")]
+    #[error("cannot pause the guest")]
     Pause(#[from] hypervisor::Error),
     /// The file system cannot clone files, and has no room for a copy.
-    #[error("a running VM is copied on its node first, whose file system cannot clone files: {0}")]
+    #[error(
+        "the disk of a running VM must first be copied on its node, because the node's file system cannot \
+         clone files: {0}"
+    )]
     NoSpace(#[from] Shortage),
     /// Refused before the guest was paused.
     #[error(
@@ -49,9 +52,9 @@ pub enum Error {
     WouldTakeTooLong { estimate: Duration, limit: Duration },
     #[error("the guest was resumed after the limit of {} s, before the copy of its disk was complete", .0.as_secs())]
     TooLong(Duration),
-    #[error("the VM was started or stopped while it was copied")]
+    #[error("the VM was started or stopped during the copy")]
     Changed,
-    #[error("the disk cannot be read")]
+    #[error("cannot read the disk")]
     Io(#[from] io::Error),
 }
 

@@ -73,17 +73,22 @@ pub struct KvmFacts {
 pub fn kvm() -> Result<KvmFacts, String> {
     let kvm = Kvm::new().map_err(|e| match io::Error::from(e).kind() {
         io::ErrorKind::NotFound => {
-            "/dev/kvm is missing: load the module kvm_intel or kvm_amd, or turn virtualisation on in the firmware"
+            "/dev/kvm is missing. Load the module kvm_intel or kvm_amd, or enable virtualisation in the \
+             firmware"
                 .to_owned()
         }
         io::ErrorKind::PermissionDenied => {
-            "/dev/kvm is not accessible: run the daemon as root or in the group kvm".to_owned()
+            "/dev/kvm is not accessible. Run holmd as root or as a member of the group kvm".to_owned()
         }
-        _ => format!("/dev/kvm cannot be opened: {}", io::Error::from(e)),
+        _ => format!("cannot open /dev/kvm: {}", io::Error::from(e)),
     })?;
     match kvm.get_api_version() {
         12 => {}
-        other => return Err(format!("/dev/kvm speaks API version {other}; 12 is needed: update the kernel")),
+        other => {
+            return Err(format!(
+                "/dev/kvm has API version {other}, but Holm needs version 12. Update the kernel"
+            ));
+        }
     }
     Ok(KvmFacts { max_vcpus: kvm.get_max_vcpus(), nested_state: kvm.check_extension(Cap::NestedState) })
 }

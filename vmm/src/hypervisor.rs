@@ -259,19 +259,19 @@ pub enum Error {
     #[error("{0}")]
     BuildFailed(String),
     /// Something that the VM needs is missing now and may come in a moment; if it does not, another host may do better.
-    #[error("not yet: {0}")]
+    #[error("not ready: {0}")]
     NotYet(String),
     /// The call would break a rule (released epoch, VMM still running …).
     #[error("refused: {0}")]
     Refused(String),
     /// The lease of the start has ended; the run was not begun, and may begin with another lease.
-    #[error("no lease to run under: {0}")]
+    #[error("the node has no valid lease: {0}")]
     NoLease(String),
     /// A pause was tried and did not succeed. The guest may be [`InstanceState::Frozen`] for a while.
     #[error("{0}")]
     PauseFailed(String),
     /// There is no such VM here.
-    #[error("no such VM on this host")]
+    #[error("the VM is not on this node")]
     NotHere,
     /// It is not known whether the step took effect: observe again.
     #[error("outcome unknown: {0}")]

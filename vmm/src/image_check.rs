@@ -21,27 +21,29 @@ const MAX_BACKING_NAME: u64 = 1023;
 pub enum Refusal {
     #[error("the image is empty")]
     Empty,
-    #[error("the kernel is neither an ELF file nor a bzImage: import an uncompressed vmlinux, or a bzImage")]
+    #[error("the kernel is neither an ELF file nor a bzImage. Import an uncompressed vmlinux or a bzImage")]
     NotKernel,
     #[error(
-        "the kernel is an ELF file without a PVH entry note: build it with CONFIG_PVH=y, or import a bzImage"
+        "the kernel is an ELF file without a PVH entry note. Build it with CONFIG_PVH=y, or import a \
+         bzImage"
     )]
     NoPvhNote,
     #[error("the kernel is damaged: {0}")]
     DamagedKernel(&'static str),
-    #[error("the disk is not a qcow2 file: import it as raw, or convert it")]
+    #[error("the disk is not a qcow2 file. Import it as raw, or convert it")]
     NotQcow2,
-    #[error("the disk is a qcow2 file: import it as qcow2, or convert it to raw")]
+    #[error("the disk is a qcow2 file. Import it as qcow2, or convert it to raw")]
     IsQcow2,
     #[error(
-        "the qcow2 disk has the backing file {name:?}, which other nodes do not have: flatten it (qemu-img convert)"
+        "the qcow2 disk needs the backing file {name:?}, which other nodes do not have. Flatten the disk \
+         with `qemu-img convert`"
     )]
     BackingFile { name: String },
-    #[error("the qcow2 disk keeps its data in another file: flatten it (qemu-img convert)")]
+    #[error("the qcow2 disk stores its data in another file. Flatten the disk with `qemu-img convert`")]
     ExternalData,
     #[error("the qcow2 disk is damaged: {0}")]
     DamagedQcow2(&'static str),
-    #[error("the image cannot be read")]
+    #[error("cannot read the image")]
     Io(#[source] io::Error),
 }
 
@@ -80,13 +82,13 @@ fn check_kernel(file: &File, len: u64) -> Result<(), Refusal> {
 
 fn check_elf(file: &File, len: u64) -> Result<(), Refusal> {
     let damaged = Refusal::DamagedKernel;
-    let header = read(file, 0, 64).map_err(|_| damaged("its ELF header is cut short"))?;
+    let header = read(file, 0, 64).map_err(|_| damaged("its ELF header is truncated"))?;
     if header[4] != 2 || header[5] != 1 || u16_at(&header, 18) != 62 {
-        return Err(damaged("it is not for 64-bit x86"));
+        return Err(damaged("its architecture is not x86-64"));
     }
     let (at, size, count) = (u64_at(&header, 32), u16_at(&header, 54), u16_at(&header, 56));
     if size != 56 || count == 0 || count > MAX_PROGRAM_HEADERS {
-        return Err(damaged("its program headers are not those of a kernel"));
+        return Err(damaged("its program headers are not valid for a kernel"));
     }
     for i in 0..u64::from(count) {
         let header_at = at.checked_add(i * 56).ok_or(damaged("its program headers are out of range"))?;
@@ -94,7 +96,7 @@ fn check_elf(file: &File, len: u64) -> Result<(), Refusal> {
             read(file, header_at, 56).map_err(|_| damaged("its program headers are out of range"))?;
         let (offset, bytes) = (u64_at(&program, 8), u64_at(&program, 32));
         if offset.checked_add(bytes).is_none_or(|end| end > len) {
-            return Err(damaged("a segment reaches beyond the end of the file"));
+            return Err(damaged("a segment extends beyond the end of the file"));
         }
         if u32_at(&program, 0) == PT_NOTE && bytes <= MAX_NOTES_BYTES {
             let notes = read(file, offset, bytes as usize).map_err(Refusal::Io)?;
@@ -142,7 +144,7 @@ fn check_qcow2(file: &File) -> Result<(), Refusal> {
         return Err(Refusal::BackingFile { name: String::from_utf8_lossy(&name).into_owned() });
     }
     if be32(4) == 3 {
-        let features = read(file, 72, 8).map_err(|_| Refusal::DamagedQcow2("its header is cut short"))?;
+        let features = read(file, 72, 8).map_err(|_| Refusal::DamagedQcow2("its header is truncated"))?;
         // Bit 2 of the incompatible features: the data are in another file.
         if features[7] & (1 << 2) != 0 {
             return Err(Refusal::ExternalData);
@@ -204,7 +206,7 @@ mod tests {
             (b"#!/bin/sh", "neither an ELF file nor a bzImage"),
             (&[0; 4096], "neither an ELF file nor a bzImage"),
             (&no_note, "without a PVH entry note"),
-            (&other_machine, "not for 64-bit x86"),
+            (&other_machine, "not x86-64"),
             (&whole[..whole.len() - 1], "beyond the end of the file"),
         ];
         for (bytes, reason) in cases {
@@ -227,7 +229,7 @@ mod tests {
         image[..4].copy_from_slice(b"QFI\xfb");
         image[7] = 3;
         assert_eq!(outcome(&image, ImageKind::Qcow2Disk), Ok(()));
-        assert!(outcome(&image, ImageKind::RawDisk).expect_err("qcow2").contains("import it as qcow2"));
+        assert!(outcome(&image, ImageKind::RawDisk).expect_err("qcow2").contains("Import it as qcow2"));
         image[8..16].copy_from_slice(&512u64.to_be_bytes());
         image[16..20].copy_from_slice(&9u32.to_be_bytes());
         image[512..521].copy_from_slice(b"base.img\n");

@@ -65,11 +65,13 @@ pub struct ListedImage {
 /// Why an image is not stored.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("{0:?} is not a SHA-256: 64 lower-case hexadecimal digits are needed")]
+    #[error("{0:?} is not a valid SHA-256 checksum. Use 64 lower-case hexadecimal digits")]
     NotSha256(String),
-    #[error("the image has {got_bytes} bytes where {expected_bytes} were announced: send it again, whole")]
+    #[error(
+        "the image has {got_bytes} bytes, but {expected_bytes} were expected. Upload the whole file again"
+    )]
     WrongSize { expected_bytes: u64, got_bytes: u64 },
-    #[error("the image's SHA-256 is {got} where {expected} was announced: check the file and send it again")]
+    #[error("the image's SHA-256 is {got}, but {expected} was expected. Check the file and upload it again")]
     WrongChecksum { expected: String, got: String },
     #[error("the image is empty")]
     Empty,
@@ -78,7 +80,7 @@ pub enum Error {
     #[error("image {0} is not on this node")]
     NotHere(String),
     /// The peer stopped sending; the next pull goes on after `at_bytes`.
-    #[error("the transfer broke after {at_bytes} bytes: {why}")]
+    #[error("the transfer failed after {at_bytes} bytes: {why}")]
     Transfer { at_bytes: u64, why: String },
     #[error("{what} {}", path.display())]
     Io {
@@ -102,7 +104,7 @@ fn io_error(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Error 
 impl ImageStore {
     /// Opens the store at `dir`, making it where it is missing; removes uploads that a crash cut short.
     pub fn open(dir: PathBuf) -> Result<Self, Error> {
-        std::fs::create_dir_all(&dir).map_err(io_error("cannot make", &dir))?;
+        std::fs::create_dir_all(&dir).map_err(io_error("cannot create", &dir))?;
         for entry in std::fs::read_dir(&dir).map_err(io_error("cannot list", &dir))?.flatten() {
             if entry.file_name().to_string_lossy().ends_with(".tmp") {
                 let path = entry.path();
@@ -176,7 +178,7 @@ impl ImageStore {
             .and_then(|()| file.sync_all())
             .map_err(io_error("cannot sync", from))?;
         let path = self.file(sha256);
-        std::fs::rename(from, &path).map_err(io_error("cannot name", &path))?;
+        std::fs::rename(from, &path).map_err(io_error("cannot move the image to", &path))?;
         durable::sync_parent(&path).map_err(io_error("cannot sync", &self.dir))
     }
 }
@@ -234,7 +236,8 @@ async fn blocking<T: Send + 'static>(
     path: &Path,
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    let cut_short = |e: tokio::task::JoinError| io_error("work was cut short on", path)(io::Error::other(e));
+    let cut_short =
+        |e: tokio::task::JoinError| io_error("an operation was interrupted on", path)(io::Error::other(e));
     tokio::task::spawn_blocking(work).await.map_err(cut_short)?
 }
 

@@ -82,7 +82,7 @@ pub fn may_begin(
         || again && last.state == InstanceState::Ended(ExitCause::Requested);
     Ok(match last.run {
         begun if begun < run || (begun == run && lost) => Ok(()),
-        begun => Err(format!("run {run} was begun already; the latest is {begun}")),
+        begun => Err(format!("run {run} was already started. The latest run is {begun}")),
     })
 }
 

@@ -76,7 +76,7 @@ impl Lease {
         })?;
         view.deadline_of(self.id)
             .filter(|deadline| *deadline > host::boottime_ns())
-            .ok_or_else(|| format!("lease {} of this node has ended", self.id))
+            .ok_or_else(|| format!("lease {} of this node has expired", self.id))
     }
 }
 
@@ -90,11 +90,11 @@ pub enum Error {
         #[source]
         source: io::Error,
     },
-    #[error("{} is not a lease file: stop the VMs with availability failover on this host and remove it", path.display())]
+    #[error("{} is not a lease file. Stop the failover VMs on this node, then remove the file", path.display())]
     Foreign { path: PathBuf },
-    #[error("{} is from an earlier boot of this host, and is no longer valid", path.display())]
+    #[error("{} is from an earlier boot of this host and is no longer valid", path.display())]
     OtherBoot { path: PathBuf },
-    #[error("lease {id} has lapsed: the next grant needs a new id")]
+    #[error("lease {id} has expired, so the next lease needs a new id")]
     Lapsed { id: LeaseId },
 }
 
@@ -276,7 +276,7 @@ fn open(path: &Path, boot: BootId, writable: bool) -> Result<Map, Error> {
 /// Writes a new lease file beside `path` and lets `place` put it there. A file that another process put there by then
 /// is as good.
 fn create(path: &Path, boot: BootId, place: impl FnOnce(&Path) -> io::Result<()>) -> Result<(), Error> {
-    let failed = || io_error("cannot make the lease file", path);
+    let failed = || io_error("cannot create the lease file", path);
     if let Some(parent) = path.parent() {
         std::fs::create_dir_all(parent).map_err(failed())?;
     }

@@ -18,7 +18,10 @@ pub struct PciAddress {
 
 /// The text is not a PCI address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a PCI address: write it as 0000:65:00.1 (domain:bus:device.function, in hexadecimal)")]
+#[error(
+    "{0:?} is not a valid PCI address. Use the hexadecimal form domain:bus:device.function, for example \
+     0000:65:00.1"
+)]
 pub struct ParseError(String);
 
 impl PciAddress {

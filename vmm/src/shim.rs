@@ -56,8 +56,10 @@ pub const EXIT_NO_LEASE: i32 = 3;
 pub const EXIT_BUSY: i32 = 4;
 /// Exit status of a shim whose VM needs something that is not there now.
 pub const EXIT_NOT_YET: i32 = 5;
-/// Prefix by which the forked process marks the refusal of [`EXIT_NO_LEASE`].
-const NO_LEASE: &str = "no lease: ";
+/// First byte of the forked process's message for the refusal of [`EXIT_NO_LEASE`].
+const TAG_NO_LEASE: u8 = 1;
+/// First byte of its message for any other refusal.
+const TAG_OTHER: u8 = 2;
 
 /// Why a shim did not start. Shown to the operator by the daemon.
 enum Refusal {
@@ -74,19 +76,17 @@ impl From<String> for Refusal {
 }
 
 impl Refusal {
-    /// The refusal as the forked process writes it to the pipe.
-    fn to_line(&self) -> String {
+    /// The tag that precedes the message on the pipe, and the message.
+    fn encode(&self) -> (u8, &str) {
         match self {
-            Refusal::NoLease(why) => format!("{NO_LEASE}{why}"),
-            Refusal::Busy(why) | Refusal::NotYet(why) | Refusal::Other(why) => why.clone(),
+            Refusal::NoLease(why) => (TAG_NO_LEASE, why),
+            Refusal::Busy(why) | Refusal::NotYet(why) | Refusal::Other(why) => (TAG_OTHER, why),
         }
     }
 
-    fn of_line(line: &str) -> Self {
-        match line.strip_prefix(NO_LEASE) {
-            Some(why) => Refusal::NoLease(why.to_owned()),
-            None => Refusal::Other(line.to_owned()),
-        }
+    fn decode(tag: u8, message: &[u8]) -> Self {
+        let why = String::from_utf8_lossy(message).into_owned();
+        if tag == TAG_NO_LEASE { Refusal::NoLease(why) } else { Refusal::Other(why) }
     }
 }
 
@@ -121,19 +121,24 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ! {
 /// Takes the VM's lock, checks that this run may begin, and binds the sockets.
 fn prepare(args: Args) -> Result<ShimResources, Refusal> {
     let dir = VmDir::at(args.dir);
-    let unreadable = |e: std::io::Error| format!("{} cannot be used: {e}", dir.path().display());
+    let unreadable = |e: std::io::Error| format!("cannot use {}: {e}", dir.path().display());
     let lock = dir
         .lock()
         .map_err(unreadable)?
-        .ok_or_else(|| Refusal::Busy("this VM has a shim or a VMM running already".to_owned()))?
+        .ok_or_else(|| Refusal::Busy("a shim or VMM is already running for this VM".to_owned()))?
         .share();
     let spec: RunSpec = durable::read_json(&dir.file("spec.json"))
         .map_err(unreadable)?
         .ok_or_else(|| format!("{} has no spec.json", dir.path().display()))?;
-    let boot = host::boot_id().map_err(|e| format!("this host has no boot id: {e}"))?;
+    let boot = host::boot_id().map_err(|e| format!("cannot read this host's boot id: {e}"))?;
     let mark = dir.epoch().map_err(unreadable)?.filter(|mark| mark.epoch == spec.start.epoch);
     let Some(mark) = mark else {
-        return Err(format!("epoch {} is not the one of {}", spec.start.epoch, dir.path().display()).into());
+        return Err(format!(
+            "epoch {} does not match the epoch in {}",
+            spec.start.epoch,
+            dir.path().display()
+        )
+        .into());
     };
     // A daemon that started after the order saw nothing of this run, and may have told the cluster so (FENCING.md, rule
     // 12).
@@ -151,7 +156,7 @@ fn prepare(args: Args) -> Result<ShimResources, Refusal> {
         .recursive(true)
         .mode(0o700)
         .create(&run_dir)
-        .map_err(|e| format!("{} cannot be made: {e}", run_dir.display()))?;
+        .map_err(|e| format!("cannot create {}: {e}", run_dir.display()))?;
     let bind = |name: &str| bind(&run_dir.join(name));
     Ok(ShimResources {
         spec,
@@ -167,15 +172,15 @@ fn prepare(args: Args) -> Result<ShimResources, Refusal> {
 /// Binds a socket; a file at `path` is left over, since this process holds the VM's lock.
 fn bind(path: &Path) -> Result<UnixListener, Refusal> {
     let _ = std::fs::remove_file(path);
-    Ok(UnixListener::bind(path).map_err(|e| format!("{} cannot be bound: {e}", path.display()))?)
+    Ok(UnixListener::bind(path).map_err(|e| format!("cannot listen on {}: {e}", path.display()))?)
 }
 
 /// Forks the shim and waits for its message that the run has begun.
 fn fork(prepared: ShimResources) -> Result<(), Refusal> {
-    let (reader, writer) = std::io::pipe().map_err(|e| format!("no pipe: {e}"))?;
+    let (reader, writer) = std::io::pipe().map_err(|e| format!("cannot create a pipe: {e}"))?;
     let group = Group::make(&prepared.spec.start.vm.to_string());
     match cgroup::fork_into(group) {
-        Err(e) => Err(format!("the shim cannot be forked: {e}").into()),
+        Err(e) => Err(format!("cannot fork the shim: {e}").into()),
         Ok(Fork::Parent) => {
             drop(writer);
             drop(prepared);
@@ -192,9 +197,9 @@ fn fork(prepared: ShimResources) -> Result<(), Refusal> {
                     run.serve()
                 }
                 Err(refusal) => {
-                    let line = refusal.to_line();
-                    setup::note(&line);
-                    let _ = writer.write_all(line.as_bytes());
+                    let (tag, message) = refusal.encode();
+                    setup::note(message);
+                    let _ = writer.write_all(&[&[tag], message.as_bytes()].concat());
                 }
             }
             std::process::exit(0)
@@ -207,7 +212,7 @@ fn await_ready(mut reader: File) -> Result<(), Refusal> {
     reader.read_to_end(&mut said).map_err(|e| format!("cannot read from the shim: {e}"))?;
     match said.as_slice() {
         READY => Ok(()),
-        [] => Err("the shim died while it started; see shim.log in the VM's directory".to_owned().into()),
-        refusal => Err(Refusal::of_line(&String::from_utf8_lossy(refusal))),
+        [] => Err("the shim exited during its start. See shim.log in the VM's directory".to_owned().into()),
+        [tag, message @ ..] => Err(Refusal::decode(*tag, message)),
     }
 }

@@ -32,8 +32,8 @@ use crate::vm_files::{self, io_error};
 use crate::vmm_process::validate::validate;
 
 /// Refusal for a VM that Cloud Hypervisor still runs although the node's driver was changed.
-const REAL_ONE_RUNS: &str =
-    "Cloud Hypervisor runs this VM, and this node only simulates: let it use Cloud Hypervisor again";
+const REAL_ONE_RUNS: &str = "this VM is running on Cloud Hypervisor, but the node now uses the simulated hypervisor. Configure the \
+     node to use Cloud Hypervisor again";
 /// Messages that a console client may lag behind before it misses output.
 const CONSOLE_BACKLOG: usize = 64;
 
@@ -93,7 +93,7 @@ impl Simulated {
     /// As [`running`](Self::running), for a caller that holds the lock already.
     fn running_while_changing(&self, vm: VmId) -> Result<Option<SimulatedRecord>, Error> {
         let dir = self.dir(vm);
-        let latest = dir.simulated().map_err(io_error("cannot read the run of", dir.path()))?;
+        let latest = dir.simulated().map_err(io_error("cannot read the run record in", dir.path()))?;
         let Some(run) = latest.filter(|run| run.ended.is_none() && run.boot_id == self.shared.boot_id) else {
             self.shared.armed.remove(vm);
             return Ok(None);
@@ -114,7 +114,7 @@ impl Simulated {
 
     fn refuse_running(&self, vm: VmId) -> Result<(), Error> {
         match self.running(vm)? {
-            Some(_) => Err(Error::Refused("the VM still runs: stop it first".to_owned())),
+            Some(_) => Err(Error::Refused("the VM is still running. Stop it first".to_owned())),
             None => Ok(()),
         }
     }
@@ -151,7 +151,7 @@ impl Simulated {
             Some(run) if run.epoch == spec.epoch && run.run == spec.run => return Ok(()),
             Some(_) => {
                 return Err(Error::Refused(
-                    "another run of the VM is still active: stop it first".to_owned(),
+                    "an earlier run of the VM is still active. Stop it first".to_owned(),
                 ));
             }
             None => {}
@@ -205,7 +205,7 @@ impl Simulated {
 
     fn record(&self, vm: VmId, run: &SimulatedRecord) -> Result<(), Error> {
         let dir = self.dir(vm);
-        dir.set_simulated(run).map_err(io_error("cannot write the run of", dir.path()))
+        dir.set_simulated(run).map_err(io_error("cannot write the run record in", dir.path()))
     }
 
     /// Makes a run that goes on depend on `lease`, or on none.
@@ -218,7 +218,7 @@ impl Simulated {
         }
         let _changing = self.changing();
         let Some(run) = self.running_while_changing(vm)? else {
-            return Err(Error::Refused("the VM does not run".to_owned()));
+            return Err(Error::Refused("the VM is not running".to_owned()));
         };
         self.record(vm, &SimulatedRecord { lease: lease.clone(), ..run })?;
         match &lease {
@@ -251,11 +251,11 @@ impl Simulated {
         }
         if self.running(vm)?.is_none() {
             return Err(Error::Refused(
-                "the VM does not run, so it has no console: start it, or read its log".to_owned(),
+                "the VM is not running, so it has no console. Start the VM, or read its log".to_owned(),
             ));
         }
         let (ours, theirs) =
-            UnixStream::pair().map_err(|e| Error::Unknown(format!("no socket pair: {e}")))?;
+            UnixStream::pair().map_err(|e| Error::Unknown(format!("cannot create a socket pair: {e}")))?;
         let output =
             self.consoles().entry(vm).or_insert_with(|| broadcast::channel(CONSOLE_BACKLOG).0).subscribe();
         tokio::spawn(serve_console(self.clone(), vm, ours, output));

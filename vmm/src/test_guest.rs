@@ -44,7 +44,7 @@ impl std::str::FromStr for Variant {
     fn from_str(name: &str) -> Result<Self, String> {
         Self::ALL.iter().find(|(known, _)| *known == name).map(|(_, variant)| *variant).ok_or_else(|| {
             let names: Vec<_> = Self::ALL.iter().map(|(known, _)| *known).collect();
-            format!("no test guest is called {name:?}; there are {}", names.join(", "))
+            format!("there is no test guest named {name:?}. Use one of {}", names.join(", "))
         })
     }
 }
@@ -190,7 +190,7 @@ mod tests {
         assert_eq!("echo".parse(), Ok(Variant::Echo));
         assert_eq!(
             "ecko".parse::<Variant>().unwrap_err(),
-            "no test guest is called \"ecko\"; there are banner, echo, poweroff, reset, flood, reset-on-input, crash, slow-boot"
+            "there is no test guest named \"ecko\". Use one of banner, echo, poweroff, reset, flood, reset-on-input, crash, slow-boot"
         );
     }
 }

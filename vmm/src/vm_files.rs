@@ -59,7 +59,7 @@ fn is_remainder(dir: &VmDir) -> bool {
 pub fn lock_stopped(dir: &VmDir) -> Result<Lock, Error> {
     match dir.lock() {
         Ok(Some(lock)) => Ok(lock),
-        Ok(None) => Err(Error::Refused("the VM still runs: stop it first".to_owned())),
+        Ok(None) => Err(Error::Refused("the VM is still running. Stop it first".to_owned())),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Err(Error::NotHere),
         Err(e) => Err(io_error("cannot lock", dir.path())(e)),
     }
@@ -75,11 +75,11 @@ pub fn release(dir: &VmDir, epoch: Epoch) -> Result<(), Error> {
     };
     match read(dir)? {
         Some(mark) if mark.epoch > epoch => {
-            Err(Error::Refused(format!("this host already holds the later epoch {} of the VM", mark.epoch)))
+            Err(Error::Refused(format!("this host already has the newer epoch {} of the VM", mark.epoch)))
         }
         Some(mark) if mark.epoch == epoch && mark.released => Ok(()),
         Some(_) | None => {
-            dir.set_epoch(epoch, true).map_err(io_error("cannot write the released mark in", dir.path()))
+            dir.set_epoch(epoch, true).map_err(io_error("cannot record the release in", dir.path()))
         }
     }
 }
@@ -90,11 +90,11 @@ pub fn bind(dir: &VmDir, epoch: Epoch, bound: bool) -> Result<(), Error> {
     match mark {
         None => Err(Error::NotHere),
         Some(mark) if mark.epoch != epoch => {
-            Err(Error::Refused(format!("this host holds epoch {} of the VM", mark.epoch)))
+            Err(Error::Refused(format!("this host has epoch {} of the VM", mark.epoch)))
         }
         Some(mark) if mark.bound == bound => Ok(()),
         Some(mark) => {
-            let failed = io_error("cannot write the mark in", dir.path());
+            let failed = io_error("cannot write the epoch record in", dir.path());
             dir.set_mark(&EpochRecord { bound, ..mark }).map_err(failed)
         }
     }
@@ -112,7 +112,7 @@ pub fn put_disk(dir: &VmDir, epoch: Epoch, cluster: ClusterId, disk: &Path) -> R
         Some(_) | None => {
             // The claim of an older epoch has ended, so its boot files are removed, and unfinished disks with them.
             let kept = dir.file(RESTORED);
-            std::fs::rename(disk, &kept).map_err(io_error("cannot keep", disk))?;
+            std::fs::rename(disk, &kept).map_err(io_error("cannot save", disk))?;
             remove(dir, &[dir.root_disk(), dir.kernel(), dir.seed_disk()])?;
             let begun = dir.begin_epoch(epoch, Some(cluster));
             begun.map_err(io_error("cannot write the epoch of", dir.path()))?;
@@ -124,7 +124,7 @@ pub fn put_disk(dir: &VmDir, epoch: Epoch, cluster: ClusterId, disk: &Path) -> R
 
 fn replace(disk: &Path, target: &Path) -> Result<(), Error> {
     std::fs::rename(disk, target).map_err(io_error("cannot replace", target))?;
-    durable::sync_parent(target).map_err(io_error("cannot make durable", target))
+    durable::sync_parent(target).map_err(io_error("cannot sync", target))
 }
 
 /// Deletes disks and kernel of a released VM.
@@ -166,9 +166,9 @@ pub fn forget(dir: &VmDir, leftovers: impl FnOnce()) -> Result<(), Error> {
     // The mark goes last, so that an interrupted removal is still a released VM.
     let mark = dir.epoch_mark();
     remove_all_but(dir.path(), &[&mark, &dir.lock_file()]).map_err(io_error("cannot clear", dir.path()))?;
-    durable::sync_parent(&mark).map_err(io_error("cannot make the removal durable in", dir.path()))?;
+    durable::sync_parent(&mark).map_err(io_error("cannot sync the removal of files in", dir.path()))?;
     std::fs::remove_dir_all(dir.path()).map_err(io_error("cannot remove", dir.path()))?;
-    durable::sync_parent(dir.path()).map_err(io_error("cannot make the removal durable of", dir.path()))
+    durable::sync_parent(dir.path()).map_err(io_error("cannot sync the removal of", dir.path()))
 }
 
 fn remove_all_but(dir: &Path, kept: &[&Path]) -> io::Result<()> {
@@ -186,9 +186,10 @@ fn remove_all_but(dir: &Path, kept: &[&Path]) -> io::Result<()> {
 fn require_released(dir: &VmDir) -> Result<(), Error> {
     match dir.epoch().map_err(io_error("cannot read the epoch of", dir.path()))? {
         Some(mark) if mark.released => Ok(()),
-        Some(mark) => {
-            Err(Error::Refused(format!("epoch {} is not released: its disks may be needed", mark.epoch)))
-        }
+        Some(mark) => Err(Error::Refused(format!(
+            "epoch {} is not released, so its disks may still be needed",
+            mark.epoch
+        ))),
         None => Err(Error::NotHere),
     }
 }

@@ -50,9 +50,9 @@ impl SharedVolume {
 /// Why a volume cannot be used here now.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("there is no {} on this node: connect the storage, or correct the volume's path", path.display())]
+    #[error("{} does not exist on this node. Connect the storage, or correct the volume's path", path.display())]
     Missing { path: PathBuf },
-    #[error("{} cannot be opened", path.display())]
+    #[error("cannot open {}", path.display())]
     Open {
         path: PathBuf,
         #[source]
@@ -60,22 +60,22 @@ pub enum Error {
     },
     #[error("{} is neither a disk nor a file", path.display())]
     NoStorage { path: PathBuf },
-    #[error("{} is in use on this node: it is mounted, or one path of a multipath device", path.display())]
+    #[error("{} is in use on this node. It is either mounted or one path of a multipath device", path.display())]
     Busy { path: PathBuf },
     #[error(
-        "Cloud Hypervisor runs as user {uid} here and may not open {}: give that user the right to it",
+        "Cloud Hypervisor runs as user {uid} on this node and cannot open {}. Give that user access to it",
         path.display()
     )]
     Forbidden { path: PathBuf, uid: u32 },
-    #[error("{} cannot be given to Cloud Hypervisor's user", path.display())]
+    #[error("cannot give Cloud Hypervisor's user access to {}", path.display())]
     Give {
         path: PathBuf,
         #[source]
         source: std::io::Error,
     },
-    #[error("{} is {what}: `lock: persistent-reservation` needs a whole SCSI disk", path.display())]
+    #[error("{} is {what}, but `lock: persistent-reservation` needs a whole SCSI disk", path.display())]
     NotReservable { path: PathBuf, what: &'static str },
-    #[error("cannot take the lock of {}", path.display())]
+    #[error("cannot lock {}", path.display())]
     Lock {
         path: PathBuf,
         #[source]

@@ -51,7 +51,7 @@ pub fn run(settings: &Settings, mut tell: impl FnMut(&str)) -> Result<(), Error>
     let mut device = Device::open(&settings.device, settings.timeout_s)?;
     setup::protect_from_oom_killer();
     setup::lock_memory();
-    tell(&format!("{} is fed: {}", settings.device.display(), device.describe()));
+    tell(&format!("feeding the watchdog {}: {}", settings.device.display(), device.describe()));
     let resets_after_s = device.resets_after_s().unwrap_or(settings.timeout_s);
     let own = Record::own(&settings.device, resets_after_s, device.resets()).map_err(Error::Process)?;
     let mut before = ScanResult::default();
@@ -78,12 +78,12 @@ fn end(device: Device, settings: &Settings, mut tell: impl FnMut(&str)) -> Resul
     let sight = look(&settings.run_dir);
     if sight.bound == 0 && sight.is_safe() {
         device.close_in_order()?;
-        tell("no VM depends on a lease: the watchdog is off");
+        tell("disabled the watchdog, because no VM depends on a lease");
     } else {
         let resets_after_s = device.resets_after_s().unwrap_or(settings.timeout_s);
         tell(&format!(
-            "{} VMs depend on a lease: the watchdog stays on, and resets this host in {resets_after_s} s unless somebody feeds \
-             it again",
+            "{} VMs depend on a lease, so the watchdog stays enabled. It will reset this host in \
+             {resets_after_s} s unless the watchdog service starts again",
             sight.bound
         ));
     }

@@ -164,7 +164,7 @@ fn a_plain_raw_file_is_itself_the_disk() {
     assert!(!target.exists());
     std::fs::write(&image, b"some bytes").expect("written");
     let odd = make(&image, &target).expect_err("no disk").to_string();
-    assert!(odd.contains("its 10 bytes are not a multiple of 512"), "{odd}");
+    assert!(odd.contains("its size of 10 bytes is not a multiple of 512"), "{odd}");
     std::fs::write(&image, [7; 512]).expect("written");
     let doubt = make(&image, &target).expect("a disk").disk.doubt.expect("a doubt");
     assert!(doubt.contains("neither a partition table nor a file system"), "{doubt}");
@@ -199,23 +199,27 @@ fn disks_that_need_other_files_or_a_key_are_refused_by_their_name() {
             "qemu-img create -q -f qcow2 -o data_file=data,data_file_raw=on outside 1M",
             "in another file",
         ),
-        ("flat", "qemu-img create -q -f vmdk -o subformat=monolithicFlat flat 1M", "describes a vmdk"),
+        ("flat", "qemu-img create -q -f vmdk -o subformat=monolithicFlat flat 1M", "a vmdk descriptor"),
         (
             "snapshot",
             "qemu-img create -q -f vmdk base-vmdk 1M; qemu-img create -q -f vmdk -b base-vmdk -F vmdk snapshot",
             "is a snapshot",
         ),
-        ("two", "cp base a; cp base b; tar -cf two a b", "tar archive holds 2 files (a, b)"),
-        ("none", "echo x > readme; tar -cf none readme", "holds no disk"),
-        ("zips", "zip -q zips.zip a b readme; mv zips.zip zips", "zip archive holds 3 files (a, b, readme)"),
-        ("often", "gzip -c base | gzip | gzip > often", "packed 3 times over"),
+        ("two", "cp base a; cp base b; tar -cf two a b", "tar archive contains 2 files (a, b)"),
+        ("none", "echo x > readme; tar -cf none readme", "contains no disk"),
+        (
+            "zips",
+            "zip -q zips.zip a b readme; mv zips.zip zips",
+            "zip archive contains 3 files (a, b, readme)",
+        ),
+        ("often", "gzip -c base | gzip | gzip > often", "has 3 nested layers"),
         ("page", "echo '<html>404</html>' | gzip > page", "a web page (HTML)"),
         (
             "huge",
             "qemu-img create -q -f qcow2 -o cluster_size=2M huge 100T",
             "at most 70368744177664 are allowed",
         ),
-        ("empty", "gzip -c /dev/null > empty", "without any bytes"),
+        ("empty", "gzip -c /dev/null > empty", "the file is empty"),
     ] {
         run(dir.path(), &format!("[ -e base ] || qemu-img create -q -f qcow2 base 1M\n{command}"));
         let message = refusal(dir.path(), image);
@@ -262,7 +266,7 @@ fn files_that_are_cut_short_are_refused_and_damage_never_hangs_or_panics() {
                 continue;
             }
             let message = refusal(dir.path(), "cut");
-            let named = ["cut short", "damaged", "is encrypted"].iter().any(|word| message.contains(word));
+            let named = ["truncated", "damaged", "is encrypted"].iter().any(|word| message.contains(word));
             assert!(named, "{command}, {part} %: {message}");
         }
         // One byte of the tables is damaged at a time: any outcome is right, as long as there is one.

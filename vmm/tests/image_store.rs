@@ -126,7 +126,7 @@ async fn a_packed_image_boots_from_a_raw_disk_that_is_made_once_and_verified() {
     std::fs::remove_file(&bootable).expect("removed");
     assert_eq!(store.bootable(&sha256, Some(digest)), None);
     let different = store.make_bootable(&sha256, Some(OTHER)).expect_err("different");
-    assert!(different.to_string().contains("not the one that was made at the import"), "{different}");
+    assert!(different.to_string().contains("differs from the one at the import"), "{different}");
     assert_eq!(store.make_bootable(&sha256, Some(digest)).expect("made"), bootable);
     store.remove(&sha256).expect("removed");
     assert_eq!(files(dir.path()), [""; 0]);
@@ -259,7 +259,7 @@ async fn a_pull_of_less_than_announced_keeps_what_came() {
         |_| {},
     );
     let error = unreachable.await.expect_err("unreachable");
-    assert_eq!(error.to_string(), "the transfer broke after 5 bytes: no route");
+    assert_eq!(error.to_string(), "the transfer failed after 5 bytes: no route");
 }
 
 #[tokio::test]

@@ -66,7 +66,7 @@ fn sparse_tar_of_every_format_gives_the_disk() {
             folder.run(&format!("cmp made {disk}"));
         }
         folder.run(&format!("{archiver} -cf packed disk; truncate -s 102400 packed"));
-        folder.assert_refused("packed", "cut short");
+        folder.assert_refused("packed", "truncated");
     }
 }
 
@@ -108,7 +108,7 @@ fn ova_is_verified_against_its_manifest() {
     );
     assert!(folder.import("unlisted.ova").unwrap().unverified.unwrap().contains("does not list it"));
     assert_eq!(folder.import("sparse.ova").unwrap().unverified, None);
-    folder.assert_refused("two.ova", "describes 2 disks, but holds only \"a.vmdk\"");
+    folder.assert_refused("two.ova", "describes 2 disks, but contains only \"a.vmdk\"");
 }
 
 #[test]
@@ -129,10 +129,10 @@ fn piece_of_a_disk_is_refused_with_advice_to_join() {
          tar -cM -L 5000 -f gnu1 -f gnu2 -f gnu3 disk; tar --format=pax -cM -L 5000 -f pax1 -f pax2 -f pax3 disk",
     );
     for (files, cause) in [
-        ("s-s001.vmdk s-s002.vmdk renamed.vmdk", "is one of several files: put all files"),
+        ("s-s001.vmdk s-s002.vmdk renamed.vmdk", "is one of several files. Put all files"),
         ("f-f001.vmdk f-f002.vmdk s.vmdk f.vmdk", "on the small .vmdk that lists them"),
         ("extents.tar extents.zip chunks.ova chunk.ova", "a disk that consists of several files"),
-        ("disk.img.aa disk.img.ab disk.img.ac a.img.000000001", "join all pieces in order"),
+        ("disk.img.aa disk.img.ab disk.img.ac a.img.000000001", "Join all pieces in order"),
         ("first first.qcow2 mbr", "its partition table needs"),
         ("files", "it has 4194304 bytes, and its file system needs 8388608"),
         ("last", "the last piece of a larger disk"),
@@ -163,9 +163,9 @@ fn disk_that_the_firmware_cannot_boot_is_accepted_with_the_reason() {
     folder.run("printf '\\000\\020' | dd of=large.vhdx bs=1 seek=$((0x310020)) conv=notrunc status=none");
     for (files, reason) in [
         ("disk mbr-efi whole-f001.vmdk no-backup", None),
-        ("gpt mbr", Some("it has no EFI system partition")),
+        ("gpt mbr", Some("the image has no EFI system partition")),
         ("large large.qcow2 large-mbr large.vhdx", Some("4096-byte sectors")),
-        ("files", Some("create its VMs with --kernel")),
+        ("files", Some("Create its VMs with --kernel")),
     ] {
         for file in files.split(' ') {
             let found = folder.import(file).expect(file).disk.boot_obstacles;

@@ -119,7 +119,7 @@ async fn absurd_sizes_are_refused_like_by_the_real_one() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let driver = driver(&dir);
     let refused = driver.start(StartSpec { vcpus: 0, ..spec(1) }).await;
-    assert!(matches!(&refused, Err(Error::BuildFailed(why)) if why.starts_with("vcpus")), "{refused:?}");
+    assert!(matches!(&refused, Err(Error::BuildFailed(why)) if why.contains("0 vCPUs")), "{refused:?}");
     assert_eq!(driver.observe(spec(1).vm).await, Observation::Absent);
 }
 

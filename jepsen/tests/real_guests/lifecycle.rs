@@ -126,7 +126,7 @@ async fn a_guest_that_resets_in_a_loop_is_in_error_with_the_reason() -> Result<(
     let (cluster, mut client) = cluster("reset").await?;
     client.create_vm("a", "guest").await?;
     let vm = wait_ended(&cluster, "a", VmStatus::Error).await?;
-    assert!(reason(&vm).contains("resets in a loop"), "{:?}", vm.fault);
+    assert!(reason(&vm).contains("is in a reset loop"), "{:?}", vm.fault);
     assert_eq!(cluster.vmms(), []);
     end(cluster, client).await
 }

@@ -88,7 +88,7 @@ impl Request<'_> {
         let mut settings = without_match(file);
         if settings.is_empty() {
             settings =
-                format!("# Add the sections of the present .network file of {device}, except [Match].\n");
+                format!("# Add the sections of the current .network file of {device}, except [Match].\n");
         }
         // A client id of type 255 contains a number that networkd derives from the interface's name.
         let iaid = client_id.strip_prefix("ff").and_then(|rest| u32::from_str_radix(rest.get(..8)?, 16).ok());

@@ -35,7 +35,7 @@ pub async fn serve(bridge: u32, leases: watch::Receiver<Arc<Leases>>) -> io::Res
         let Some(answer) = answer(&known, &frame[..length]) else { continue };
         // A guest that gets no answer asks again.
         if let Err(error) = send(&socket, &answer) {
-            tracing::debug!(%error, "a DHCP answer was not sent");
+            tracing::debug!(%error, "cannot send a DHCP response");
         }
     }
 }

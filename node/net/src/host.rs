@@ -36,15 +36,15 @@ pub struct Host {
 /// Why the host does not match.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("cannot look at the interfaces of this host")]
+    #[error("cannot list the interfaces of this host")]
     Look(#[source] io::Error),
-    #[error("cannot set the firewall rules of Holm's own networks")]
+    #[error("cannot set the firewall rules for Holm's networks")]
     Tables(#[source] io::Error),
     #[error(transparent)]
     Step(#[from] StepError),
-    #[error("cannot make {interface} route packets")]
+    #[error("cannot enable packet forwarding on {interface}")]
     Forward { interface: String, source: io::Error },
-    #[error("cannot redirect running UDP traffic to the VMs that publish its ports")]
+    #[error("cannot redirect existing UDP flows to the VMs that publish their ports")]
     Flows(#[source] io::Error),
 }
 
@@ -144,7 +144,7 @@ impl Host {
             // Stop routing before removing the rules that keep others from using it. A removed interface routes
             // nothing.
             if let Err(error) = settings::forward(interface, false) {
-                tracing::debug!(interface, %error, "the interface does not stop routing");
+                tracing::debug!(interface, %error, "cannot disable packet forwarding on the interface");
             }
         }
         // Set the rules before any device exists, so that no guest ever sends without them.

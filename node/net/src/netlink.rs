@@ -56,7 +56,10 @@ impl Netlink {
                 return Ok(found);
             }
         }
-        Err(io::Error::new(io::ErrorKind::Interrupted, "the network of this host changes all the time"))
+        Err(io::Error::new(
+            io::ErrorKind::Interrupted,
+            "the network configuration of this host kept changing while it was read",
+        ))
     }
 
     fn exchange(

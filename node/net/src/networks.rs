@@ -126,7 +126,7 @@ impl Networks {
         let is_new =
             (&memory.wanted, &memory.routing_for_us) != (&self.memory.wanted, &self.memory.routing_for_us);
         if is_new && let Err(error) = memory.write(&self.settings.run_dir) {
-            tracing::warn!(%error, "cannot write down which networks are made here");
+            tracing::warn!(%error, "cannot save the list of this node's networks");
         }
         self.memory = memory;
     }

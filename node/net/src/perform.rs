@@ -29,7 +29,7 @@ pub const TUNNEL_PORT: u16 = 4789;
 
 /// The kernel refused a step.
 #[derive(Debug, thiserror::Error)]
-#[error("{device}: cannot perform {change:?}")]
+#[error("cannot apply the change {change:?} to {device}")]
 pub struct StepError {
     pub device: String,
     pub change: Change,

@@ -104,51 +104,65 @@ impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoPermission => f.write_str(
-                "holmd may not make networks, so VMs start here without one: run it as root, or give it CAP_NET_ADMIN",
+                "holmd lacks permission to create networks, so VMs on this node start without a network. \
+                 Run holmd as root, or give it CAP_NET_ADMIN",
             ),
             Self::KernelLacks { part } => {
-                write!(f, "the kernel has no {part}, so VMs start here without a network: load it, or use another kernel")
+                write!(
+                    f,
+                    "the kernel lacks support for {part}, so VMs on this node start without a network. \
+                     Load the kernel module, or use another kernel"
+                )
             }
-            Self::Firewall { firewall, blocked, advice } => write!(f, "{firewall} blocks {blocked}. {advice}"),
+            Self::Firewall { firewall, blocked, advice } => {
+                write!(f, "{firewall} blocks {blocked}. {advice}")
+            }
             Self::Managed { device, manager, is_taken } => {
                 let effect = match is_taken {
                     true => "Holm's bridge on it can break this host's DNS and can be undone by that service",
-                    false => "VMs start here without the network on it",
+                    false => "VMs on this node start without the network that uses it",
                 };
                 write!(
                     f,
-                    "{manager} manages {device}, so {effect}. Put {device} into a bridge in the host's network \
-                     configuration, which `holm network bridge-config {device} --node NODE` prints"
+                    "{manager} manages {device}, so {effect}. Put {device} into a bridge in the host's \
+                     network configuration. To print the configuration, run \
+                     `holm network bridge-config {device} --node NODE`"
                 )
             }
             Self::Overlap { network, subnet, interface, address, prefix } => write!(
                 f,
-                "network {network} ({subnet}) is not made here, since {interface} has {address}/{prefix}: give VMs of \
-                 this node a network with another subnet"
+                "network {network} ({subnet}) is not available on this node, because it overlaps \
+                 {address}/{prefix} on {interface}. Use a network with another subnet for this node's VMs"
             ),
             Self::TunnelPortTaken => f.write_str(
-                "VMs here do not reach those of other nodes: another program has UDP port 4789; `ss -lunp` names it",
+                "VMs on this node cannot reach VMs on other nodes, because another program uses UDP port \
+                 4789. To find the program, run `ss -lunp`",
             ),
             Self::PortTaken { protocol, port } => {
                 let protocol = protocol.name();
                 write!(
                     f,
-                    "published port {port}/{protocol} does not lead to its VM from here: a program of this host listens \
-                     on it; stop that, or publish another port"
+                    "published port {port}/{protocol} is not forwarded on this node, because a program on \
+                     the host listens on it. Stop that program, or publish another port"
                 )
             }
             Self::AddressTaken { address } => {
-                write!(f, "{address} belongs to a VM of another cluster on this host: give each cluster other subnets")
+                write!(
+                    f,
+                    "{address} belongs to a VM of another cluster on this host. Use different subnets for \
+                     each cluster"
+                )
             }
             Self::NoDevice { device } => write!(
                 f,
-                "this host has no interface {device}, so VMs start here without the network on it: name one that every node \
-                 has, or give this one the name"
+                "this host has no interface {device}, so VMs on this node start without the network that \
+                 uses it. Choose an interface that every node has, or rename this host's interface"
             ),
             Self::AddressByDhcp { device } => write!(
                 f,
-                "{device} has its address by DHCP and would lose it in a bridge, so VMs start here without the network on it: \
-                 make a bridge in this host's own network configuration, or give {device} a fixed address"
+                "{device} gets its address from DHCP and would lose it in a bridge, so VMs on this node \
+                 start without the network that uses it. Create a bridge in the host's network \
+                 configuration, or give {device} a static address"
             ),
             Self::Other { message } => f.write_str(message),
         }

@@ -39,14 +39,14 @@ impl SavedState {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "cannot read which networks were made here");
+                tracing::warn!(path = %path.display(), %error, "cannot read the saved list of this node's networks");
                 return None;
             }
         };
         let memory = serde_json::from_slice(&bytes);
         memory
             .inspect_err(|error| {
-                tracing::warn!(path = %path.display(), %error, "which networks were made here is not readable");
+                tracing::warn!(path = %path.display(), %error, "cannot parse the saved list of this node's networks");
             })
             .ok()
     }

@@ -71,7 +71,7 @@ fn start(name: &str, bridge: u32, leases: Arc<Leases>, resolvers: &Resolvers) ->
     let of_dhcp = name.to_owned();
     tasks.spawn(async move {
         while let Err(error) = dhcp_server::serve(bridge, receiver.clone()).await {
-            tracing::warn!(bridge = of_dhcp, %error, "guests get no addresses at present");
+            tracing::warn!(bridge = of_dhcp, %error, "the DHCP server failed, so guests cannot get addresses");
             tokio::time::sleep(REST).await;
         }
     });
@@ -86,7 +86,7 @@ async fn answer_names(bridge: String, gateway: Ipv4Addr, resolvers: Resolvers) {
     while let Err(error) = dns::serve(&bridge, gateway, &resolvers).await {
         // Another resolver of this host may have the address; then that one answers the guests.
         if !is_told {
-            tracing::warn!(bridge, %gateway, %error, "the daemon answers no names for guests");
+            tracing::warn!(bridge, %gateway, %error, "the DNS server failed, so guests cannot resolve names");
             is_told = true;
         }
         tokio::time::sleep(REST).await;

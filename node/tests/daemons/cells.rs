@@ -228,7 +228,7 @@ async fn closed_top_has_a_closed_cell_and_speaks_tls_with_it() {
     top.post("/v1/vms", vm("web")).await.expect(202);
     assert_eq!(top.until_status("web", "ACTIVE").await["cell"], "berlin");
     let other = Daemon::refusal_to_invite("late", text.as_str().expect("a token"));
-    assert!(other.contains("it is no join token"), "{other}");
+    assert!(other.contains("this is not a join token"), "{other}");
 }
 
 /// Creates VMs while `killed` is killed before its first step since the request, then its second, until it survives one.

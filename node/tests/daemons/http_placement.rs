@@ -334,8 +334,8 @@ async fn images_are_isolated_by_id_and_kept_while_the_policy_names_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn request_that_a_disabled_filter_ignores_is_answered_with_a_warning() {
     let daemon = furnished().await;
-    let words = "the request for a node near `10.0.0.0/8` has no effect: the filter SimpleCidrAffinity is off; \
-                 `holm scheduler set --enable SimpleCidrAffinity`";
+    let words = "the request for a node near `10.0.0.0/8` has no effect, because the filter SimpleCidrAffinity is \
+                 disabled. To enable it, run `holm scheduler set --enable SimpleCidrAffinity`";
     let near = |name: &str| vm(name, json!({"near": "10.0.0.0/8"}));
     let dry = daemon.post("/v1/vms?dry_run=true", near("a")).await.expect(200).json;
     assert_eq!(dry["warnings"], json!([words]));
@@ -363,8 +363,7 @@ async fn every_refusal_of_hosts_comes_with_advice() {
 
     daemon.patch("/v1/nodes/n1", json!({"enabled": false})).await.expect(200);
     daemon.post("/v1/vms", vm("late", json!({}))).await.expect(202);
-    let cordoned =
-        json!([{"by": "ComputeStatus", "nodes": ["n1"], "fix": "open it again: `holm node uncordon n1`"}]);
+    let cordoned = json!([{"by": "ComputeStatus", "nodes": ["n1"], "fix": "allow new VMs on the node with `holm node uncordon n1`"}]);
     let shown = daemon
         .until("it is refused", async |daemon| {
             let shown = daemon.get("/v1/vms/late").await.expect(200).json;

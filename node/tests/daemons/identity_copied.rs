@@ -73,7 +73,7 @@ async fn copy_finds_its_original() -> bool {
         }
         assert_eq!(ended.status.code(), Some(1), "{said}");
         assert!(
-            said.contains("is a copy: node `n2` is alive at ") && said.contains("`holmd join`"),
+            said.contains("is a copy: node `n2` is already running at ") && said.contains("`holmd join`"),
             "{said}"
         );
         assert!(!said.contains("started"), "it took part: {said}");

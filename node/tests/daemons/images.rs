@@ -90,7 +90,7 @@ async fn files_that_are_no_disk_are_refused_by_their_name_and_leave_nothing() {
         (&b"<!DOCTYPE html><title>404</title>"[..], "a web page (HTML)"),
         (b"%PDF-1.7\n", "a PDF document"),
         (b"\x7fELF\x02\x01\x01", "a program or kernel (ELF)"),
-        (b"QFI\xfb\0\0\0\x03", "is cut short"),
+        (b"QFI\xfb\0\0\0\x03", "is truncated"),
     ] {
         let path = "/v1/images?name=no&kind=raw-disk";
         let refused = daemon.send(Method::POST, path, &[], bytes.to_vec().into()).await.expect(422).json;

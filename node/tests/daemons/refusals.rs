@@ -176,7 +176,7 @@ async fn each_refused_request_is_in_the_audit_log() {
     assert_eq!(cluster.ask(&format!("GET /v1/whoami{short}"), "").await, 401);
     for (name, token, why) in [
         ("n5", used.clone(), "as many nodes as it may"),
-        ("n6", wrong.to_string(), "does not know this join token"),
+        ("n6", wrong.to_string(), "the join token is not valid"),
         ("n7", expired.clone(), "expired"),
     ] {
         let refusal = Daemon::refusal_to_invite(name, &token);
@@ -240,7 +240,7 @@ async fn node_with_the_key_of_another_and_removed_node_are_refused_and_audited()
     cluster.expect_audited(&[Refusal("the key of another node", Some("node/3"), "call", 403)]).await;
     let log = cluster.nodes[0].get("/v1/audit?refused=true&actor=node/3").await.expect(200).json;
     let reason = log["items"][0]["reason"].as_str().expect("a reason");
-    assert!(reason.contains("does not show the certificate of its node"), "{reason}");
+    assert!(reason.contains("did not present its node certificate"), "{reason}");
 
     third.kill();
     std::fs::write(&key, own).expect("its own key again");

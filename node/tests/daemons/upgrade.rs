@@ -121,10 +121,10 @@ async fn a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back() {
     let cluster = roll.nodes[0].get("/v1/cluster").await.expect(200).json;
     assert_eq!((&cluster["version"], &cluster["upgrade"]["version"]), (&json!(1), &json!(CLUSTER_VERSION)));
     let waits_for = &cluster["upgrade"]["waits_for"];
-    assert_eq!(waits_for[0]["message"], "n2 runs an older release: upgrade it");
+    assert_eq!(waits_for[0]["message"], "n2 runs an older release. Upgrade it");
     assert_eq!(waits_for[1]["node"], "n3");
     let early = roll.nodes[0].post("/v1/cluster/upgrade", json!({})).await.expect(409).json;
-    assert!(text(&early["detail"]).contains("runs an older release: upgrade it"), "{early}");
+    assert!(text(&early["detail"]).contains("runs an older release. Upgrade it"), "{early}");
     roll.replace(1, new).await;
     roll.replace(2, new).await;
 
@@ -157,7 +157,7 @@ async fn a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back() {
         changed.iter().map(|c| c.0).collect::<Vec<_>>()
     );
     let refusal = roll.nodes[0].refusal_to_join(&released);
-    assert!(refusal.contains("install the release that the members run"), "{refusal}");
+    assert!(refusal.contains("Install the release that the members run"), "{refusal}");
     roll.nodes.push(node.again_as(new).await);
     roll.check(Load::on(&roll.nodes)).await;
 

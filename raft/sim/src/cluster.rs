@@ -24,7 +24,7 @@ use crate::trace::Trace;
 
 const JOINING: Duration = Duration::from_secs(30);
 /// Beginning of the message of a process that ends because its disk fails.
-const STORE_REFUSED: &str = "the store cannot be written";
+const STORE_REFUSED: &str = "cannot write the store";
 
 /// Result of the start of a member.
 type StartResult = Arc<Mutex<Option<Result<Handle, String>>>>;

@@ -65,15 +65,15 @@ pub enum Error {
     Identity(#[from] identity::Error),
     #[error(transparent)]
     Credentials(#[from] credentials::Error),
-    #[error("cannot read this node's log and snapshot, from which the new generation would begin")]
+    #[error("cannot start the new generation, because this node's log and snapshot cannot be read")]
     Store(#[from] store::Error),
-    #[error("cannot read this node's snapshot, from which the new generation would begin")]
+    #[error("cannot start the new generation, because this node's snapshot cannot be read")]
     Snapshot(#[from] snapshot::Error),
-    #[error("cannot read this node's log, from which the new generation would begin")]
+    #[error("cannot start the new generation, because this node's log cannot be read")]
     Log(#[from] UnknownEntry),
-    #[error("cannot write the new generation in {}; the next start tries it again", .0.display())]
+    #[error("cannot write the new generation in {} (holmd will retry at its next start)", .0.display())]
     Write(PathBuf, #[source] io::Error),
-    #[error("{} cannot be read: remove it, and run `holmd recover` again", .0.display())]
+    #[error("cannot read {}. Remove the file, and run `holmd recover` again", .0.display())]
     Damaged(PathBuf, #[source] io::Error),
 }
 
@@ -154,7 +154,7 @@ pub(crate) async fn carry_out(data_dir: &Path) -> Result<(), Error> {
             }
         }
         identity.save(data_dir)?;
-        tracing::info!(generation = plan.generation.number, step = ?plan.step, "the node has a new generation");
+        tracing::info!(generation = plan.generation.number, step = ?plan.step, "started a new cluster generation");
     }
     let done = data_dir.to_owned();
     let replaced = blocking::run(move || replace_store(&done, plan.generation)).await;

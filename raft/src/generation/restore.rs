@@ -51,7 +51,7 @@ pub fn restore_cluster(node: NewNode<'_>, mut state: State, source: &str) -> Res
     let id = holm_model::restore(&mut state, wall(), source, &add, key).map_err(|reason| {
         let hint = match reason {
             Reason::NameTaken { .. } => {
-                ": the nodes in the backup keep their names, so choose another with --name"
+                ". The nodes in the backup keep their names, so choose another name with --name"
             }
             _ => "",
         };

@@ -26,9 +26,9 @@ const SILENCE: Duration = Duration::from_secs(3);
 /// A data directory of an earlier generation than the cluster has now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the cluster was recovered without this node, and goes on as generation {} ({} at {} belongs to it). This node starts \
-     nothing, and stops no VM that runs. To bring it back with its node id and its VMs, run `holmd recover --follow{}`; \
-     it loses only what the recovered cluster does not know",
+    "the cluster was recovered without this node and continues as generation {}, which includes {} at {}. \
+     This node will not start or stop any VM. To rejoin with the same node id and VMs, run \
+     `holmd recover --follow{}`. Only changes that are missing from the recovered cluster will be lost",
     found.generation.number, found.name, found.addr, data_dir_option(dir)
 )]
 pub struct Superseded {
@@ -114,7 +114,7 @@ pub(crate) async fn watch(core: Arc<Core>) {
             Ok(None) => {}
             Ok(Some(superseded)) => stop_process(&superseded.to_string()),
             Err(error) => {
-                stop_process(&format!("a later generation of the cluster cannot be noted: {error}"))
+                stop_process(&format!("cannot record that the cluster has a newer generation: {error}"))
             }
         }
     }

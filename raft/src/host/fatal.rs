@@ -24,8 +24,8 @@ pub(crate) fn stop_process(reason: &str) -> ! {
     // The message is written on a thread of its own, which may hang or panic: stderr may be a pipe that is closed, or
     // that nobody reads.
     let speaker = std::thread::Builder::new().spawn(move || {
-        tracing::error!(reason, "holm cannot go on");
-        let _ = writeln!(std::io::stderr(), "holm: cannot go on: {reason}");
+        tracing::error!(reason, "holm cannot continue");
+        let _ = writeln!(std::io::stderr(), "holm: cannot continue: {reason}");
         let _ = said.send(());
     });
     if speaker.is_ok() {
@@ -40,7 +40,7 @@ pub async fn essential(name: &str, is_stopping: impl Fn() -> bool, task: impl Fu
     match AssertUnwindSafe(task).catch_unwind().await {
         Err(panic) => stop_process(&format!("the task `{name}` panicked: {}", panic_message(&*panic))),
         Ok(()) if is_stopping() => {}
-        Ok(()) => stop_process(&format!("the task `{name}` ended")),
+        Ok(()) => stop_process(&format!("the task `{name}` ended unexpectedly")),
     }
 }
 

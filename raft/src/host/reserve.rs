@@ -30,14 +30,14 @@ pub(crate) fn adjust(data_dir: &Path) {
         _ => Ok(()),
     });
     if let Err(error) = adjusted {
-        tracing::warn!(%error, path = %path.display(), "cannot keep a reserve for a full disk");
+        tracing::warn!(%error, path = %path.display(), "cannot reserve emergency disk space for the log");
     }
 }
 
 fn warn(data_dir: &Path) {
     tracing::error!(
         data_dir = %data_dir.display(),
-        "the disk is full; its last {} MiB were freed for the log. Make room",
+        "the disk is full. Holm released its reserve of {} MiB for the log. Free some disk space",
         BYTES >> 20
     );
 }

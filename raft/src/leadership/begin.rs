@@ -59,7 +59,10 @@ async fn begin(core: &Core, term: u64) {
     let mut last = None;
     while let Some(step) = core.next_step_to_close() {
         if last.as_ref() == Some(&step) {
-            tracing::error!(command = step.name(), "the new cluster cannot be closed, so it does not begin");
+            tracing::error!(
+                command = step.name(),
+                "cannot initialise the new cluster, because it cannot be closed"
+            );
             return tokio::time::sleep(LOOK).await;
         }
         if !commit(core, Some(step.clone())).await {
@@ -69,7 +72,7 @@ async fn begin(core: &Core, term: u64) {
     }
     let begin = BeginLeadership { node: core.node(), term, incarnation: core.incarnation };
     if commit(core, Some(Command::BeginLeadership(begin))).await {
-        tracing::info!(node = %core.node(), term, "leads the cluster");
+        tracing::info!(node = %core.node(), term, "this node is now the leader");
     }
 }
 
@@ -82,7 +85,7 @@ async fn commit(core: &Core, command: Option<Command>) -> bool {
     match core.commit(proposal(core, command), deadline).await {
         ProposalResult::Committed { .. } => true,
         outcome => {
-            tracing::debug!(?outcome, "leadership is not begun yet");
+            tracing::debug!(?outcome, "the start of this leadership is not committed yet");
             false
         }
     }

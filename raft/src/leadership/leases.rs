@@ -78,7 +78,7 @@ impl Core {
             Err(why) => return Err(CallRefusal::Failed(why)),
         };
         if self.wait_applied(read_index, deadline_after(ROUND)).await.is_none() {
-            return Err(CallRefusal::Failed("the leader's replica lags".to_owned()));
+            return Err(CallRefusal::Failed("the leader has not applied the latest log entries".to_owned()));
         }
         crate::planted::before_grant(self.identity.cluster);
         let mut ledger = self.leases.ledger.lock();
@@ -115,7 +115,7 @@ impl Core {
     async fn lease_round(&self) -> Result<u64, String> {
         match tokio::time::timeout(ROUND, self.read_barrier.read_index()).await {
             Ok(result) => result.map_err(|error| error.to_string()),
-            Err(_) => Err("no quorum answered in time".to_owned()),
+            Err(_) => Err("a quorum did not respond in time".to_owned()),
         }
     }
 
@@ -152,7 +152,7 @@ impl Handle {
             let answer = tokio::time::timeout_at(deadline, core.grant(leader, beat)).await;
             return match answer {
                 Ok(answer) => answer.map_err(|refused| HeartbeatError(refused.to_string())),
-                Err(_) => Err(HeartbeatError("no quorum answered in time".to_owned())),
+                Err(_) => Err(HeartbeatError("a quorum did not respond in time".to_owned())),
             };
         }
         let left = deadline.saturating_duration_since(Instant::now());
@@ -209,7 +209,7 @@ impl Handle {
             core.is_leading() && ledger.begin_fence(&published.state, node, now)
         };
         if !begun {
-            return Err(ProposeError::Unavailable("the node has been heard again".to_owned()));
+            return Err(ProposeError::Unavailable("the node is responding again".to_owned()));
         }
         let result = self.propose_here(Command::FenceNode(command), actor).await;
         if matches!(result, Err(ProposeError::Unknown(_))) {

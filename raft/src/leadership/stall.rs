@@ -26,7 +26,7 @@ pub(crate) async fn run(core: Arc<Core>) {
         sleep(LOOK).await;
         if core.store.busy_for() < STALLED {
             if core.yielding.swap(false, Ordering::Relaxed) {
-                tracing::info!("the disk of the log works again");
+                tracing::info!("the disk that holds the log is responding again");
             }
             offered = None;
             continue;
@@ -39,7 +39,8 @@ pub(crate) async fn run(core: Arc<Core>) {
         if !core.yielding.swap(true, Ordering::Relaxed) {
             tracing::error!(
                 stalled_ms = u64::try_from(core.store.busy_for().as_millis()).unwrap_or(u64::MAX),
-                "the disk of the log hangs: this node stops leading; mend the disk, or switch the machine off"
+                "the disk that holds the log is not responding, so this node is giving up leadership. \
+                 Repair the disk, or power off the host"
             );
         }
         if offered.is_none_or(|at| at.elapsed() >= AGAIN) {
@@ -54,7 +55,7 @@ async fn offer(core: &Core, status: &RaftStatus) {
     // Bounded, since Raft itself may be waiting for the disk. Once asked, Raft sends no heartbeats, so that another
     // node is elected even if this voter does not take over.
     let asked = tokio::time::timeout(AGAIN, core.raft.trigger().transfer_leader(to.0)).await;
-    tracing::info!(%to, ?asked, "leadership is offered");
+    tracing::info!(%to, ?asked, "offered leadership to another node");
 }
 
 /// Whether the other voters that answer are a majority.

@@ -22,7 +22,7 @@ const LAG: u64 = 1_000;
 pub enum TransferError {
     #[error("this node is not the leader")]
     NotLeader,
-    #[error("node {0} cannot lead: {1}")]
+    #[error("node {0} cannot become the leader: {1}")]
     Unsuitable(NodeId, &'static str),
     #[error("no other voter is up to date")]
     NoTarget,
@@ -65,16 +65,16 @@ pub(crate) fn successor(status: &RaftStatus, this: NodeId) -> Option<NodeId> {
 fn suitable(status: &RaftStatus, this: NodeId, node: NodeId) -> Result<(), TransferError> {
     let unsuitable = |why| Err(TransferError::Unsuitable(node, why));
     if node == this {
-        return unsuitable("it already does");
+        return unsuitable("the node is already the leader");
     }
     if !status.voters.contains(&node) {
-        return unsuitable("it is not a voter");
+        return unsuitable("the node is not a voter");
     }
     if status.silent_ms.get(&node).is_none_or(|silent_ms| *silent_ms > SILENT_MS) {
-        return unsuitable("it does not answer");
+        return unsuitable("the node is not responding");
     }
     if status.matched.get(&node).copied().unwrap_or(0) + LAG < status.last_log_index {
-        return unsuitable("it lags too far behind");
+        return unsuitable("the node's log is too far behind");
     }
     Ok(())
 }

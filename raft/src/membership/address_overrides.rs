@@ -33,7 +33,7 @@ fn read(data_dir: &Path) -> BTreeMap<String, String> {
         Ok(bytes) => serde_json::from_slice(&bytes).unwrap_or_default(),
         Err(error) => {
             if error.kind() != io::ErrorKind::NotFound {
-                tracing::warn!(%error, "cannot read {FILE}: the members are looked for where they were");
+                tracing::warn!(%error, "cannot read {FILE}, so the previous addresses of the members are used");
             }
             BTreeMap::new()
         }
@@ -65,7 +65,7 @@ impl AddressOverrides {
         }
         self.addresses.retain(|name, (addr, recorded)| {
             let Some(node) = state.find_node(name) else {
-                tracing::warn!(name, addr, "an address was given for a member that this node does not know");
+                tracing::warn!(name, addr, "ignoring the new address of an unknown member");
                 return false;
             };
             let recorded = recorded.get_or_insert_with(|| node.peer_addr.clone());

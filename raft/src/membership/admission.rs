@@ -38,7 +38,8 @@ impl Core {
             let current = self.current().await?;
             let Some(old) = current.state.find_node(&request.name) else {
                 return Err(JoinRefused::Rejected(format!(
-                    "there is no node `{}` to replace: join without --replace, or name a node that `holm node list` shows",
+                    "there is no node `{}` to replace. Join without --replace, or use a name from \
+                     `holm node list`",
                     request.name
                 )));
             };
@@ -67,7 +68,8 @@ impl Core {
             // It did not hear the answer, and asks again. It makes a new key for each other join.
             if node.witness != wishes.witness && !wishes.replaces {
                 return Err(JoinRefused::Rejected(format!(
-                    "an earlier try of this command has added `{0}` {1} `--witness`: `holm node remove {0}` undoes that, then join again",
+                    "an earlier attempt already added `{0}` {1} `--witness`. Run `holm node remove {0}`, \
+                     then join again",
                     node.name,
                     if node.witness { "with" } else { "without" }
                 )));
@@ -78,7 +80,9 @@ impl Core {
         // A stranger without a valid secret must not fill the log with entries that apply refuses.
         if current.state.access.join_tokens.get(&token).is_none_or(|known| known.secret != secret) {
             return Err(JoinRefused::Rejected(
-                "the cluster does not know this join token: it was deleted or has expired; make a new one with `holm node token create`".to_owned(),
+                "the join token is not valid. It may have expired or been deleted. Create a new one with \
+                 `holm node token create`"
+                    .to_owned(),
             ));
         }
         let admit = AdmitNode { add: added(&request), key, token, secret };
@@ -134,8 +138,8 @@ fn check_version(state: &State, known: u32) -> Result<(), JoinRefused> {
         return Ok(());
     }
     Err(JoinRefused::Rejected(format!(
-        "this cluster has version {version}, and the joining `holmd` is an older release that knows version {known}: \
-         install the release that the members run, then join again"
+        "this cluster has version {version}, but the joining `holmd` supports only versions up to {known}. \
+         Install the release that the members run, then join again"
     )))
 }
 
@@ -148,7 +152,9 @@ fn joined(cluster: ClusterId, reply: Reply) -> Result<JoinedCluster, JoinRefused
     match reply {
         Reply::Done(done) => match done.outcome {
             Outcome::Node(node) => Ok(JoinedCluster { cluster, node }),
-            other => Err(JoinRefused::Unavailable(format!("the cluster answered {other:?}"))),
+            other => {
+                Err(JoinRefused::Unavailable(format!("the cluster returned an unexpected result: {other:?}")))
+            }
         },
         Reply::Duplicate(original) => joined(cluster, *original),
         Reply::Rejected(reason) => Err(JoinRefused::Rejected(refusal(&reason))),
@@ -157,16 +163,19 @@ fn joined(cluster: ClusterId, reply: Reply) -> Result<JoinedCluster, JoinRefused
 
 /// The refusal in words, with advice if another node has the name or address that this one asks for.
 fn refusal(reason: &Reason) -> String {
-    let gone = "gives up that node for good: its VMs are lost with their disks";
+    let gone = "removes that node permanently, including its VMs and their disks";
     match reason {
         Reason::NameTaken { kind: Kind::Node, name } => {
             format!(
-                "{reason}: choose another --name; if this machine takes the place of that one, `holm node replace {name}` on a \
-                 member prints the command for it, and {gone}"
+                "{reason}. Choose another --name. If this host replaces that node, run \
+                 `holm node replace {name}` on a member to get the join command. This {gone}"
             )
         }
         Reason::Invalid { field, .. } if field.ends_with("_addr") => {
-            format!("{reason}: choose another address, or free it with `holm node remove`, which {gone}")
+            format!(
+                "{reason}. Choose another address, or free this one with `holm node remove`. That command \
+                 {gone}"
+            )
         }
         _ => reason.to_string(),
     }

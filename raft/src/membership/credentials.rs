@@ -29,7 +29,7 @@ pub enum Error {
     Read(PathBuf, #[source] io::Error),
     #[error("cannot write {}", .0.display())]
     Write(PathBuf, #[source] io::Error),
-    #[error("{} is damaged; {REJOIN}", .0.display())]
+    #[error("{} is damaged. {REJOIN}", .0.display())]
     Damaged(PathBuf),
 }
 
@@ -123,7 +123,8 @@ impl Credentials {
         let mut keys = [key].into_iter().chain(&self.newer);
         if recorded.is_some_and(|recorded| keys.all(|key| key.digest() != recorded)) {
             tracing::error!(
-                "{KEY_FILE} is not the key that the cluster knows of this node, and other nodes refuse it; {REJOIN}"
+                "{KEY_FILE} does not match the key that the cluster has stored for this node, so other \
+                 nodes refuse its connections. {REJOIN}"
             );
         }
         let trust = Trust::new(identity.node, Arc::clone(key), &[host(advertise); HOSTS], members);

@@ -257,15 +257,17 @@ fn check_name(field: &'static str, name: &str) -> Result<(), IdentityError> {
 pub(super) fn check_addr(field: &'static str, addr: &str) -> Result<(), IdentityError> {
     let invalid = |message: String| Err(IdentityError::Invalid { field, message });
     let Some((host, port)) = addr.rsplit_once(':') else {
-        return invalid(format!("`{addr}` has no port; write host:port"));
+        return invalid(format!("`{addr}` has no port. Use the form HOST:PORT"));
     };
     if host.is_empty() || matches!(host, "0.0.0.0" | "[::]") {
-        return invalid(format!("`{addr}` is not an address that other nodes can reach; name this host"));
+        return invalid(format!(
+            "other nodes cannot connect to `{addr}`. Use this host's name or IP address"
+        ));
     }
     if port.parse::<u16>().is_ok_and(|port| port > 0) {
         return Ok(());
     }
-    invalid(format!("`{addr}` has no usable port; write host:port"))
+    invalid(format!("`{addr}` does not have a valid port. Use the form HOST:PORT"))
 }
 
 pub(crate) fn prepare(data_dir: &Path) -> Result<(), data_dir::Error> {

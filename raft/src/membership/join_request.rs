@@ -44,8 +44,8 @@ pub enum Error {
     #[error("no member admitted this node within {0:?}: {1}")]
     Unavailable(Duration, String),
     #[error(
-        "{0} is a REST service, and a node joins through a member's peer service: give the same host with that port, which \
-         is 7461 unless set"
+        "{0} is the address of a REST API, but joining requires a member's peer address. Use the same host \
+         with its peer port, which is 7461 by default"
     )]
     Rest(String),
 }
@@ -71,7 +71,7 @@ pub(super) async fn ask(
     timeout: Duration,
 ) -> Result<(JoinAccepted, Option<Members>, Option<Generation>), Error> {
     let deadline = deadline_after(timeout);
-    let mut why = "no address of a member was given".to_owned();
+    let mut why = "no member address was given".to_owned();
     loop {
         for seed in seeds {
             let left = deadline.saturating_duration_since(Instant::now()).min(TRY);
@@ -81,8 +81,9 @@ pub(super) async fn ask(
                 Err(error) if error.kind() == io::ErrorKind::TimedOut && left < CONNECT => continue,
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                     why = format!(
-                        "{seed} is not a member of the cluster that the join token names ({error}), or the cluster has replaced \
-                         its certificate authority since: make a new token with `holm node token create`"
+                        "{seed} is not a member of the cluster that issued the join token ({error}), or \
+                         the cluster has replaced its certificate authority. Create a new token with \
+                         `holm node token create`"
                     );
                     continue;
                 }
@@ -99,7 +100,7 @@ pub(super) async fn ask(
                 },
                 Ok(Err(JoinRefused::Rejected(reason))) => return Err(Error::Rejected(reason)),
                 Ok(Err(JoinRefused::Unavailable(reason))) => why = format!("{seed}: {reason}"),
-                Err(RpcError::DeadlineExceeded) => why = format!("{seed} did not answer in time"),
+                Err(RpcError::DeadlineExceeded) => why = format!("{seed} did not respond in time"),
                 Err(_) if is_rest(seed).await => return Err(Error::Rest(seed.clone())),
                 Err(error) => why = format!("{seed}: {error}"),
             }
@@ -160,7 +161,8 @@ async fn join(
     match client.standing(context(left), Caller::stranger()).await? {
         Err(CallRefusal::Protocol(known)) if known < KNOWS_WISHES && wishes != JoinOptions::default() => {
             Ok(Err(JoinRefused::Rejected(
-                "a witness or a replacement needs a later release than this member runs: upgrade the members first"
+                "this member runs a release that does not support witnesses or replacements. Upgrade the \
+                 members first"
                     .to_owned(),
             )))
         }

@@ -42,7 +42,7 @@ pub(crate) async fn run(core: Arc<Core>, mut saved: Arc<Members>) {
             match written.await {
                 Ok(Ok(())) => saved = members,
                 Ok(Err(error)) => {
-                    tracing::warn!(%error, "cannot save the keys of the members; the node retries");
+                    tracing::warn!(%error, "cannot save the keys of the members, retrying");
                     sleep(RETRY).await;
                     continue;
                 }
@@ -77,7 +77,7 @@ async fn renew_key(core: &Arc<Core>, members: &Members) -> bool {
             core.trust.add_key(key);
             return true;
         }
-        Ok(Err(error)) => tracing::warn!(%error, "cannot save a new key of this node; the node retries"),
+        Ok(Err(error)) => tracing::warn!(%error, "cannot save this node's new key, retrying"),
         Err(_) => core.await_the_end().await,
     }
     sleep(RETRY).await;
@@ -95,7 +95,7 @@ async fn report_key(core: &Arc<Core>, members: &Members) -> bool {
     let actor = Actor { name: format!("node/{}", core.node()), project: String::new() };
     let proposal = Proposal { key: None, seen: core.state().state.revision, actor, command };
     if let Err(error) = core.propose(proposal, TRY).await {
-        tracing::debug!(%error, "this node's key is not reported yet");
+        tracing::debug!(%error, "cannot report this node's key yet");
     }
     false
 }
@@ -126,11 +126,11 @@ fn needs_next_authority(members: &Members) -> bool {
 fn authority_for(members: &Members) -> Command {
     let Some(former) = &members.authority else {
         let Authority { certificate, key, .. } = holm_trust::new_authority(members.cluster);
-        tracing::info!(fingerprint = %certificate.fingerprint(), "makes the cluster's certificate authority");
+        tracing::info!(fingerprint = %certificate.fingerprint(), "creating the cluster's certificate authority");
         return Command::SetAuthority(SetAuthority { certificate, key });
     };
     let next = holm_trust::next_authority(members.cluster, former);
-    tracing::info!(fingerprint = %next.certificate.fingerprint(), "replaces the cluster's certificate authority");
+    tracing::info!(fingerprint = %next.certificate.fingerprint(), "replacing the cluster's certificate authority");
     Command::ReplaceAuthority(ReplaceAuthority {
         former: former.certificate.fingerprint(),
         certificate: next.certificate,

@@ -55,18 +55,18 @@ pub(crate) async fn run(core: Arc<Core>, patience: Duration) {
             None => record_voters(&core, &state, &metrics).await,
             Some(Step::HandOver(successor)) => {
                 if let Err(error) = core.transfer_leadership(Some(successor)).await {
-                    tracing::debug!(%error, "a removed node cannot hand over yet");
+                    tracing::debug!(%error, "this node was removed, but cannot transfer its leadership yet");
                     sleep(PERIOD).await;
                 }
             }
             Some(Step::Change(change)) => {
-                tracing::info!(?change, "changes the membership");
+                tracing::info!(?change, "changing the membership");
                 match timeout(CHANGE, core.raft.change_membership(change, true)).await {
                     Ok(Ok(_)) => continue,
                     Ok(Err(error)) => {
-                        tracing::warn!(%error, "the membership did not change; it is tried again");
+                        tracing::warn!(%error, "cannot change the membership, retrying");
                     }
-                    Err(_) => tracing::warn!("a change of membership takes too long; it is tried again"),
+                    Err(_) => tracing::warn!("the membership change timed out, retrying"),
                 }
                 // Under load the state is published all the time, and a failed change must not be repeated as often.
                 sleep(PERIOD).await;

@@ -253,10 +253,11 @@ impl Core {
             SearchResult::Another(addr) => {
                 let copy = DuplicateDataDir::new(&self.data_dir, &self.identity.name, addr);
                 if let Err(error) = copy.remember() {
-                    tracing::error!(%error, "cannot write down that this data directory is a copy");
+                    tracing::error!(%error, "cannot record that this data directory is a copy");
                 }
                 stop_process(&format!(
-                    "{copy}. VMs that run here already go on: `holmd stop-guests` ends them"
+                    "{copy}. VMs that are already running here keep running. To stop them, run \
+                     `holmd stop-guests`"
                 ))
             }
         }
@@ -266,10 +267,11 @@ impl Core {
 /// A data directory that is a copy, while its original is in use on another host.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{} is a copy: node `{name}` is alive at {addr}. This host takes no part, or both would run the node's VMs. To make it a \
-     node of its own, move {} away and run `holmd join` with another --name; if both come from one disk image, \
-     give this one its own /etc/machine-id first. To have it take the other one's place, switch that one off for good and start \
-     this one once with `holmd run --moved`", dir.display(), dir.display()
+    "{} is a copy: node `{name}` is already running at {addr}. This host will not join the cluster, \
+     because both hosts would run the node's VMs. To make this host a separate node, move {} away and run \
+     `holmd join` with another --name. If both hosts were installed from the same disk image, first give \
+     this host its own /etc/machine-id. To replace the other host instead, power it off permanently, then \
+     start this one once with `holmd run --moved`", dir.display(), dir.display()
 )]
 pub struct DuplicateDataDir {
     dir: PathBuf,

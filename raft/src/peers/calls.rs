@@ -15,8 +15,10 @@ use tokio_serde::{Deserializer, Serializer};
 
 use crate::peers::rpc::{FRAME_BYTES, PeerRequest, PeerResponse};
 
-/// The error for an unknown call. Callers of later releases recognise it by these words.
-pub(crate) const UNKNOWN_CALL: &str = "this version does not know the call";
+/// The kind of the error for an unknown call, in every release that refuses such calls.
+pub(crate) const UNKNOWN_CALL: io::ErrorKind = io::ErrorKind::InvalidInput;
+/// The detail of that error. It must not change, because earlier releases compare it.
+const UNKNOWN_CALL_DETAIL: &str = "this version does not know the call";
 
 /// A call, known to this version or not.
 pub(crate) enum Call {
@@ -81,7 +83,10 @@ fn with<T>(message: ClientMessage<T>, call: impl FnOnce(T) -> Call) -> io::Resul
         ClientMessage::Cancel { trace_context, request_id } => {
             Ok(ClientMessage::Cancel { trace_context, request_id })
         }
-        _ => Err(io::Error::new(io::ErrorKind::InvalidData, "neither a call nor the end of one")),
+        _ => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the message is neither a request nor a cancellation",
+        )),
     }
 }
 
@@ -96,7 +101,7 @@ impl<S: Serve<Req = PeerRequest, Resp = PeerResponse>> Serve for KnownCallFilter
     async fn serve(self, context: Context, call: Call) -> Result<PeerResponse, ServerError> {
         match call {
             Call::Known(request) => self.0.serve(context, *request).await,
-            Call::Unknown => Err(ServerError::new(io::ErrorKind::InvalidInput, UNKNOWN_CALL.to_owned())),
+            Call::Unknown => Err(ServerError::new(UNKNOWN_CALL, UNKNOWN_CALL_DETAIL.to_owned())),
         }
     }
 }

@@ -19,6 +19,7 @@ use tokio::sync::{self, Semaphore};
 
 use crate::host::runtime::Runtime;
 use crate::host::wire::{Stream, tcp};
+use crate::peers::calls::UNKNOWN_CALL;
 use crate::peers::commit_notices::UrgentUntil;
 use crate::peers::rpc::{CallRefusal, Caller, PeerClient, REQUESTS, transport};
 
@@ -50,25 +51,35 @@ pub(crate) enum CallError {
     /// The call was not sent.
     #[error("cannot connect to node {node} at {addr}: {source}")]
     Connect { node: NodeId, addr: String, source: io::Error },
-    #[error("no address of node {0} is known")]
+    #[error("the address of node {0} is unknown")]
     NoAddress(NodeId),
     /// The peer read only the call's envelope.
-    #[error("node {0} refused: {1}")]
+    #[error("node {0} refused the request: {1}")]
     Refused(NodeId, CallRefusal),
+    /// The peer's release predates the call.
+    #[error("node {0} runs an older release that does not support this request")]
+    UnknownCall(NodeId),
     /// This node has another key, by which the peer may know it. The next call shows that one.
-    #[error("node {0} does not know the key that this node has shown")]
+    #[error("node {0} does not recognise this node's key")]
     OtherKey(NodeId),
-    #[error("node {0} did not answer in time")]
+    #[error("node {0} did not respond in time")]
     Timeout(NodeId),
     /// The peer may or may not have received the call.
-    #[error("the connection to node {0} broke: {1}")]
+    #[error("the connection to node {0} was lost: {1}")]
     Broken(NodeId, RpcError),
 }
 
 impl CallError {
     /// Whether the peer certainly did not act on the call.
     pub(crate) fn is_certain(&self) -> bool {
-        matches!(self, Self::Connect { .. } | Self::NoAddress(_) | Self::Refused(..) | Self::OtherKey(_))
+        matches!(
+            self,
+            Self::Connect { .. }
+                | Self::NoAddress(_)
+                | Self::Refused(..)
+                | Self::UnknownCall(_)
+                | Self::OtherKey(_)
+        )
     }
 }
 
@@ -277,7 +288,7 @@ impl Peers {
                 if matches!(refused, CallRefusal::WrongNode(_) | CallRefusal::WrongCluster(_)) {
                     peer.addrs.lock().note(&addr, false);
                 }
-                if refused.is_no_certificate()
+                if refused == CallRefusal::NoCertificate
                     && let Some(key) = connected.key
                     && self.trust.note_refused(node, key)
                 {
@@ -288,7 +299,8 @@ impl Peers {
                 }
                 Err(CallError::Refused(node, refused))
             }
-            // The peer did not act on the call: its version does not know it, or there were too many calls at once.
+            Err(RpcError::Server(error)) if error.kind == UNKNOWN_CALL => Err(CallError::UnknownCall(node)),
+            // The peer did not act on the call, because there were too many calls at once.
             Err(RpcError::Server(error)) => Err(CallError::Refused(node, CallRefusal::Failed(error.detail))),
             Err(RpcError::DeadlineExceeded) => {
                 // Raft's own calls have short deadlines and are repeated: a fresh connection finds the way back after a
@@ -323,7 +335,10 @@ impl Connection {
         }
         self.client = None;
         if self.not_before.is_some_and(|at| Instant::now() < at) {
-            return Err(io::Error::new(io::ErrorKind::NotConnected, "it could not be reached a moment ago"));
+            return Err(io::Error::new(
+                io::ErrorKind::NotConnected,
+                "the previous connection attempt failed a moment ago",
+            ));
         }
         let (is_encrypted, key) = (trust.encrypts(), trust.key_for(node));
         match peers.connect(node, addr, timeout.min(CONNECT_TIMEOUT)).await {

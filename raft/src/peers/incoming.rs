@@ -25,7 +25,11 @@ pub(crate) fn receive(incoming: &mut Option<IncomingSnapshot>, chunk: Chunk) -> 
     let received = incoming
         .as_mut()
         .filter(|incoming| incoming.transfer == chunk.transfer && incoming.bytes.len() as u64 == chunk.offset)
-        .ok_or_else(|| CallRefusal::Failed("a chunk out of order; begin the snapshot again".to_owned()))?;
+        .ok_or_else(|| {
+            CallRefusal::Failed(
+                "a snapshot chunk arrived out of order, so the transfer must restart".to_owned(),
+            )
+        })?;
     received.bytes.extend_from_slice(&chunk.bytes);
     if (received.bytes.len() as u64) < chunk.total {
         return Ok(None);

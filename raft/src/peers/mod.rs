@@ -8,6 +8,7 @@ pub(crate) mod hosts;
 pub(crate) mod incoming;
 pub(crate) mod network;
 pub(crate) mod outbox;
+mod refusal;
 pub(crate) mod rpc;
 pub(crate) mod server;
 

@@ -26,6 +26,7 @@ use crate::host::wire;
 use crate::leadership::leases::heartbeat::{Heartbeat, HeartbeatReply};
 use crate::leadership::loads::Load;
 use crate::peers::hosts::HostsReply;
+pub(crate) use crate::peers::refusal::CallRefusal;
 use crate::planted;
 use crate::types::{LogId, TypeConfig, Vote};
 
@@ -53,36 +54,6 @@ pub(crate) struct Caller {
     pub(crate) from: NodeId,
     /// The node that the caller intends to reach.
     pub(crate) to: NodeId,
-}
-
-/// Why a receiver did not process a call.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub(crate) enum CallRefusal {
-    /// The highest cluster version that the receiver knows.
-    #[error("it runs an older release: upgrade it, then try again")]
-    Protocol(u32),
-    #[error("it belongs to cluster {0}")]
-    WrongCluster(ClusterId),
-    #[error("it is node {0}")]
-    WrongNode(NodeId),
-    #[error("this node was removed from the cluster")]
-    Removed,
-    #[error("{0}")]
-    Failed(String),
-}
-
-/// The refusal of a caller without the certificate of its node. Releases before this one send the same words.
-const NO_CERTIFICATE: &str =
-    "this cluster is closed, and the caller does not show the certificate of its node";
-
-impl CallRefusal {
-    pub(crate) fn no_certificate() -> Self {
-        Self::Failed(NO_CERTIFICATE.to_owned())
-    }
-
-    pub(crate) fn is_no_certificate(&self) -> bool {
-        matches!(self, Self::Failed(why) if why == NO_CERTIFICATE)
-    }
 }
 
 pub(crate) type CallResult<T> = Result<T, CallRefusal>;
@@ -239,8 +210,9 @@ impl JoinOptions {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, JoinRefused> {
-        rmp_serde::from_slice(bytes)
-            .map_err(|error| JoinRefused::Rejected(format!("it asks for something unknown: {error}")))
+        rmp_serde::from_slice(bytes).map_err(|error| {
+            JoinRefused::Rejected(format!("the join request has unsupported options: {error}"))
+        })
     }
 }
 

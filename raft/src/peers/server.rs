@@ -51,8 +51,8 @@ const STRANGERS: usize = 512;
 /// Longest connection of a caller that is no member of a closed cluster: long enough to join.
 const STRANGER: Duration = Duration::from_secs(60);
 /// The refusal of a node that joins a closed cluster as if it were open.
-const CLOSED: &str = "this cluster admits nodes by join token only: `holm node token create` on a member prints one, for \
-     `holmd join TOKEN`";
+const CLOSED: &str = "this cluster requires a join token. Run `holm node token create` on a member, then run \
+     `holmd join TOKEN` here";
 
 type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, Bytes>;
@@ -91,10 +91,10 @@ async fn serve(core: Arc<Core>, stream: Stream, from: SocketAddr, place: Connect
     let stream = match accepted {
         Ok(stream) => stream,
         Err(error) => {
-            tracing::debug!(%error, "a peer connection closed at once");
+            tracing::debug!(%error, "a peer connection closed before it was established");
             // Load balancers and port scanners connect and leave without a word.
             if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::TimedOut) {
-                let refused = Some(format!("no TLS handshake: {error}"));
+                let refused = Some(format!("the TLS handshake failed: {error}"));
                 core.audited.report(AuditedCall { from, caller: None, what: "connect".to_owned(), refused });
             }
             return;
@@ -148,7 +148,7 @@ impl Server {
             }
             // It was off while the cluster was closed, and has no certificate to show. It must not start its VMs again.
             _ if self.was_removed(caller.from) => Err(self.refuse(caller, CallRefusal::Removed)),
-            _ => Err(self.refuse(caller, CallRefusal::no_certificate())),
+            _ => Err(self.refuse(caller, CallRefusal::NoCertificate)),
         }
     }
 
@@ -377,7 +377,7 @@ impl rpc::Peer for Server {
     ) -> Result<TokenJoinAccepted, JoinRefused> {
         let Some(key) = self.peer.key() else {
             return Err(JoinRefused::Rejected(
-                "a join token is used over TLS, with a certificate".to_owned(),
+                "joining with a token requires TLS and a client certificate".to_owned(),
             ));
         };
         let what = format!("join {}", limits::clip(&invited.request.name));

@@ -29,23 +29,25 @@ const LOCK_WAIT: Duration = Duration::from_secs(3);
 /// Why a store cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("the store {} is missing; {REJOIN}", .0.display())]
+    #[error("the store {} is missing. {REJOIN}", .0.display())]
     Missing(PathBuf),
-    #[error("the store {} is empty; {REJOIN}", .0.display())]
+    #[error("the store {} is empty. {REJOIN}", .0.display())]
     Empty(PathBuf),
-    #[error("the store {} is damaged ({what}); {REJOIN}", dir.display())]
+    #[error("the store {} is damaged ({what}). {REJOIN}", dir.display())]
     Corrupt { dir: PathBuf, what: String },
-    #[error("the store {} has lost its end: it knows {found}, but {promised} was durable; {REJOIN}", dir.display())]
+    #[error("the store {} has lost its latest writes: it contains {found}, but {promised} had been saved. \
+         {REJOIN}", dir.display())]
     Regressed { dir: PathBuf, found: String, promised: String },
-    #[error("the store {} belongs to node {node} of cluster {cluster}, not to the node in node.json; {REJOIN}", dir.display())]
+    #[error("the store {} belongs to node {node} of cluster {cluster}, not to the node in node.json. {REJOIN}", dir.display())]
     WrongOwner { dir: PathBuf, node: NodeId, cluster: ClusterId },
-    #[error("another process uses the store {}: stop it first", .0.display())]
+    #[error("another process is using the store {}. Stop that process first", .0.display())]
     Locked(PathBuf),
-    #[error("{} has a store but no node.json: {HELD_A_NODE}", .0.display())]
+    #[error("{} has a store but no node.json. {HELD_A_NODE}", .0.display())]
     Orphan(PathBuf),
-    #[error("{} holds files that are not Holm's, and Holm needs that place: move them away, or choose another data directory", .0.display())]
+    #[error("Holm needs the directory {}, but it contains other files. Move them away, or choose another data \
+         directory", .0.display())]
     Foreign(PathBuf),
-    #[error("the store cannot be read or written")]
+    #[error("cannot read or write the store")]
     Io(#[source] io::Error),
 }
 

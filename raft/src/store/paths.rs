@@ -25,7 +25,7 @@ pub(crate) fn segments_dir(data_dir: &Path) -> PathBuf {
 /// Removes the log of the first release once it is taken over. Files that cannot be removed go at the next start.
 pub(super) fn remove_first(data_dir: &Path) {
     if let Err(error) = remove(&data_dir.join(FIRST_DIR)) {
-        tracing::info!(%error, "cannot remove the log of the first release yet");
+        tracing::info!(%error, "cannot remove the log in the old format yet");
     }
 }
 

@@ -248,7 +248,7 @@ impl Thread {
         if let Some(storage) = taken_over {
             self.storage = storage;
             remove_first(&self.data_dir);
-            tracing::info!("the log is taken over from the format of the first release");
+            tracing::info!("converted the log to the current format");
         }
         Ok(())
     }
@@ -256,7 +256,7 @@ impl Thread {
     fn take_over(&mut self) -> io::Result<Storage> {
         self.make_durable();
         let Storage::Database(database) = &self.storage else {
-            return Err(io::Error::other("it is taken over"));
+            return Err(io::Error::other("the log is already converted"));
         };
         let segments = takeover::copy(database, &segments_dir(&self.data_dir), &Owner::new(&self.identity));
         segments.map(Storage::Segments).map_err(|error| match error {
@@ -268,7 +268,7 @@ impl Thread {
     /// Ends the process. If the disk is full, the space freed here lets the node start again.
     fn fail(&self, error: &io::Error) -> ! {
         reserve::adjust(&self.data_dir);
-        stop_process(&format!("the store cannot be written: {error}"))
+        stop_process(&format!("cannot write the store: {error}"))
     }
 
     /// Syncs once for all waiting commands.
@@ -333,7 +333,7 @@ impl Thread {
         match self.identity.save(&self.data_dir) {
             Ok(()) => self.bounds_raised = Some(Instant::now()),
             // A lower bound that lags is still correct.
-            Err(error) => tracing::warn!(%error, "cannot raise the bounds in node.json"),
+            Err(error) => tracing::warn!(%error, "cannot update the log bounds in node.json"),
         }
     }
 

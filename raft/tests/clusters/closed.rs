@@ -64,7 +64,7 @@ async fn host_without_a_valid_token_does_not_join_a_closed_cluster() {
     let wrong = Invitation { secret: "wrong".to_owned(), ..once.clone() };
     let entries = cluster.node(0).state().log_index;
     let refused = refusal(cluster.join_invited(&wrong).await);
-    assert!(refused.contains("does not know this join token"), "{refused}");
+    assert!(refused.contains("the join token is not valid"), "{refused}");
     assert_eq!(cluster.node(0).state().log_index, entries, "a stranger writes nothing to the log");
 
     cluster.join_invited(&once).await.unwrap();
@@ -78,7 +78,7 @@ async fn host_without_a_valid_token_does_not_join_a_closed_cluster() {
     })
     .await;
     let refused = refusal(cluster.join_invited(&short).await);
-    assert!(refused.contains("has expired"), "{refused}");
+    assert!(refused.contains("may have expired"), "{refused}");
 
     let place = Place::new(quick());
     let (addr, seeds) = (place.addr.to_string(), [cluster.places[0].addr.to_string()]);
@@ -97,7 +97,7 @@ async fn host_does_not_join_a_cluster_with_another_authority_than_its_token_name
     let (addr, limit) = (place.addr.to_string(), Duration::from_secs(3));
     let node = NewNode { data_dir: place.data_dir(), name: "x", peer_addr: &addr, api_addr: "127.0.0.1:9" };
     let refused = join_by_token(node, &invitation, limit).await.unwrap_err().to_string();
-    assert!(refused.contains("is not a member of the cluster that the join token names"), "{refused}");
+    assert!(refused.contains("is not a member of the cluster that issued the join token"), "{refused}");
     assert_eq!(cluster.node(0).state().state.nodes.len(), 1);
     cluster.stop_all().await;
 }

@@ -54,7 +54,7 @@ async fn a_copied_node_does_not_start_whether_its_original_runs_or_not() {
     let (original, copy) = copied(&mut cluster).await;
     cluster.start(original).await;
     let beside = refusal(&copy, false).await;
-    let name = format!("is a copy: node `node-{}` is alive at", original + 1);
+    let name = format!("is a copy: node `node-{}` is already running at", original + 1);
     assert!(beside.contains(&name) && beside.contains("`holmd join`"), "{beside}");
     let insisted = refusal(&copy, true).await;
     assert!(insisted.contains(&name), "two hosts are never one node: {insisted}");
@@ -89,7 +89,7 @@ async fn a_copy_is_detected_after_its_original_moved_and_a_reboot_is_not_taken_f
     eventually("it is recorded", || recorded().is_some()).await;
     let alive = tokio::spawn(live(node.clone(), recorded().unwrap()));
     let refused = refusal(&copy, false).await;
-    let at = format!("is alive at {}", cluster.places[original].addr);
+    let at = format!("is already running at {}", cluster.places[original].addr);
     assert!(refused.contains(&at), "{refused}");
 
     alive.abort();

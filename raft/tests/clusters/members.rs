@@ -44,7 +44,10 @@ async fn the_sixth_node_stays_a_learner_until_a_voter_leaves() {
     let written = removed.propose(keyed(removed, flavor("late", 0)), PATIENCE).await.unwrap_err();
     let member = cluster.node(sixth).state().state.nodes[&sixth_id].api_addr.clone();
     for said in [read, written.to_string()] {
-        assert!(said.starts_with("this node was removed from the cluster; members are "), "{said}");
+        assert!(
+            said.starts_with("this node was removed from the cluster. The remaining members are "),
+            "{said}"
+        );
         assert!(said.contains(&format!("node-6 ({member})")), "{said}");
     }
     cluster.stop_all().await;

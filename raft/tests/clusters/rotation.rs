@@ -56,7 +56,7 @@ async fn keys_are_replaced_while_clients_write() {
     let (addr, limit) = (place.addr.to_string(), Duration::from_secs(3));
     let late = NewNode { data_dir: place.data_dir(), name: "x", peer_addr: &addr, api_addr: "127.0.0.1:9" };
     let refused = join_by_token(late, &token, limit).await.unwrap_err().to_string();
-    assert!(refused.contains("has replaced its certificate authority since"), "{refused}");
+    assert!(refused.contains("has replaced its certificate authority"), "{refused}");
     let token = cluster.invitation(1, HOUR_MS).await;
     cluster.join_invited(&token).await.unwrap();
     cluster.stop_all().await;

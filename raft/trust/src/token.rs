@@ -55,12 +55,13 @@ pub struct CellInvitation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidToken {
     #[error(
-        "it is no join token: those begin with `holm-join-`, and `holm node token create` on a member makes them"
+        "this is not a join token. Join tokens begin with `holm-join-`. To create one, run \
+         `holm node token create` on a member"
     )]
     Other,
-    #[error("the join token is of a later release: install the release that the members run")]
+    #[error("the join token was created by a newer release. Install the release that the members run")]
     Later,
-    #[error("the join token is not complete: copy all of it")]
+    #[error("the join token is incomplete. Copy the whole token")]
     Damaged,
 }
 

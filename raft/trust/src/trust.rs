@@ -229,9 +229,11 @@ impl Trust {
                 Ok(Stream::encrypted(stream, peer))
             }
             PeerRelation::Member(_) if node.is_none() => Ok(Stream::encrypted(stream, peer)),
-            PeerRelation::Member(found) => Err(io::Error::other(format!("node {found} is there"))),
+            PeerRelation::Member(found) => {
+                Err(io::Error::other(format!("the address belongs to node {found}")))
+            }
             PeerRelation::Unchecked | PeerRelation::Removed(_) | PeerRelation::NonMember => {
-                Err(io::Error::other("its certificate is not that of a member of this cluster"))
+                Err(io::Error::other("the peer's certificate does not belong to a member of this cluster"))
             }
         }
     }

@@ -75,7 +75,7 @@ async fn members_of_a_closed_cluster_know_each_other_by_their_keys() {
     connected.unwrap();
     assert_eq!(standing, Some(PeerRelation::Member(NodeId(1))));
     let refusal = meet(&one, &two, 3).await.0.unwrap_err().to_string();
-    assert_eq!(refusal, "node 2 is there");
+    assert_eq!(refusal, "the address belongs to node 2");
 }
 
 #[tokio::test]
@@ -87,7 +87,7 @@ async fn certificate_of_another_authority_is_refused_at_both_ends() {
     let theirs = strange.members(&new_authority(cluster()));
     let (member, stranger) = (keys.trust(1, &ours), strange.trust(2, &theirs));
     let refusal = meet(&member, &stranger, 2).await.0.unwrap_err().to_string();
-    assert_eq!(refusal, "its certificate is not that of a member of this cluster");
+    assert_eq!(refusal, "the peer's certificate does not belong to a member of this cluster");
     let (near, far) = sockets().await;
     let (_, accepted) = tokio::join!(stranger.connect(near, NodeId(1)), member.accept(far));
     assert_eq!(member.standing(&accepted.unwrap().peer()), PeerRelation::NonMember);

@@ -149,8 +149,8 @@ fn held_back(state: &State, left: &RemainingVm<'_>) -> Option<String> {
     }
     let (group, stay) = (&group.name, stay.join(", "));
     Some(format!(
-        "group `{group}` stays on one host, and {stay} cannot leave: `holm vm set NAME --availability failover` \
-         lets a VM leave, a VM that is off must be started or deleted"
+        "group `{group}` must stay on one node, and {stay} cannot be moved. To let a VM move, run \
+         `holm vm set NAME --availability failover`. If a VM is off, start or delete it"
     ))
 }
 

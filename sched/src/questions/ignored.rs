@@ -19,13 +19,13 @@ pub fn ignored(state: &State, spec: &VmSpec) -> Vec<String> {
     let asked = asked(state, spec).into_iter().filter_map(|(filter, what)| Some((filter, what?)));
     let off = asked.filter(|(filter, _)| is_off(filter)).map(|(filter, what)| {
         format!(
-            "the request for {what} has no effect: the filter {filter} is off; \
-             `holm scheduler set --enable {filter}`"
+            "the request for {what} has no effect, because the filter {filter} is disabled. To enable it, \
+             run `holm scheduler set --enable {filter}`"
         )
     });
     // Flavors made before such keys were refused may still have them.
     let unread = keys(&spec.extra_specs, |key| !extra_specs::is_read(key));
-    off.chain(unread.map(|keys| format!("its flavor asks for {keys}, which nothing in Holm reads"))).collect()
+    off.chain(unread.map(|keys| format!("the flavor requests {keys}, which Holm ignores"))).collect()
 }
 
 /// The filters that read requests of the VM itself and that can be off, each with the VM's request, if it has one.
@@ -41,9 +41,9 @@ fn asked(state: &State, spec: &VmSpec) -> [(&'static str, Option<String>); 10] {
     let of_aggregates = keys(&spec.extra_specs, |key| key.starts_with(AGGREGATES) || is_of_aggregates(key));
     [
         ("AvailabilityZone", wish.availability_zone.as_ref().map(|zone| format!("the zone `{zone}`"))),
-        ("NodeSelector", some(!wish.node_selector.is_empty(), "labels of its node")),
-        ("SameHost", some(!wish.same_host.is_empty(), "the host of other VMs")),
-        ("DifferentHost", some(!wish.different_host.is_empty(), "another host than other VMs")),
+        ("NodeSelector", some(!wish.node_selector.is_empty(), "node labels")),
+        ("SameHost", some(!wish.same_host.is_empty(), "the same node as other VMs")),
+        ("DifferentHost", some(!wish.different_host.is_empty(), "a different node from other VMs")),
         ("SimpleCidrAffinity", wish.near.as_ref().map(|near| format!("a node near `{near}`"))),
         ("ComputeCapabilities", facts),
         ("AggregateExtraSpecs", of_aggregates),

@@ -164,7 +164,10 @@ impl Simulation {
             Some((node, without_fence(state, node)?))
         });
         let down = drain.iter().filter_map(|id| state.nodes.get(id)).filter(|node| !node.up).map(|node| {
-            (node, format!("node `{}` is down: nothing is moved or stopped there before it is up", node.name))
+            (
+                node,
+                format!("node `{}` is down, so its VMs cannot be moved or stopped until it is up", node.name),
+            )
         });
         for (node, sentence) in unfenced.chain(down) {
             self.held.insert(node.id);

@@ -92,14 +92,17 @@ impl Filter for Demand {
         match self {
             Self::AnyTrait(traits) => {
                 let name = traits.first().map_or("TRAIT", String::as_str);
-                format!("if the node has it: `holm node trait NODE {name}`; or ask without it")
+                format!(
+                    "if the node has this trait, run `holm node trait NODE {name}`. Otherwise, remove the \
+                     trait from the request"
+                )
             }
-            Self::NoTrait(_) => "ask without forbidding it".to_owned(),
+            Self::NoTrait(_) => "remove the forbidden trait from the request".to_owned(),
             Self::AnyAggregate(members) => {
                 let name = members.names.first().map_or("AGGREGATE", String::as_str);
-                format!("`holm aggregate add-node {name} NODE`; or ask without it")
+                format!("run `holm aggregate add-node {name} NODE`, or remove the aggregate from the request")
             }
-            Self::NoAggregate(_) => "ask without ruling the aggregate out".to_owned(),
+            Self::NoAggregate(_) => "remove the forbidden aggregate from the request".to_owned(),
         }
     }
 

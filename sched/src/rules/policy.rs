@@ -143,6 +143,6 @@ impl Filter for UnknownFilter {
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
         let filter = &self.filter;
-        format!("upgrade every node, or do without it: `holm scheduler set --disable {filter}`")
+        format!("upgrade every node, or disable the filter with `holm scheduler set --disable {filter}`")
     }
 }

@@ -227,9 +227,9 @@ fn hosts_with_the_same_advice_are_grouped_and_a_single_host_is_named() {
     let vm = cluster.vm(SMALL_VM);
     let explanation = explain(&cluster.state, &Policy::default(), cluster.record(vm));
     let told: Vec<_> = explanation.advice.iter().map(|a| (a.nodes.clone(), a.fix.as_str())).collect();
-    let down = "bring it back (`holm node show n3` says since when it is silent); if it is gone for good, \
-                `holm node replace n3` says what is lost";
-    let cordoned = "open it again: `holm node uncordon NODE`";
+    let down = "bring the node back online (`holm node show n3` shows when it went down). If it is permanently lost, \
+                `holm node replace n3` lists the affected VMs";
+    let cordoned = "allow new VMs on the node with `holm node uncordon NODE`";
     assert_eq!(told, [(vec![NodeId(1), NodeId(2)], cordoned), (vec![NodeId(3)], down)]);
 }
 
@@ -245,7 +245,10 @@ fn a_record_is_advised_about_the_hosts_it_names() {
     let told = advise(&cluster.state, &policy, cluster.record(vm));
     let named: Vec<_> = cluster.record(vm).refusals.iter().map(|refusal| refusal.node).collect();
     assert_eq!(told.len(), 1);
-    assert_eq!((&told[0].nodes, told[0].fix.as_str()), (&named, "open it again: `holm node uncordon NODE`"));
+    assert_eq!(
+        (&told[0].nodes, told[0].fix.as_str()),
+        (&named, "allow new VMs on the node with `holm node uncordon NODE`")
+    );
     assert!(named.len() < 50, "{}", named.len());
     // Hosts that no longer refuse need no advice.
     named.iter().for_each(|node| cluster.state.nodes.get_mut(node).expect("it exists").enabled = true);

@@ -90,17 +90,17 @@ fn requests_without_an_effect_are_reported() {
         ),
         (
             "NodeSelector",
-            "labels of its node",
+            "node labels",
             Box::new(asks(Scheduling { node_selector: vec![labels], ..usual() })),
         ),
         (
             "SameHost",
-            "the host of other VMs",
+            "the same node as other VMs",
             Box::new(asks(Scheduling { same_host: BTreeSet::from([db]), ..usual() })),
         ),
         (
             "DifferentHost",
-            "another host than other VMs",
+            "a different node from other VMs",
             Box::new(asks(Scheduling { different_host: BTreeSet::from([db]), ..usual() })),
         ),
         (
@@ -136,7 +136,7 @@ fn requests_without_an_effect_are_reported() {
         assert_eq!(said(&cluster), [""; 0], "{filter} is on");
         cluster.policy(|policy| policy.filters.retain(|on| on != filter));
         let words = format!(
-            "the request for {what} has no effect: the filter {filter} is off; \
+            "the request for {what} has no effect, because the filter {filter} is disabled. To enable it, run \
              `holm scheduler set --enable {filter}`"
         );
         assert_eq!(said(&cluster), [words]);

@@ -170,7 +170,10 @@ fn a_drain_moves_failover_vms_stops_or_keeps_pinned_ones_and_leaves_stopped_ones
     }
     cluster.set_up(1, false);
     let answer = what_if(&cluster.state, &[], &[NodeId(1)], &Voters::All);
-    assert_eq!(answer.hindrances, ["node `n1` is down: nothing is moved or stopped there before it is up"]);
+    assert_eq!(
+        answer.hindrances,
+        ["node `n1` is down, so its VMs cannot be moved or stopped until it is up"]
+    );
     assert!(!answer.moves[0].by_itself);
 }
 
@@ -184,7 +187,8 @@ fn without_a_majority_failover_vms_stop_and_none_comes_back() {
     let known = |voters: &[u64]| Voters::Known(voters.iter().map(|node| NodeId(*node)).collect());
     let none = |up: usize, all: usize, stop: &str| {
         format!(
-            "no majority is left, {up} of {all} voters: no VM starts elsewhere, and failover VMs stop{stop}"
+            "the cluster would lose its quorum, with only {up} of {all} voters left. No VM would start elsewhere, \
+             and failover VMs would stop{stop}"
         )
     };
     let lose = |cluster: &Cluster, lose: &[u64], voters: &Voters| {
@@ -195,17 +199,21 @@ fn without_a_majority_failover_vms_stop_and_none_comes_back() {
     let one = lose(&cluster, &[2], &Voters::All);
     assert_eq!((one.hindrances.len(), one.moves[0].by_itself), (0, true));
     let two = lose(&cluster, &[2, 3], &Voters::All);
-    assert_eq!(two.hindrances, [none(1, 3, ", 1 of them on nodes that stay")]);
+    assert_eq!(two.hindrances, [none(1, 3, ", including 1 on the remaining nodes")]);
     assert!(two.moves.iter().all(|moved| !moved.by_itself), "{two:?}");
     // Nodes that are no voters may be lost.
     assert_eq!(lose(&cluster, &[2, 3], &known(&[1])).hindrances, Vec::<String>::new());
-    assert_eq!(lose(&cluster, &[1], &known(&[1])).hindrances, [none(0, 1, ", 2 of them on nodes that stay")]);
+    assert_eq!(
+        lose(&cluster, &[1], &known(&[1])).hindrances,
+        [none(0, 1, ", including 2 on the remaining nodes")]
+    );
 
     cluster.set_up(3, false);
     let second = lose(&cluster, &[2], &Voters::All);
-    assert_eq!(second.hindrances, [none(1, 3, ", 1 of them on nodes that stay")]);
+    assert_eq!(second.hindrances, [none(1, 3, ", including 1 on the remaining nodes")]);
     assert!(second.waiting.iter().all(|waiting| waiting.vm == late && waiting.to.is_none()));
-    let sentence = "2 of 3 voters are up: without one more no majority is left, and nothing fails over";
+    let sentence =
+        "only 2 of 3 voters are up. If one more fails, the cluster loses its quorum and no VM can fail over";
     assert_eq!(hindrances_of_any_loss(&cluster.state, &Voters::All), [sentence]);
 }
 
@@ -223,14 +231,16 @@ fn vms_that_no_fence_frees_stay_with_their_node() {
         drain: None,
         expected: None,
     }));
-    for (cluster, why) in
-        [(&tended, "node `n1` is in maintenance"), (&small, "no majority is left, 1 of 2 voters")]
-    {
+    for (cluster, why) in [
+        (&tended, "node `n1` is in maintenance"),
+        (&small, "the cluster would lose its quorum, with only 1 of 2 voters"),
+    ] {
         let answer = what_if(&cluster.state, &[NodeId(1)], &[], &Voters::All);
         assert!(answer.hindrances[0].starts_with(why), "{answer:?}");
         assert_eq!((answer.moves.len(), answer.moves[0].by_itself), (1, false));
     }
-    let sentence = "node `n1` is in maintenance: its failover VMs (1 on `n1`) would wait for it";
+    let sentence =
+        "node `n1` is in maintenance. The failover VMs (1 on `n1`) would wait for their node to return";
     assert_eq!(hindrances_of_any_loss(&tended.state, &Voters::All), [sentence]);
 }
 

@@ -12,8 +12,8 @@ use crate::shim::protocol::{Op, Status};
 use crate::vm_files::io_error;
 
 /// Refusal for a run whose shim is older than leases.
-const TOO_OLD: &str =
-    "the VM was started by an earlier version of Holm, which knows no leases: stop and start it once";
+const TOO_OLD: &str = "the VM was started by an earlier release of Holm that does not support leases. Stop the VM and start \
+     it again";
 
 impl CloudHypervisor {
     pub(super) async fn arm_vm(&self, vm: VmId, lease: Lease) -> Result<(), Error> {
@@ -23,7 +23,9 @@ impl CloudHypervisor {
         match (status.error, status.armed) {
             (None, Some(armed)) if armed == id => Ok(()),
             (Some(why), _) => Err(Error::NoLease(why)),
-            (None, _) => Err(Error::Unknown("its shim did not say that it is armed".to_owned())),
+            (None, _) => {
+                Err(Error::Unknown("the VM's shim did not confirm that it enforces the lease".to_owned()))
+            }
         }
     }
 
@@ -32,7 +34,9 @@ impl CloudHypervisor {
         match (status.error, status.armed) {
             (None, None) => Ok(()),
             (Some(why), _) => Err(Error::Refused(why)),
-            (None, Some(_)) => Err(Error::Unknown("its shim did not say that it is disarmed".to_owned())),
+            (None, Some(_)) => Err(Error::Unknown(
+                "the VM's shim did not confirm that it stopped enforcing the lease".to_owned(),
+            )),
         }
     }
 
@@ -42,7 +46,7 @@ impl CloudHypervisor {
         if dir.epoch().map_err(unreadable())?.is_none() {
             return Err(Error::NotHere);
         }
-        let not_running = || Error::Refused("the VM does not run".to_owned());
+        let not_running = || Error::Refused("the VM is not running".to_owned());
         if !dir.is_locked().map_err(unreadable())? {
             return Err(not_running());
         }
@@ -52,7 +56,9 @@ impl CloudHypervisor {
         }
         client::call(&record.control_socket, op, TIMEOUT).await.map_err(|e| match e.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => not_running(),
-            _ => Error::Unknown(format!("its shim (process {}) does not answer: {e}", record.shim.pid)),
+            _ => {
+                Error::Unknown(format!("the VM's shim (process {}) is not responding: {e}", record.shim.pid))
+            }
         })
     }
 }

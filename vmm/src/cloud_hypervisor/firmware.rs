@@ -20,14 +20,16 @@ fn find_in(configured: Option<&Path>, places: &[&Path]) -> Result<PathBuf, Strin
         return match path.is_file() {
             true => Ok(path.to_owned()),
             false => Err(format!(
-                "the firmware {} is missing: put it back, or correct `firmware` under `[hypervisor]` in holmd.toml",
+                "the firmware {} is missing. Restore the file, or correct `firmware` under `[hypervisor]` \
+                 in holmd.toml",
                 path.display()
             )),
         };
     }
     places.iter().find(|path| path.is_file()).map(|path| (*path).to_owned()).ok_or_else(|| {
         format!(
-            "this node has no UEFI firmware for disk images: install Debian's package cloudhv-efi-x86-64, or save \
+            "this node has no UEFI firmware for disk images. Install the Debian package \
+             cloudhv-efi-x86-64, or save \
              https://github.com/cloud-hypervisor/edk2/releases/latest/download/CLOUDHV.fd as {}",
             PLACES[0]
         )

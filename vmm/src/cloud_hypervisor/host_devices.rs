@@ -26,7 +26,10 @@ pub fn check(spec: &StartSpec, user: Option<VmmUser>) -> Result<(), String> {
         let group = vfio_group(Path::new(PCI), *device)?;
         if let Some(user) = user {
             std::os::unix::fs::chown(&group, Some(user.uid), Some(user.gid)).map_err(|e| {
-                format!("pci_devices: {} cannot be given to Cloud Hypervisor's user: {e}", group.display())
+                format!(
+                    "cannot give Cloud Hypervisor's user access to the PCI group {}: {e}",
+                    group.display()
+                )
             })?;
         }
     }
@@ -37,7 +40,7 @@ fn check_cpus(spec: &StartSpec, online: &BTreeSet<u32>) -> Result<(), String> {
     for affinity in &spec.cpu_affinity {
         if let Some(missing) = affinity.host_cpus.iter().find(|cpu| !online.contains(cpu)) {
             return Err(format!(
-                "cpu_affinity: vCPU {} is bound to host CPU {missing}, which is not online here",
+                "vCPU {} is pinned to host CPU {missing}, which is not online",
                 affinity.vcpu
             ));
         }
@@ -49,7 +52,9 @@ fn check_cpus(spec: &StartSpec, online: &BTreeSet<u32>) -> Result<(), String> {
 fn vfio_group(pci: &Path, address: PciAddress) -> Result<PathBuf, String> {
     let device = pci.join("devices").join(address.to_string());
     if !device.exists() {
-        return Err(format!("pci_devices: there is no device {address} on this host: lspci -D lists them"));
+        return Err(format!(
+            "there is no PCI device {address} on this host. To list the devices, run `lspci -D`"
+        ));
     }
     let link = |name: &str| std::fs::read_link(device.join(name)).ok()?.file_name().map(|n| n.to_owned());
     match link("driver") {
@@ -57,12 +62,13 @@ fn vfio_group(pci: &Path, address: PciAddress) -> Result<PathBuf, String> {
         driver => {
             let bound = driver.map_or("no driver".to_owned(), |driver| driver.to_string_lossy().into_owned());
             return Err(format!(
-                "pci_devices: {address} is bound to {bound}: bind it to {DRIVER}, as with `driverctl set-override {address} {DRIVER}`"
+                "PCI device {address} is bound to {bound}. Bind it to {DRIVER}, for example with \
+                 `driverctl set-override {address} {DRIVER}`"
             ));
         }
     }
     let group = link("iommu_group").ok_or_else(|| {
-        format!("pci_devices: {address} has no IOMMU group: turn the IOMMU on in firmware and kernel")
+        format!("PCI device {address} has no IOMMU group. Enable the IOMMU in the firmware and the kernel")
     })?;
     check_neighbours(&device, address, &group.to_string_lossy())?;
     Ok(Path::new("/dev/vfio").join(group))
@@ -71,7 +77,7 @@ fn vfio_group(pci: &Path, address: PciAddress) -> Result<PathBuf, String> {
 /// The kernel hands out a group as a whole: no device in it may be in use by a driver of the host.
 fn check_neighbours(device: &Path, address: PciAddress, group: &str) -> Result<(), String> {
     let members = device.join("iommu_group/devices");
-    let unreadable = |e| format!("pci_devices: {} cannot be read: {e}", members.display());
+    let unreadable = |e| format!("cannot read the IOMMU group {}: {e}", members.display());
     for member in std::fs::read_dir(&members).map_err(unreadable)? {
         let member = member.map_err(unreadable)?;
         let Ok(driver) = std::fs::read_link(member.path().join("driver")) else { continue };
@@ -79,8 +85,9 @@ fn check_neighbours(device: &Path, address: PciAddress, group: &str) -> Result<(
         if !driver.contains("vfio") && !HARMLESS_DRIVERS.contains(&driver.as_str()) {
             let neighbour = member.file_name().to_string_lossy().into_owned();
             return Err(format!(
-                "pci_devices: {address} shares IOMMU group {group} with {neighbour}, which is bound to {driver}, and \
-                 a guest needs the whole group: bind it too, as with `driverctl set-override {neighbour} {DRIVER}`"
+                "PCI device {address} shares IOMMU group {group} with {neighbour}, which is bound to \
+                 {driver}. A guest needs the whole group. Bind that device too, for example with \
+                 `driverctl set-override {neighbour} {DRIVER}`"
             ));
         }
     }
@@ -98,15 +105,15 @@ mod tests {
         let pci = tempfile::tempdir().expect("temporary directory");
         let address: PciAddress = "0000:65:00.1".parse().expect("address");
         let group = || vfio_group(pci.path(), address);
-        assert!(group().expect_err("missing").contains("no device 0000:65:00.1"));
+        assert!(group().expect_err("missing").contains("no PCI device 0000:65:00.1"));
         let device = pci.path().join("devices/0000:65:00.1");
         std::fs::create_dir_all(&device).expect("device");
-        assert!(group().expect_err("free").contains("bound to no driver: bind it to vfio-pci"));
+        assert!(group().expect_err("free").contains("bound to no driver. Bind it to vfio-pci"));
         symlink("../../../bus/pci/drivers/nvme", device.join("driver")).expect("driver");
-        assert!(group().expect_err("in use").contains("bound to nvme: bind it to vfio-pci"));
+        assert!(group().expect_err("in use").contains("bound to nvme. Bind it to vfio-pci"));
         std::fs::remove_file(device.join("driver")).expect("unbound");
         symlink("../../../bus/pci/drivers/vfio-pci", device.join("driver")).expect("driver");
-        assert!(group().expect_err("no IOMMU").contains("turn the IOMMU on"));
+        assert!(group().expect_err("no IOMMU").contains("Enable the IOMMU"));
         let members = pci.path().join("iommu_groups/42/devices");
         symlink(pci.path().join("iommu_groups/42"), device.join("iommu_group")).expect("group");
         let neighbour = |address: &str, driver: Option<&str>| {

@@ -26,7 +26,7 @@ fn judge(version: i64) -> Result<(), &'static str> {
     match version {
         VERSION_NEEDED.. => Ok(()),
         1.. => Err("needs Linux 6.2 or later"),
-        _ => Err("turned off in the kernel"),
+        _ => Err("disabled in the kernel"),
     }
 }
 
@@ -39,6 +39,6 @@ mod tests {
         assert_eq!(judge(3), Ok(()));
         assert_eq!(judge(7), Ok(()));
         assert_eq!(judge(2), Err("needs Linux 6.2 or later"));
-        assert_eq!(judge(-1), Err("turned off in the kernel"));
+        assert_eq!(judge(-1), Err("disabled in the kernel"));
     }
 }

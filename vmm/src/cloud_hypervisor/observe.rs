@@ -25,9 +25,7 @@ impl CloudHypervisor {
         let dir = self.dir(vm);
         match self.look(vm, &dir).await {
             Ok(observation) => observation,
-            Err(e) => {
-                Observation::Unknown { reason: format!("{} cannot be read: {e}", dir.path().display()) }
-            }
+            Err(e) => Observation::Unknown { reason: format!("cannot read {}: {e}", dir.path().display()) },
         }
     }
 
@@ -39,7 +37,7 @@ impl CloudHypervisor {
             }
             // The shim's socket is closed: the shim is about to end, or has just begun.
             if !lock_ends(dir).await? {
-                return Ok(Observation::Unknown { reason: "a start is under way".to_owned() });
+                return Ok(Observation::Unknown { reason: "the VM is starting".to_owned() });
             }
         }
         Ok(Observation::Known(last_run::at_rest(dir, &mark, self.boot_id)?))
@@ -58,7 +56,7 @@ impl CloudHypervisor {
             // The backlog of the shim's socket is full, or the shim took the request and does not answer.
             Err(e) if matches!(e.kind(), io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock) => {
                 let state = InstanceState::Unresponsive {
-                    reason: format!("its shim (process {}) does not answer", record.shim.pid),
+                    reason: format!("the VM's shim (process {}) is not responding", record.shim.pid),
                 };
                 (state, ArmedRecord::read(&self.run_dir(vm))?.map(|armed| armed.lease.id))
             }
@@ -107,14 +105,14 @@ fn running_state(status: &Status) -> Result<InstanceState, String> {
         // The text leaves out how long the call has taken: each new text would be one more report to the
         // cluster.
         return Ok(InstanceState::Unresponsive {
-            reason: format!("Cloud Hypervisor has not answered {}; it may be busy", unanswered.call),
+            reason: format!("Cloud Hypervisor has not responded to {}. It may be busy", unanswered.call),
         });
     }
     match &status.phase {
-        Phase::Starting => Err("the guest is being started".to_owned()),
+        Phase::Starting => Err("the guest is starting".to_owned()),
         Phase::Running | Phase::Stopping(_) => Ok(InstanceState::Running),
         Phase::Paused => Ok(InstanceState::Paused),
-        Phase::Ending(_) => Err("Cloud Hypervisor is being ended".to_owned()),
+        Phase::Ending(_) => Err("Cloud Hypervisor is shutting down".to_owned()),
         Phase::Ended(cause) => Ok(InstanceState::Ended(cause.clone())),
     }
 }
@@ -130,9 +128,9 @@ fn frozen_reason(status: &Status) -> Option<String> {
             "the pause for a backup failed and left the guest frozen. Holm keeps trying to resume it. \
              Check the storage of its disk and volumes. Cause: {failure}"
         )),
-        None => {
-            is_slow.then(|| "the guest is being paused for a backup, which waits for its disks".to_owned())
-        }
+        None => is_slow.then(|| {
+            "the guest is being paused for a backup, and the pause is waiting for its disks".to_owned()
+        }),
     }
 }
 
@@ -171,7 +169,7 @@ mod tests {
                 error: None,
             })
         };
-        let reason = "Cloud Hypervisor has not answered vm.info; it may be busy".to_owned();
+        let reason = "Cloud Hypervisor has not responded to vm.info. It may be busy".to_owned();
         assert_eq!(told(2_000), Ok(InstanceState::Unresponsive { reason }));
         assert_eq!(told(2_000), told(7_000));
     }

@@ -9,19 +9,16 @@ use holm_model::VmId;
 use super::CloudHypervisor;
 use crate::hypervisor::{Error, Pause};
 use crate::shim::client::{self, Connection, TIMEOUT};
-use crate::shim::protocol::{Op, Status};
+use crate::shim::protocol::{ErrorKind, Op, Status};
 use crate::vm_files::io_error;
 use crate::vm_state::Phase;
-
-/// The beginning of the error of a shim that is too old to pause a guest.
-pub(super) const NOT_UNDERSTOOD: &str = "request not understood";
 
 impl CloudHypervisor {
     pub(super) async fn pause_vm(&self, vm: VmId, limit: Duration) -> Result<Pause, Error> {
         let dir = self.dir(vm);
         let record = dir.shim().map_err(io_error("cannot read", dir.path()))?.ok_or(Error::NotHere)?;
         let no_answer = |error: io::Error| {
-            Error::Unknown(format!("its shim (process {}) does not answer: {error}", record.shim.pid))
+            Error::Unknown(format!("the VM's shim (process {}) is not responding: {error}", record.shim.pid))
         };
         // The first line of a watch comes at once, whereas a status request waits for the VMM.
         let status = client::call(&record.control_socket, Op::Watch, TIMEOUT).await.map_err(no_answer)?;
@@ -41,7 +38,7 @@ impl CloudHypervisor {
             attempt.needs_no_recovery();
         }
         outcome?;
-        let ended = || Error::Refused("the pause ended as soon as it had begun".to_owned());
+        let ended = || Error::Refused("the pause ended immediately".to_owned());
         connection.into_stream().map(Pause::until_closed).ok_or_else(ended)
     }
 }
@@ -54,14 +51,16 @@ pub(super) async fn request(socket: &Path, limit: Duration) -> io::Result<(Conne
     Ok((connection, status))
 }
 
-/// Interprets the response of a shim of any release. The beginnings of its errors are part of the protocol.
+/// Interprets the response of a shim of any release.
 fn outcome(status: Option<Status>) -> Result<(), Error> {
-    let Some(status) = status else { return Err(Error::Refused("the VM does not run".to_owned())) };
+    let Some(status) = status else { return Err(Error::Refused("the VM is not running".to_owned())) };
+    let kind = status.error_kind();
     match (status.error, status.phase) {
         (None, Phase::Paused) => Ok(()),
-        (Some(why), _) if why.starts_with("vm.pause") => Err(Error::PauseFailed(why)),
-        (Some(why), _) if why.starts_with(NOT_UNDERSTOOD) => Err(Error::Refused(
-            "the VM was started by an earlier version of Holm, which cannot pause it: stop and start it once"
+        (Some(why), _) if kind == Some(ErrorKind::PauseFailed) => Err(Error::PauseFailed(why)),
+        (Some(_), _) if kind == Some(ErrorKind::NotUnderstood) => Err(Error::Refused(
+            "the VM was started by an earlier release of Holm that cannot pause it. Stop the VM and start \
+             it again"
                 .to_owned(),
         )),
         (Some(why), _) => Err(Error::Refused(why)),

@@ -14,10 +14,10 @@ use holm_model::VmId;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
-use super::pause::{NOT_UNDERSTOOD, request};
+use super::pause::request;
 use crate::hypervisor::Error;
 use crate::shim::pause_state::RETRY_PERIOD;
-use crate::shim::protocol::Status;
+use crate::shim::protocol::ErrorKind;
 use crate::vm_files::io_error;
 use crate::vm_state::Phase;
 
@@ -56,7 +56,7 @@ impl PauseRecovery {
         let mut active = self.active.lock();
         let marker = run_dir.join(MARKER);
         if active.contains_key(&vm) || marker.exists() {
-            let why = "Cloud Hypervisor has not yet ended an earlier pause of the guest: try again";
+            let why = "an earlier pause of the guest has not ended yet. Try again";
             return Err(Error::Refused(why.to_owned()));
         }
         std::fs::write(&marker, "").map_err(io_error("cannot write", &marker))?;
@@ -103,7 +103,7 @@ async fn recover(attempt: Attempt, socket: PathBuf) {
         match request(&socket, LIMIT).await {
             // The phase is `Paused` only after a pause has succeeded. In the other phases the run is ending.
             Ok((_, Some(status))) if status.phase != Phase::Running => break,
-            Ok((_, Some(Status { error: Some(why), .. }))) if why.starts_with(NOT_UNDERSTOOD) => break,
+            Ok((_, Some(status))) if status.error_kind() == Some(ErrorKind::NotUnderstood) => break,
             Err(error) if matches!(error.kind(), NotFound | ConnectionRefused) => break,
             _ => tokio::time::sleep(RETRY_PERIOD).await,
         }

@@ -67,7 +67,7 @@ impl CloudHypervisor {
             return match begun.as_ref().is_some_and(this_run) {
                 true => Ok(true),
                 false => {
-                    Err(Error::Refused("another run of the VM is still active: stop it first".to_owned()))
+                    Err(Error::Refused("an earlier run of the VM is still active. Stop it first".to_owned()))
                 }
             };
         }
@@ -89,14 +89,14 @@ impl CloudHypervisor {
         // one.
         tokio::task::spawn_blocking(move || make_disks(&task.0, &task.1, task.2))
             .await
-            .map_err(|e| Error::Unknown(format!("making the disk was cut short: {e}")))??;
+            .map_err(|e| Error::Unknown(format!("the creation of the disk was interrupted: {e}")))??;
         Ok(payload)
     }
 
     /// Marks the directory with the new epoch. The claim of an older epoch has ended, so its boot files are
     /// removed.
     fn begin_epoch(&self, dir: &VmDir, spec: &StartSpec) -> Result<(), Error> {
-        std::fs::create_dir_all(dir.path()).map_err(io_error("cannot make", dir.path()))?;
+        std::fs::create_dir_all(dir.path()).map_err(io_error("cannot create", dir.path()))?;
         let _lock = vm_files::lock_stopped(dir)?;
         vm_files::remove_boot_files(dir)?;
         dir.begin_epoch(spec.epoch, spec.cluster).map_err(io_error("cannot write the epoch of", dir.path()))
@@ -152,7 +152,7 @@ impl CloudHypervisor {
             .stdin(std::process::Stdio::null());
         let output = tokio::time::timeout(SHIM_PATIENCE, command.output())
             .await
-            .map_err(|_| Error::Unknown("the shim does not start".to_owned()))?
+            .map_err(|_| Error::Unknown("the shim did not start in time".to_owned()))?
             .map_err(io_error("cannot start the shim", &self.settings.shim.exe))?;
         if output.status.success() {
             return Ok(());
@@ -181,9 +181,7 @@ impl CloudHypervisor {
             Ok(Ok(None) | Err(_)) => None,
             Err(_) => {
                 let seconds = START_PATIENCE.as_secs();
-                return Err(Error::Unknown(format!(
-                    "the guest does not run after {seconds} s; it is still being started"
-                )));
+                return Err(Error::Unknown(format!("the guest is still starting after {seconds} s")));
             }
         };
         match phase {
@@ -191,7 +189,7 @@ impl CloudHypervisor {
                 self.watches.go_on(spec.vm, &record.control_socket);
                 Ok(())
             }
-            Some(Phase::Starting) => Err(Error::Unknown("the guest is still being started".to_owned())),
+            Some(Phase::Starting) => Err(Error::Unknown("the guest is still starting".to_owned())),
             Some(Phase::Ending(cause) | Phase::Ended(cause)) => {
                 super::observe::lock_ends(dir).await.map_err(io_error("cannot read", dir.path()))?;
                 ended_at_start(Some(cause))
@@ -211,12 +209,12 @@ fn ended_at_start(cause: Option<ExitCause>) -> Result<(), Error> {
         // The guest ran, so the start succeeded; the next observation tells how the run ended.
         Some(ExitCause::GuestOff) => Ok(()),
         Some(ExitCause::Requested) => {
-            Err(Error::Refused("the VM was stopped while it was being started".to_owned()))
+            Err(Error::Refused("the VM was stopped while it was starting".to_owned()))
         }
         Some(ExitCause::LeaseEnded) => {
-            Err(Error::NoLease("it ended while the VM was being started".to_owned()))
+            Err(Error::NoLease("the lease expired while the VM was starting".to_owned()))
         }
-        Some(ExitCause::HostLost) => Err(Error::Unknown("the host is going down".to_owned())),
+        Some(ExitCause::HostLost) => Err(Error::Unknown("the host is shutting down".to_owned())),
         None => Err(Error::Unknown("the shim exited without recording a reason".to_owned())),
     }
 }
@@ -226,7 +224,7 @@ fn link_or_copy(source: &Path, target: &Path) -> Result<(), Error> {
         std::io::ErrorKind::NotFound => {
             Error::BuildFailed(format!("the image file {} is missing on this node", source.display()))
         }
-        _ => io_error("cannot take the kernel from", source)(e),
+        _ => io_error("cannot copy the kernel from", source)(e),
     };
     if std::fs::hard_link(source, target).is_ok() {
         return Ok(());
@@ -245,7 +243,7 @@ fn make_disks(dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> Result<()
         Some(seed) => seed::write(&path, seed, spec.vm, &spec.name, &spec.nics, user),
         None => Ok(()),
     };
-    written.map_err(io_error("cannot write the disk for cloud-init", &path))
+    written.map_err(io_error("cannot write the cloud-init disk", &path))
 }
 
 fn make_root_disk(dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> Result<(), Error> {
@@ -266,14 +264,14 @@ fn make_root_disk(dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> Resul
             }
         };
         made.map_err(|e| match e {
-            disk::Error::Io(source) => io_error("cannot make the root disk", &target)(source),
+            disk::Error::Io(source) => io_error("cannot create the root disk", &target)(source),
             disk::Error::Superseded => Error::Refused(e.to_string()),
             told => Error::BuildFailed(told.to_string()),
         })?;
     }
     if let Some(user) = user {
         std::os::unix::fs::chown(&target, Some(user.uid), Some(user.gid))
-            .map_err(io_error("cannot give the VMM its root disk", &target))?;
+            .map_err(io_error("cannot give Cloud Hypervisor's user access to the root disk", &target))?;
     }
     Ok(())
 }

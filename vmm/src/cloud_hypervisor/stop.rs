@@ -33,7 +33,7 @@ impl CloudHypervisor {
             return Ok(());
         }
         let Some(record) = dir.shim().map_err(unreadable())? else {
-            return Err(Error::Unknown("a start is under way".to_owned()));
+            return Err(Error::Unknown("the VM is starting".to_owned()));
         };
         let (op, patience) = match mode {
             StopMode::Force => (Op::Kill, END_PATIENCE),
@@ -48,11 +48,11 @@ impl CloudHypervisor {
         match (mode, asked) {
             (StopMode::Force, _) => self.end_without_shim(&dir, &record, ExitCause::Requested).await,
             (StopMode::Graceful { .. }, Ok(())) => {
-                Err(Error::Unknown("the VM did not end in time: stop it with force".to_owned()))
+                Err(Error::Unknown("the VM did not shut down in time. Stop it with --force".to_owned()))
             }
-            (StopMode::Graceful { .. }, Err(e)) => {
-                Err(Error::Unknown(format!("its shim does not answer ({e}): stop the VM with force")))
-            }
+            (StopMode::Graceful { .. }, Err(e)) => Err(Error::Unknown(format!(
+                "the VM's shim is not responding ({e}). Stop the VM with --force"
+            ))),
         }
     }
 
@@ -65,7 +65,7 @@ impl CloudHypervisor {
         }
         match dir.shim().map_err(unreadable())? {
             Some(record) => self.end_without_shim(&dir, &record, ExitCause::LeaseEnded).await,
-            None => Err(Error::Unknown("a start is under way".to_owned())),
+            None => Err(Error::Unknown("the VM is starting".to_owned())),
         }
     }
 
@@ -77,14 +77,14 @@ impl CloudHypervisor {
         cause: ExitCause,
     ) -> Result<(), Error> {
         if record.boot_id != self.boot_id {
-            return Err(Error::Unknown("a start is under way".to_owned()));
+            return Err(Error::Unknown("the VM is starting".to_owned()));
         }
         for process in record.vmm.iter().chain([&record.shim]) {
             kill(process);
         }
         let ended = lock_ends(dir).await.map_err(io_error("cannot read", dir.path()))?;
         if !ended {
-            return Err(Error::Unknown("Cloud Hypervisor was killed and is not gone yet".to_owned()));
+            return Err(Error::Unknown("Cloud Hypervisor was killed but has not exited yet".to_owned()));
         }
         let ended_at_ms = SystemTime::now()
             .duration_since(UNIX_EPOCH)
@@ -97,7 +97,7 @@ impl CloudHypervisor {
             cause,
             ended_at_ms,
         };
-        dir.set_exit(&exit).map_err(io_error("cannot write the exit in", dir.path()))
+        dir.set_exit(&exit).map_err(io_error("cannot write the exit record in", dir.path()))
     }
 }
 

@@ -27,8 +27,9 @@ pub(super) fn several(kind: &str, names: &[&str]) -> Refusal {
     let more = names.len().saturating_sub(LISTED);
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
     let listed = names[..names.len().min(LISTED)].join(", ");
-    let what = format!("{kind} archive holds {} files ({listed}{more})", names.len());
-    let advice = "unpack it, and import the whole disk that the VM boots from. If that disk consists of several files, join them first with `qemu-img convert`";
+    let what = format!("{kind} archive contains {} files ({listed}{more})", names.len());
+    let advice = "Unpack it, and import the whole disk that the VM boots from. If that disk consists of several \
+         files, join them first with `qemu-img convert`";
     Refusal::Archive { what, advice }
 }
 
@@ -59,8 +60,8 @@ pub(super) fn find(part: &Part, is_checked: bool) -> Result<ArchivedDisk, Refusa
                 ova::verify(&members, None)?;
             }
             Err(Refusal::Archive {
-                what: format!("{kind} archive holds no disk"),
-                advice: "import a disk image, or an .ova with its disks",
+                what: format!("{kind} archive contains no disk"),
+                advice: "Import a disk image, or an .ova that includes its disks",
             })
         }
         [at] => {

@@ -42,7 +42,7 @@ pub(super) const LIMIT_BYTES: u64 = holm_model::limits::DISK_GIB_MAX << 30;
 
 fn check_size(size_bytes: u64) -> Result<(), Refusal> {
     match size_bytes {
-        0 => Err(Refusal::NotADisk { what: "a disk without any bytes", advice: "give a disk image" }),
+        0 => Err(Refusal::NotADisk { what: "empty", advice: "Import a disk image" }),
         _ if size_bytes > LIMIT_BYTES => Err(Refusal::TooLarge { size_bytes, limit_bytes: LIMIT_BYTES }),
         _ => Ok(()),
     }
@@ -57,7 +57,7 @@ pub(super) fn assemble(
     path: &Path,
 ) -> Result<WrittenDisk, Refusal> {
     check_size(layout.size_bytes)?;
-    target.set_len(layout.size_bytes).map_err(Refusal::io("cannot size the disk"))?;
+    target.set_len(layout.size_bytes).map_err(Refusal::io("cannot set the size of the disk"))?;
     let work = |block: u64, runs: Vec<Run>| {
         let len = BLOCK_BYTES.min(layout.size_bytes - block * BLOCK_BYTES);
         let mut bytes = vec![0; len as usize];
@@ -73,7 +73,7 @@ pub(super) fn assemble(
         for run in layout.runs {
             let mut run = run?;
             if run.at < end || run.len > layout.size_bytes - run.at.min(layout.size_bytes) {
-                return Err(Refusal::damaged(format!("{format} disk"), "its data overlap"));
+                return Err(Refusal::damaged(format!("{format} disk"), "its data ranges overlap"));
             }
             end = run.at + run.len;
             while run.len > 0 {
@@ -133,7 +133,7 @@ pub(super) fn write_stream(
         },
     )?;
     check_size(size_bytes)?;
-    target.set_len(size_bytes).map_err(Refusal::io("cannot size the disk"))?;
+    target.set_len(size_bytes).map_err(Refusal::io("cannot set the size of the disk"))?;
     Ok(WrittenDisk { size_bytes, digest: digest(size_bytes, &digests) })
 }
 
@@ -232,7 +232,7 @@ fn fill(part: &Part, format: Format, run: Run, bytes: &mut [u8]) -> Result<(), R
         return Err(part.cut_short(format, at));
     }
     if len > 2 * BLOCK_BYTES {
-        return Err(Refusal::damaged(format!("{format} disk"), "a packed cluster is too long"));
+        return Err(Refusal::damaged(format!("{format} disk"), "a compressed cluster is too long"));
     }
     // The length may reach beyond the end: it is counted in sectors.
     let packed = part.up_to(at, len as usize)?;
@@ -250,6 +250,9 @@ fn fill(part: &Part, format: Format, run: Run, bytes: &mut [u8]) -> Result<(), R
     match unpacked {
         true => Ok(()),
         false if at + len > part.len() => Err(part.cut_short(format, at + len)),
-        false => Err(Refusal::damaged(format!("{format} disk"), format!("the packed data at byte {at} are"))),
+        false => Err(Refusal::damaged(
+            format!("{format} disk"),
+            format!("the compressed data at byte {at} is invalid"),
+        )),
     }
 }

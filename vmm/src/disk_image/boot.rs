@@ -5,10 +5,12 @@ use super::part::Part;
 use super::partition::Table;
 use super::{Refusal, file_system, is_zero};
 
-const LARGE_SECTORS: &str = "it was made for 4096-byte sectors, but VMs get 512-byte sectors and will not find its partitions. Use an image for 512-byte sectors";
-const NO_EFI: &str = "it has no EFI system partition, and VMs boot with UEFI, not with a BIOS. Use a UEFI image, or create the VM with --kernel";
+const LARGE_SECTORS: &str = "the image was made for 4096-byte sectors, but VMs use 512-byte sectors and will not find its \
+     partitions. Use an image for 512-byte sectors";
+const NO_EFI: &str = "the image has no EFI system partition, and VMs boot with UEFI, not with a BIOS. Use a UEFI image, or \
+     create the VM with --kernel";
 const ONLY_FILE_SYSTEM: &str =
-    "it is a file system image without an EFI system partition, so create its VMs with --kernel";
+    "the image is a file system without an EFI system partition. Create its VMs with --kernel";
 
 /// Why the disk may not be a system disk at all, if there is a reason.
 pub(super) fn doubt(disk: &Part) -> Result<Option<&'static str>, Refusal> {
@@ -16,15 +18,17 @@ pub(super) fn doubt(disk: &Part) -> Result<Option<&'static str>, Refusal> {
     if has(0x8001, b"CD001")? {
         let head = disk.up_to(0, 512)?;
         return Ok(Some(match is_zero(&head) {
-            true => "it is a CD or DVD without a boot sector for disks: VMs may not boot from it",
+            true => "the image is a CD or DVD without a boot sector for disks, so VMs might not boot from it",
             false => {
-                "it is an installer or live medium (ISO): VMs boot it, but install nothing by themselves"
+                "the image is an installer or live medium (ISO). VMs boot from it, but do not install the \
+                 system automatically"
             }
         }));
     }
     let partitioned = has(510, &[0x55, 0xaa])? || has(512, b"EFI PART")? || has(4096, b"EFI PART")?;
-    Ok((!partitioned && file_system::find(disk)?.is_none())
-        .then_some("it has neither a partition table nor a file system: VMs may not boot from it"))
+    Ok((!partitioned && file_system::find(disk)?.is_none()).then_some(
+        "the image has neither a partition table nor a file system, so VMs might not boot from it",
+    ))
 }
 
 /// Why the firmware cannot boot the disk. `has_large_sectors` is set if the disk's format records 4096-byte sectors.

@@ -21,7 +21,7 @@ impl Budget {
 
     /// Counts a table entry that refers to `bytes` of the file.
     pub fn take(&mut self, bytes: u64) -> Result<(), Refusal> {
-        let why = "its tables refer to more data than the file has";
+        let why = "its tables refer to more data than the file contains";
         let left = self.left_bytes.checked_sub(bytes);
         self.left_bytes = left.ok_or_else(|| Refusal::damaged(format!("{} disk", self.format), why))?;
         Ok(())

@@ -68,7 +68,7 @@ fn has_word(name: &str, word: &str) -> bool {
 
 fn inspect(disk: &HostPath) -> Result<GuestOs, Refusal> {
     let file = File::open(disk).map_err(Refusal::io("cannot open the disk"))?;
-    let disk = Part::whole(file).map_err(Refusal::io("cannot look at the disk"))?;
+    let disk = Part::whole(file).map_err(Refusal::io("cannot read the size of the disk"))?;
     let systems =
         partitions(&disk)?.into_iter().filter_map(|partition| Ext4::load(Box::new(Volume(partition))).ok());
     let mut systems =

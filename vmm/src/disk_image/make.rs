@@ -67,7 +67,7 @@ fn convert(
     mut name: Option<String>,
 ) -> Result<PreparedDisk, Refusal> {
     let file = File::open(source).map_err(Refusal::io("cannot open the image"))?;
-    let mut part = Part::whole(file).map_err(Refusal::io("cannot look at the image"))?;
+    let mut part = Part::whole(file).map_err(Refusal::io("cannot read the size of the image"))?;
     let uploaded_bytes = part.len();
     let (mut packed, mut is_pax_sparse, mut unverified) = (Vec::new(), false, None);
     // The file that was unpacked last, and its size and digest.
@@ -183,11 +183,11 @@ impl Scratch {
         let path = target.with_extension(format!("disk-{}-{number}.tmp", std::process::id()));
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(true).open(&path);
-        Ok(Self { file: file.map_err(Refusal::io("cannot make a file for the disk"))?, path })
+        Ok(Self { file: file.map_err(Refusal::io("cannot create a file for the disk"))?, path })
     }
 
     fn part(&self) -> Result<Part, Refusal> {
-        self.file.try_clone().and_then(Part::whole).map_err(Refusal::io("cannot read the disk again"))
+        self.file.try_clone().and_then(Part::whole).map_err(Refusal::io("cannot reopen the disk"))
     }
 
     fn publish(mut self, target: &Path) -> Result<(), Refusal> {
@@ -195,7 +195,7 @@ impl Scratch {
             self.file.flush().and_then(|()| self.file.rewind()).and_then(|()| self.file.sync_all());
         published
             .and_then(|()| std::fs::rename(&self.path, target))
-            .map_err(Refusal::io("cannot keep the disk"))
+            .map_err(Refusal::io("cannot save the disk"))
     }
 }
 

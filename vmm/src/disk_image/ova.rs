@@ -12,7 +12,7 @@ use super::tar_member::Member;
 
 /// Longest description or manifest.
 const MAX_TEXT_BYTES: usize = 4 << 20;
-const AGAIN: &str = "download or export it again";
+const AGAIN: &str = "Download or export it again";
 
 /// Refuses an archive that lacks a disk of its description, or differs from its manifest. Returns a warning if the
 /// manifest does not cover `disk`.
@@ -69,7 +69,7 @@ fn refuse_missing_disks(description: &str, disk: &Member) -> Result<(), Refusal>
         return Err(super::piece::in_archive("ova", &disk.name));
     }
     if disks > 1 {
-        let why = format!("the ova archive describes {disks} disks, but holds only {:?}", disk.name);
+        let why = format!("the ova archive describes {disks} disks, but contains only {:?}", disk.name);
         return Err(Refusal::Inconsistent { why, advice: AGAIN });
     }
     Ok(())

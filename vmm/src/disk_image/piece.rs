@@ -8,23 +8,26 @@ const SECTOR: u64 = 512;
 /// Some distributions leave out the backup GPT and the padding before it.
 const MAX_OMITTED_BYTES: u64 = 2 << 20;
 
-pub(super) const JOIN_VMDK: &str = "put all files of the disk into one folder, run `qemu-img convert -O qcow2 DISK.vmdk disk.qcow2` on the small .vmdk that lists them, and import the result";
-const JOIN_PIECES: &str = "join all pieces in order with `cat`, and import the result";
-const JOIN_ZIP: &str = "join all pieces with `zip -s 0 FILE.zip --out whole.zip`, and import the result";
-const JOIN_OR_COPY: &str = "download or copy it again. If the disk consists of several files, join them first: with `qemu-img convert` for a vmdk, or with `cat` for a split file";
+pub(super) const JOIN_VMDK: &str = "Put all files of the disk into one directory, run `qemu-img convert -O qcow2 DISK.vmdk disk.qcow2` on \
+     the small .vmdk that lists them, and import the result";
+const JOIN_PIECES: &str = "Join all pieces in order with `cat`, and import the result";
+const JOIN_ZIP: &str = "Join all pieces with `zip -s 0 FILE.zip --out whole.zip`, and import the result";
+const JOIN_OR_COPY: &str = "Download or copy it again. If the disk consists of several files, join them first. Use \
+     `qemu-img convert` for a vmdk, or `cat` for a split file";
 
 pub(super) fn tar_volume() -> Refusal {
     Refusal::Piece {
         what: "one volume of a split tar archive, or a tar archive in an old format".to_owned(),
-        advice: "unpack it with tar (all volumes with `tar -xM`), and import the whole disk",
+        advice: "Unpack it with tar (use `tar -xM` for several volumes), and import the whole disk",
     }
 }
 
 /// The refusal of an archive whose file `name` belongs to a disk that consists of several files.
 pub(super) fn in_archive(kind: &str, name: &str) -> Refusal {
     Refusal::Archive {
-        what: format!("{kind} archive holds a disk that consists of several files, such as {name:?}"),
-        advice: "unpack it, join the files (with `qemu-img convert` on the small .vmdk that lists them, or with `cat` for numbered chunks), and import the result",
+        what: format!("{kind} archive contains a disk that consists of several files, such as {name:?}"),
+        advice: "Unpack it, join the files, and import the result. To join them, run `qemu-img convert` on the \
+             small .vmdk that lists them, or use `cat` for numbered chunks",
     }
 }
 
@@ -120,19 +123,20 @@ pub(super) fn refuse_incomplete(disk: &Part, format: Format, name: Option<&str>)
         && let Some(advice) = advice_by_name(name)
     {
         return Err(Refusal::Piece {
-            what: format!("one piece of a split disk, as its name {name:?} shows"),
+            what: format!("one piece of a split disk, according to its name {name:?}"),
             advice,
         });
     }
     if is_short {
         let why = format!(
-            "the disk is cut short or only the first piece of a disk (it has {} bytes, and its {source} needs {needed_bytes})",
+            "the disk is truncated or is only the first piece of a disk (it has {} bytes, and its {source} \
+             needs {needed_bytes})",
             disk.len()
         );
         return Err(Refusal::Inconsistent { why, advice: JOIN_OR_COPY });
     }
     if is_raw && !records_size && is_end_of_larger_disk(disk)? {
-        let what = "the last piece of a larger disk, as the backup of its partition table shows".to_owned();
+        let what = "the last piece of a larger disk, according to its backup partition table".to_owned();
         return Err(Refusal::Piece { what, advice: JOIN_OR_COPY });
     }
     Ok(())

@@ -40,7 +40,7 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
     let tables = size_bytes.div_ceil(cluster * clusters_of_table);
     let l1_bytes = tables.checked_mul(8).filter(|bytes| *bytes <= MAX_L1_BYTES);
     let l1_bytes = l1_bytes.filter(|_| tables <= u64::from(header.l1_entries));
-    let l1_bytes = l1_bytes.ok_or_else(|| damaged("its first-level table does not fit its size"))?;
+    let l1_bytes = l1_bytes.ok_or_else(|| damaged("its first-level table does not match its size"))?;
     let l1 = part.bytes(FORMAT, header.l1_at, l1_bytes as usize)?;
     let of_table = move |index: u64| -> Result<Vec<Run>, Refusal> {
         let at = be64(&l1, index as usize * 8) & OFFSET;
@@ -48,7 +48,7 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
             return Ok(Vec::new());
         }
         if !at.is_multiple_of(cluster) {
-            return Err(damaged("a second-level table is not at a cluster's start"));
+            return Err(damaged("a second-level table is not aligned to a cluster"));
         }
         budget.take(cluster)?;
         let table = part.bytes(FORMAT, at, cluster as usize)?;
@@ -98,22 +98,32 @@ impl Header {
         refuse_backing_file(part, &header)?;
         match be32(&header, 32) {
             0 => {}
-            1 => return Err(unusable("is encrypted (AES)", "import the decrypted disk (qemu-img convert)")),
-            _ => return Err(unusable("is encrypted (LUKS)", "import the decrypted disk (qemu-img convert)")),
+            1 => {
+                return Err(unusable(
+                    "is encrypted (AES)",
+                    "Decrypt it with `qemu-img convert`, and import the result",
+                ));
+            }
+            _ => {
+                return Err(unusable(
+                    "is encrypted (LUKS)",
+                    "Decrypt it with `qemu-img convert`, and import the result",
+                ));
+            }
         }
         if features & EXTERNAL_DATA != 0 {
             return Err(unusable(
-                "keeps its data in another file",
-                "put them into one with `qemu-img convert -O qcow2`",
+                "stores its data in another file",
+                "Merge both files with `qemu-img convert -O qcow2`",
             ));
         }
         if features & CORRUPT != 0 {
-            return Err(unusable("is marked as corrupt", "repair it with `qemu-img check -r all`"));
+            return Err(unusable("is marked as corrupt", "Repair it with `qemu-img check -r all`"));
         }
         if features & !KNOWN != 0 {
             return Err(unusable(
-                "uses features that Holm does not know",
-                "convert it with `qemu-img convert -O qcow2`",
+                "uses features that Holm does not support",
+                "Convert it with `qemu-img convert -O qcow2`",
             ));
         }
         let method = match (features & COMPRESSION_TYPE != 0, header[104]) {
@@ -123,7 +133,7 @@ impl Header {
         };
         let cluster_bits = be32(&header, 20);
         if !(9..=21).contains(&cluster_bits) {
-            return Err(damaged("its clusters have an impossible size"));
+            return Err(damaged("its cluster size is invalid"));
         }
         Ok(Self {
             cluster_bits,
@@ -161,7 +171,7 @@ impl Header {
             return Ok(());
         }
         if !at.is_multiple_of(cluster) {
-            return Err(damaged("a cluster is not at a cluster's start"));
+            return Err(damaged("a data cluster is not aligned"));
         }
         budget.take(cluster)?;
         if !self.extended {
@@ -189,7 +199,7 @@ fn refuse_backing_file(part: &Part, header: &[u8]) -> Result<(), Refusal> {
     let name = if len <= MAX_NAME { part.up_to(at, len as usize)? } else { Vec::new() };
     let name = String::from_utf8_lossy(&name);
     Err(unusable(
-        format!("needs the backing file {name:?}, which is not in it"),
-        "put both into one with `qemu-img convert -O qcow2`",
+        format!("needs the backing file {name:?}, which is not included"),
+        "Merge both files with `qemu-img convert -O qcow2`",
     ))
 }

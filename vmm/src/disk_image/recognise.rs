@@ -87,7 +87,7 @@ pub(super) fn recognise(part: &Part) -> Result<Content, Refusal> {
         () if starts(b"PK\x03\x04") || starts(b"PK\x05\x06") => Content::Packed(Packing::Zip),
         () if has(257, b"ustar") => Content::Packed(Packing::Tar),
         () if starts(b"QFI\xfb") => match head.get(4..8) {
-            Some([0, 0, 0, 1]) => return Err(foreign("a disk of the old format qcow 1", CONVERT)),
+            Some([0, 0, 0, 1]) => return Err(foreign("a disk in the old qcow 1 format", CONVERT)),
             _ => Content::Disk(Format::Qcow2),
         },
         () if starts(b"KDMV") => Content::Disk(Format::Vmdk),
@@ -104,10 +104,10 @@ pub(super) fn recognise(part: &Part) -> Result<Content, Refusal> {
     Ok(content)
 }
 
-const CONVERT: &str = "convert it with `qemu-img convert -O qcow2`";
-const UNPACK: &str = "unpack it, and import the disk that is inside";
-const DOWNLOAD: &str = "the download probably failed; look at the file, and at its address";
-const ISO_OR_DISK: &str = "import a disk image, such as a .qcow2, .img or .vmdk";
+const CONVERT: &str = "Convert it with `qemu-img convert -O qcow2`";
+const UNPACK: &str = "Unpack it, and import the disk that it contains";
+const DOWNLOAD: &str = "The download probably failed. Check the file and its URL";
+const ISO_OR_DISK: &str = "Import a disk image, such as a .qcow2, .img or .vmdk file";
 
 fn foreign(what: &'static str, advice: &'static str) -> Refusal {
     Refusal::NotADisk { what, advice }
@@ -115,7 +115,7 @@ fn foreign(what: &'static str, advice: &'static str) -> Refusal {
 
 /// Refuses files that are known to be no disks, and disks in formats that cannot be read.
 fn refuse(head: &[u8]) -> Result<(), Refusal> {
-    let kernel = "import it with `--kind kernel`, or give a disk image";
+    let kernel = "Import it with `--kind kernel`, or import a disk image instead";
     let known: [(usize, &[u8], &str, &str); 20] = [
         (0, b"\x7fELF", "a program or kernel (ELF)", kernel),
         (0x202, b"HdrS", "a Linux kernel (bzImage)", kernel),
@@ -123,18 +123,18 @@ fn refuse(head: &[u8]) -> Result<(), Refusal> {
         (0, b"\x89PNG", "a picture (PNG)", ISO_OR_DISK),
         (0, b"7z\xbc\xaf\x27\x1c", "a 7z archive", UNPACK),
         (0, b"Rar!\x1a\x07", "a RAR archive", UNPACK),
-        (0, b"\x04\x22\x4d\x18", "packed with lz4", UNPACK),
-        (0, b"LZIP", "packed with lzip", UNPACK),
-        (0, b"\x5d\0\0\x80\0", "packed with lzma", UNPACK),
+        (0, b"\x04\x22\x4d\x18", "compressed with lz4", UNPACK),
+        (0, b"LZIP", "compressed with lzip", UNPACK),
+        (0, b"\x5d\0\0\x80\0", "compressed with lzma", UNPACK),
         (0, b"070701", "a cpio archive, such as an initramfs", ISO_OR_DISK),
         (0, b"\xed\xab\xee\xdb", "an RPM package", ISO_OR_DISK),
         (0, b"!<arch>\n", "a Debian package or ar archive", ISO_OR_DISK),
-        (0, b"LUKS\xba\xbe", "encrypted with LUKS as a whole", "import the decrypted disk"),
-        (0, b"COWD", "one piece of a vmdk of the old kind vmfsSparse", piece::JOIN_VMDK),
-        (0, b"QED\0", "a disk of the format QED", CONVERT),
-        (0, b"WithoutFreeSpace", "a disk of Parallels", CONVERT),
-        (0, b"WithouFreSpacExt", "a disk of Parallels", CONVERT),
-        (0, VMDK_DESCRIPTOR, "the text that describes a vmdk", piece::JOIN_VMDK),
+        (0, b"LUKS\xba\xbe", "a LUKS-encrypted volume", "Import the decrypted disk"),
+        (0, b"COWD", "one piece of a vmdk in the old vmfsSparse format", piece::JOIN_VMDK),
+        (0, b"QED\0", "a disk in the QED format", CONVERT),
+        (0, b"WithoutFreeSpace", "a Parallels disk", CONVERT),
+        (0, b"WithouFreSpacExt", "a Parallels disk", CONVERT),
+        (0, VMDK_DESCRIPTOR, "a vmdk descriptor", piece::JOIN_VMDK),
         (0, b"-----BEGIN PGP", "a signature (PGP)", DOWNLOAD),
         (0, b"#!", "a script", ISO_OR_DISK),
     ];
@@ -232,9 +232,9 @@ mod tests {
             (b"\x7fELF\x02".to_vec(), "ELF"),
             (at(0x202, b"HdrS"), "bzImage"),
             (program, "a program for Windows"),
-            (b"# Disk DescriptorFile\nversion=1".to_vec(), "describes a vmdk"),
+            (b"# Disk DescriptorFile\nversion=1".to_vec(), "a vmdk descriptor"),
             (b"QFI\xfb\0\0\0\x01".to_vec(), "qcow 1"),
-            (b"LUKS\xba\xbe".to_vec(), "encrypted with LUKS"),
+            (b"LUKS\xba\xbe".to_vec(), "LUKS-encrypted"),
         ] {
             let message = outcome(&bytes).expect_err(what);
             assert!(message.contains(what) && message.contains(": "), "{message:?} should say {what:?}");

@@ -67,10 +67,11 @@ pub(super) fn list(part: &Part) -> Result<Vec<Member>, Refusal> {
         } else if stored.len() < len {
             Some(Refusal::Archive {
                 what: format!(
-                    "tar archive is cut short in {name:?}, which lacks {} bytes",
+                    "tar archive is truncated in {name:?}, which is missing {} bytes",
                     len - stored.len()
                 ),
-                advice: "download or copy it again. If it was split, join all pieces first, or unpack all volumes with `tar -xM`",
+                advice: "Download or copy it again. If it was split, join all pieces first, or unpack all \
+                     volumes with `tar -xM`",
             })
         } else if pax.get("SUN.holesdata").or(pax.get("SCHILY.realsize")).is_some() {
             Some(unknown_sparse_format())
@@ -84,8 +85,8 @@ pub(super) fn list(part: &Part) -> Result<Vec<Member>, Refusal> {
 
 fn unknown_sparse_format() -> Refusal {
     Refusal::Archive {
-        what: "tar archive holds a sparse file in an unknown format".to_owned(),
-        advice: "unpack it with the program that made it, and import the disk",
+        what: "tar archive contains a sparse file in an unknown format".to_owned(),
+        advice: "Unpack it with the program that created it, and import the disk",
     }
 }
 
@@ -162,8 +163,8 @@ fn ranges_in_data(stored: &Part) -> Result<(Vec<u64>, u64), Refusal> {
 
 fn too_many_ranges() -> Refusal {
     Refusal::Archive {
-        what: format!("tar archive holds a file with more than {MAX_RANGES} holes"),
-        advice: "unpack it, and import the disk",
+        what: format!("tar archive contains a file with more than {MAX_RANGES} holes"),
+        advice: "Unpack it, and import the disk",
     }
 }
 

@@ -66,7 +66,9 @@ fn only_file(names: &[String]) -> Result<usize, Refusal> {
     let files = files.filter(|(_, name)| !name.ends_with('/') && !name.starts_with("__MACOSX/"));
     let files: Vec<_> = files.map(|(at, name)| (at, name.as_str())).collect();
     match files.as_slice() {
-        [] => Err(Refusal::Archive { what: "zip archive is empty".to_owned(), advice: "give a disk image" }),
+        [] => {
+            Err(Refusal::Archive { what: "zip archive is empty".to_owned(), advice: "Import a disk image" })
+        }
         [(only, _)] => Ok(*only),
         several => {
             let names: Vec<_> = several.iter().map(|(_, name)| *name).collect();

@@ -19,8 +19,8 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
         _ => {
             return Err(Refusal::Unusable {
                 format: FORMAT,
-                why: "is a snapshot, which needs the disk that it was taken of".to_owned(),
-                advice: "clone it in VirtualBox, or export the VM as .ova",
+                why: "is a snapshot, which needs its parent disk".to_owned(),
+                advice: "Clone it in VirtualBox, or export the VM as .ova",
             });
         }
     }
@@ -28,7 +28,7 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
     let (size_bytes, block) = (le64(&header, 0x170), u64::from(le32(&header, 0x178)));
     let blocks = u64::from(le32(&header, 0x180));
     if !block.is_power_of_two() || block < 4096 || blocks < size_bytes.div_ceil(block) {
-        return Err(damaged("its block table does not fit its size"));
+        return Err(damaged("its block table does not match its size"));
     }
     let blocks = size_bytes.div_ceil(block);
     let table = part.bytes(FORMAT, table_at, blocks as usize * 4)?;

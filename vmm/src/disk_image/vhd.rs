@@ -17,11 +17,13 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
     // A dynamic disk has a copy of its footer at the beginning.
     let footer = if last.starts_with(b"conectix") { last } else { part.bytes(FORMAT, 0, SECTOR as usize)? };
     if footer.len() < SECTOR as usize {
-        return Err(damaged("its footer is cut short"));
+        return Err(damaged("its footer is truncated"));
     }
     let size_bytes = be64(&footer, 48);
     match be32(&footer, 60) {
-        2 if size_bytes > part.len() - SECTOR => Err(damaged("its footer names more data than there is")),
+        2 if size_bytes > part.len() - SECTOR => {
+            Err(damaged("its footer refers to more data than the file contains"))
+        }
         2 => {
             let run = Run { at: 0, len: size_bytes, data: Data::Plain(0) };
             Ok(Layout { size_bytes, runs: Box::new(std::iter::once(Ok(run))) })
@@ -30,7 +32,7 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
         4 => Err(Refusal::Unusable {
             format: FORMAT,
             why: "is a differencing disk, which needs its parent".to_owned(),
-            advice: "merge it with its parent in Hyper-V (`Merge-VHD`), and import the result",
+            advice: "Merge it with its parent in Hyper-V (`Merge-VHD`), and import the result",
         }),
         _ => Err(damaged("its disk type is unknown")),
     }
@@ -44,7 +46,7 @@ fn dynamic(part: &Part, header_at: u64, size_bytes: u64) -> Result<Layout<'_>, R
     }
     let (table_at, entries, block) = (be64(&header, 16), be32(&header, 28), u64::from(be32(&header, 32)));
     if !block.is_power_of_two() || block < SECTOR || u64::from(entries) < size_bytes.div_ceil(block) {
-        return Err(damaged("its block table does not fit its size"));
+        return Err(damaged("its block table does not match its size"));
     }
     let blocks = size_bytes.div_ceil(block);
     let table = part.bytes(FORMAT, table_at, blocks as usize * 4)?;

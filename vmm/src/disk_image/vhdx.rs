@@ -36,17 +36,17 @@ fn damaged(why: &str) -> Refusal {
 pub(super) fn open(part: &Part) -> Result<(Layout<'_>, u64), Refusal> {
     refuse_log(part)?;
     let regions = REGIONS.iter().find_map(|at| checked(part, *at, b"regi", TABLE_BYTES));
-    let regions = regions.ok_or_else(|| damaged("its region table is"))?;
+    let regions = regions.ok_or_else(|| damaged("its region table is invalid"))?;
     let table_at = entry(&regions, 8, 16, &BLOCK_TABLE).map(|entry| le64(entry, 16));
     let metadata_at = entry(&regions, 8, 16, &METADATA).map(|entry| le64(entry, 16));
     let (Some(table_at), Some(metadata_at)) = (table_at, metadata_at) else {
-        return Err(damaged("its region table names no blocks or metadata"));
+        return Err(damaged("its region table has no entry for the blocks or the metadata"));
     };
     let metadata = part.bytes(FORMAT, metadata_at, TABLE_BYTES)?;
     let item = |id: &[u8; 16], len: usize| {
         let at = (metadata.starts_with(b"metadata")).then(|| entry(&metadata, 10, 32, id)).flatten();
         let at = at.map(|entry| metadata_at.saturating_add(u64::from(le32(entry, 16))));
-        part.bytes(FORMAT, at.ok_or_else(|| damaged("its metadata are incomplete"))?, len)
+        part.bytes(FORMAT, at.ok_or_else(|| damaged("its metadata is incomplete"))?, len)
     };
     let parameters = item(&FILE_PARAMETERS, 8)?;
     let (block, flags) = (u64::from(le32(&parameters, 0)), le32(&parameters, 4));
@@ -56,7 +56,7 @@ pub(super) fn open(part: &Part) -> Result<(Layout<'_>, u64), Refusal> {
         return Err(Refusal::Unusable {
             format: FORMAT,
             why: "is a differencing disk, which needs its parent".to_owned(),
-            advice: "merge it with its parent in Hyper-V (`Merge-VHD`), and import the result",
+            advice: "Merge it with its parent in Hyper-V (`Merge-VHD`), and import the result",
         });
     }
     let blocks =
@@ -66,7 +66,7 @@ pub(super) fn open(part: &Part) -> Result<(Layout<'_>, u64), Refusal> {
         || !matches!(sector, 512 | 4096)
         || blocks.is_none()
     {
-        return Err(damaged("its metadata are impossible"));
+        return Err(damaged("its metadata is invalid"));
     }
     let blocks = size_bytes.div_ceil(block);
     // After each group of this many blocks, the table has the entry of a bitmap, which only differencing disks use.
@@ -80,7 +80,7 @@ pub(super) fn open(part: &Part) -> Result<(Layout<'_>, u64), Refusal> {
         let run = Run { at, len: block.min(size_bytes - at), data: Data::Plain((entry >> 20) * MIB) };
         match entry & 7 {
             6 => Some(budget.take(run.len).map(|()| run)),
-            7 => Some(Err(damaged("a block is said to be half in a parent"))),
+            7 => Some(Err(damaged("a block is marked as partly stored in a parent disk"))),
             _ => None,
         }
     });
@@ -92,14 +92,14 @@ pub(super) fn open(part: &Part) -> Result<(Layout<'_>, u64), Refusal> {
 fn refuse_log(part: &Part) -> Result<(), Refusal> {
     let headers = HEADERS.iter().filter_map(|at| checked(part, *at, b"head", 4096));
     let newest = headers.max_by_key(|header| le64(header, 8));
-    let newest = newest.ok_or_else(|| damaged("both its headers are"))?;
+    let newest = newest.ok_or_else(|| damaged("both of its headers are invalid"))?;
     if newest[48..64].iter().all(|byte| *byte == 0) {
         return Ok(());
     }
     Err(Refusal::Unusable {
         format: FORMAT,
         why: "was not closed properly".to_owned(),
-        advice: "open and close it once in Hyper-V, or repair it with `qemu-img check -r all`",
+        advice: "Open and close it once in Hyper-V, or repair it with `qemu-img check -r all`",
     })
 }
 

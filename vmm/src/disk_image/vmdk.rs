@@ -35,20 +35,20 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
     }
     let (flags, sectors, grain) = (le32(&header, 8), le64(&header, 12), le64(&header, 20));
     let (entries, directory_at) = (u64::from(le32(&header, 44)), le64(&header, 56));
-    let size_bytes = sectors.checked_mul(SECTOR).ok_or_else(|| damaged("its size is impossible"))?;
+    let size_bytes = sectors.checked_mul(SECTOR).ok_or_else(|| damaged("its size is invalid"))?;
     if !grain.is_power_of_two() || !(1..=4096).contains(&grain) || !(1..=4096).contains(&entries) {
-        return Err(damaged("its grains have an impossible size"));
+        return Err(damaged("its grain size is invalid"));
     }
     let grain = grain * SECTOR;
     let tables = size_bytes.div_ceil(grain * entries);
     if tables * 4 > MAX_DIRECTORY {
-        return Err(damaged("its directory does not fit its size"));
+        return Err(damaged("its directory does not match its size"));
     }
     let directory_at = directory_at.saturating_mul(SECTOR);
     let directory = part.bytes(FORMAT, directory_at, tables as usize * 4)?;
     let packed = flags & PACKED != 0;
     if packed && flags & MARKERS == 0 {
-        return Err(damaged("its packed grains have no markers"));
+        return Err(damaged("its compressed grains have no markers"));
     }
     let mut budget = Budget::new(FORMAT, part.len());
     let of_table = move |index: u64| -> Result<Vec<Run>, Refusal> {
@@ -125,8 +125,8 @@ fn refuse_parts(part: &Part, header: &[u8]) -> Result<(), Refusal> {
     match value("parentCID") {
         Some((_, parent)) if !parent.eq_ignore_ascii_case("ffffffff") => Err(Refusal::Unusable {
             format: FORMAT,
-            why: "is a snapshot, which needs the disk that it was taken of".to_owned(),
-            advice: "consolidate it in VMware, or export the VM as .ova",
+            why: "is a snapshot, which needs its parent disk".to_owned(),
+            advice: "Consolidate it in VMware, or export the VM as .ova",
         }),
         _ => Ok(()),
     }

@@ -16,7 +16,8 @@ pub enum DiskError {
     Refused(#[from] Refusal),
     /// Another version of the software reads the format in another way, or a disk is failing.
     #[error(
-        "the disk made here is not the one that was made at the import: delete the image and import it again"
+        "the disk that this node converted from the image differs from the one at the import. Delete the \
+         image and import it again"
     )]
     Different,
 }
@@ -44,7 +45,7 @@ impl ImageStore {
         let made = make(&disk)?;
         if made.converted {
             let kept = std::fs::set_permissions(&disk, std::fs::Permissions::from_mode(0o444));
-            kept.and_then(|()| durable::sync_parent(&disk)).map_err(Refusal::io("cannot keep the disk"))?;
+            kept.and_then(|()| durable::sync_parent(&disk)).map_err(Refusal::io("cannot save the disk"))?;
         }
         Ok(made)
     }

@@ -140,10 +140,7 @@ impl<S: Stream<Item = io::Result<Bytes>> + Unpin> Decoder<S> {
                 DATA => self.left = len,
                 HOLE => return Ok(Some(Piece::Hole(len))),
                 _ => {
-                    return Err(io::Error::new(
-                        io::ErrorKind::InvalidData,
-                        "the sender sent unexpected data",
-                    ));
+                    return Err(io::Error::new(io::ErrorKind::InvalidData, "received unexpected data"));
                 }
             }
         }

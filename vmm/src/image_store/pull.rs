@@ -118,7 +118,7 @@ async fn resume(path: &Path, size_bytes: u64) -> Result<Sink, Error> {
         // The partial file is longer than the image: begin again.
         file.set_len(0)
             .and_then(|()| io::Seek::rewind(&mut file))
-            .map_err(io_error("cannot empty", &owned))?;
+            .map_err(io_error("cannot truncate", &owned))?;
         Ok(Sink { file, hash: Sha256::new(), size_bytes: 0 })
     })
     .await

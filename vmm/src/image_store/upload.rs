@@ -25,7 +25,7 @@ impl ImageStore {
                 .write(true)
                 .create_new(true)
                 .open(&path)
-                .map_err(io_error("cannot make", &path))?;
+                .map_err(io_error("cannot create", &path))?;
             let sink = Sink { file, hash: Sha256::new(), size_bytes: 0 };
             Ok(Upload { store, sink: Some(sink), temporary: TempFile(path) })
         })

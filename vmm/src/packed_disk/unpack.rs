@@ -24,7 +24,7 @@ pub enum Error {
     Damaged(#[source] io::Error),
     #[error(transparent)]
     NoSpace(#[from] Shortage),
-    #[error("the disk cannot be written")]
+    #[error("cannot write the disk")]
     Io(#[from] io::Error),
 }
 
@@ -143,7 +143,7 @@ impl<'a, R: Read> Unpacker<'a, R> {
     fn advance(&mut self, bytes: u64) -> Result<(), Error> {
         self.at += bytes;
         if self.at > self.disk_bytes {
-            let why = format!("it is larger than the VM's disk, which has {} bytes", self.disk_bytes);
+            let why = format!("the data is larger than the VM's disk, which has {} bytes", self.disk_bytes);
             return Err(Error::Damaged(io::Error::other(why)));
         }
         Ok(())

@@ -11,7 +11,7 @@ impl Run {
     pub(super) fn end_with_lease(&mut self) {
         if self.lease.has_ended() {
             self.step(Input::LeaseEnded);
-            note("the lease ended: Cloud Hypervisor was killed");
+            note("killed Cloud Hypervisor because the lease expired");
         }
     }
 
@@ -20,12 +20,12 @@ impl Run {
         // If the run's lease ended while this order waited, that counts first.
         self.end_with_lease();
         if matches!(self.phase, Phase::Ending(_) | Phase::Ended(_)) {
-            return Err("the VM is being ended".to_owned());
+            return Err("the VM is shutting down".to_owned());
         }
         if self.lease.armed() == Some(lease.id) {
             return Ok(());
         }
-        let Some(vmm) = self.record.vmm else { return Err("the VM is being started".to_owned()) };
+        let Some(vmm) = self.record.vmm else { return Err("the VM is starting".to_owned()) };
         if self.lock_memory_at.take().is_some() {
             setup::lock_memory();
         }
@@ -34,7 +34,7 @@ impl Run {
         record.write(&self.run_dir).map_err(|e| {
             // Without the record, daemon and watchdog would not know that the run is bound.
             self.lease.disarm();
-            format!("armed.json cannot be written: {e}")
+            format!("cannot write armed.json: {e}")
         })
     }
 
@@ -42,10 +42,10 @@ impl Run {
     pub(super) fn disarm(&mut self) -> Result<(), String> {
         self.end_with_lease();
         if matches!(self.phase, Phase::Ending(_) | Phase::Ended(_)) {
-            return Err("the VM is being ended".to_owned());
+            return Err("the VM is shutting down".to_owned());
         }
         // The record goes first, so that the watchdog never sees a freed VM as bound.
-        ArmedRecord::remove(&self.run_dir).map_err(|e| format!("armed.json cannot be removed: {e}"))?;
+        ArmedRecord::remove(&self.run_dir).map_err(|e| format!("cannot remove armed.json: {e}"))?;
         self.lease.disarm();
         Ok(())
     }

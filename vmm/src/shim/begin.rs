@@ -34,16 +34,16 @@ impl Run {
     pub(super) fn begin(prepared: ShimResources, cgroup: Result<PathBuf, String>) -> Result<Self, Refusal> {
         let ShimResources { dir, spec, lock, api, control, console, run_dir } = prepared;
         setup::detach(&dir.file("shim.log")).map_err(|e| format!("the shim cannot detach: {e}"))?;
-        let signals = setup::catch_signals().map_err(|e| format!("no signal descriptor: {e}"))?;
+        let signals =
+            setup::catch_signals().map_err(|e| format!("cannot create a signal descriptor: {e}"))?;
         setup::protect_from_oom_killer();
-        let cgroup = cgroup
-            .inspect_err(|why| note(&format!("{why}: this shim stays in the cgroup of the daemon")))
-            .ok();
+        let cgroup =
+            cgroup.inspect_err(|why| note(&format!("{why}. This shim stays in the cgroup of holmd"))).ok();
         let mut record = ShimRecord {
             version: FORMAT,
             epoch: spec.start.epoch,
             run: spec.start.run,
-            boot_id: host::boot_id().map_err(|e| format!("this host has no boot id: {e}"))?,
+            boot_id: host::boot_id().map_err(|e| format!("cannot read this host's boot id: {e}"))?,
             shim: process_id(std::process::id()),
             vmm: None,
             api_socket: run_dir.join(API_SOCKET),
@@ -52,7 +52,7 @@ impl Run {
             cgroup,
             can_arm: true,
         };
-        let mut lease = LeaseGuard::new().map_err(|e| format!("no timer: {e}"))?;
+        let mut lease = LeaseGuard::new().map_err(|e| format!("cannot create a timer: {e}"))?;
         let needed = spec.start.lease.as_ref();
         if let Some(needed) = needed {
             // The lease is armed before `shim.json` is written, so the run has not begun yet.
@@ -63,9 +63,9 @@ impl Run {
         }
         dir.reserve_exit();
         // A run that was lost with its host may begin again under the same number.
-        dir.clear_exit().map_err(|e| format!("exit.json cannot be removed: {e}"))?;
+        dir.clear_exit().map_err(|e| format!("cannot remove exit.json: {e}"))?;
         // From here on the run counts as begun.
-        dir.set_shim(&record, Sync::Yes).map_err(|e| format!("shim.json cannot be written: {e}"))?;
+        dir.set_shim(&record, Sync::Yes).map_err(|e| format!("cannot write shim.json: {e}"))?;
 
         let listeners = Listeners { api, console };
         let launched = launch(&dir, &spec, listeners, &lock, &mut lease).and_then(|launched| {
@@ -81,7 +81,7 @@ impl Run {
             record_exit(&dir, &exit_of(&record, refusal.as_exit()));
             clean_up(&run_dir, &record);
         })?;
-        let control = Control::new(control).map_err(|e| format!("no control socket: {e}"))?;
+        let control = Control::new(control).map_err(|e| format!("cannot set up the control socket: {e}"))?;
         let now = Instant::now();
         let mut api = Client::new(record.api_socket.clone());
         let config = serde_json::to_string(&spec.vm_config).map_err(|e| e.to_string())?;
@@ -149,7 +149,7 @@ fn launch(
     lock: &SharedLock,
     lease: &mut LeaseGuard,
 ) -> Result<LaunchedVmm, Refusal> {
-    let failed = |e: std::io::Error| format!("Cloud Hypervisor cannot be started: {e}");
+    let failed = |e: std::io::Error| format!("cannot start Cloud Hypervisor: {e}");
     let (vmm_log, stderr) = VmmLog::create(dir.file("vmm.log")).map_err(failed)?;
     let log_writer = LogWriter::fork(dir, lock).map_err(failed)?;
     let (console, VmmTerminal { input, output }) = Console::new(listeners.console).map_err(failed)?;
@@ -162,7 +162,7 @@ fn launch(
     // The lease is checked again after the steps that take time: none follows before the fork (FENCING.md,
     // rule 11).
     if lease.has_ended() {
-        return Err(Refusal::NoLease("it ended while the VM was being started".to_owned()));
+        return Err(Refusal::NoLease("the lease expired while the VM was starting".to_owned()));
     }
     let vmm = Vmm::launch(Launch {
         binary: &spec.vmm_binary,
@@ -189,10 +189,10 @@ fn tell_of_vmm(
 ) -> Result<(), String> {
     if let (Some(lease), Some(vmm)) = (lease, record.vmm) {
         let armed = ArmedRecord::new(record.boot_id, lease.clone(), record.shim, vmm);
-        armed.write(run_dir).map_err(|e| format!("armed.json cannot be written: {e}"))?;
+        armed.write(run_dir).map_err(|e| format!("cannot write armed.json: {e}"))?;
     }
     if let Err(e) = dir.set_shim(record, Sync::No) {
-        note(&format!("shim.json does not name the VMM: {e}"));
+        note(&format!("cannot record the VMM process in shim.json: {e}"));
     }
     Ok(())
 }

@@ -40,8 +40,10 @@ impl<W: Write> BoundedQueue<W> {
                 Err(_) => return false,
             }
             if self.queue.is_empty() && self.missed > 0 {
-                let note =
-                    format!("\r\n[holm: {} bytes left out, {} was too slow]\r\n", self.missed, self.who);
+                let note = format!(
+                    "\r\n[holm: {} bytes were dropped because {} was too slow]\r\n",
+                    self.missed, self.who
+                );
                 self.missed = 0;
                 self.queue.extend_from_slice(note.as_bytes());
             }
@@ -103,7 +105,7 @@ mod tests {
         assert!(queue.flush());
         queue.offer(b"k");
         let said = String::from_utf8_lossy(&queue.get().taken).into_owned();
-        assert_eq!(said, "abcdefg\r\n[holm: 3 bytes left out, the disk was too slow]\r\nk");
+        assert_eq!(said, "abcdefg\r\n[holm: 3 bytes were dropped because the disk was too slow]\r\nk");
         assert!(!queue.waits());
     }
 }

@@ -45,14 +45,14 @@ pub enum Fork {
 impl Group {
     /// Makes a group for `vm`.
     pub fn make(vm: &str) -> Result<Self, String> {
-        let guests = guests().ok_or("no cgroup v2 is mounted")?;
+        let guests = guests().ok_or("cgroup v2 is not mounted")?;
         let path = guests.join(vm);
         let make = || std::fs::create_dir_all(&path).and_then(|()| File::open(&path));
         // Another shim may be removing the parent, with what was the last guest.
         let raced =
             |made: &io::Result<File>| made.as_ref().is_err_and(|e| e.kind() == io::ErrorKind::NotFound);
         let made = (0..MAKE_TRIES).map(|_| make()).find(|made| !raced(made)).unwrap_or_else(make);
-        let dir = made.map_err(|e| format!("{} cannot be made: {e}", path.display()))?;
+        let dir = made.map_err(|e| format!("cannot create {}: {e}", path.display()))?;
         Ok(Self { path, dir })
     }
 }

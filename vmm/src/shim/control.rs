@@ -7,7 +7,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::time::{Duration, Instant};
 
 use super::poll::{PollSet, Token};
-use super::protocol::{Op, Request, Status, VERSION};
+use super::protocol::{Op, Request, Status, TAG_NOT_UNDERSTOOD, VERSION};
 use crate::lease::Lease;
 use crate::vm_state::Phase;
 
@@ -118,7 +118,7 @@ impl Control {
             open &= match serde_json::from_slice::<Request>(&line) {
                 Ok(Request { op, .. }) => client.take(op, status, now, &mut demands),
                 Err(e) => {
-                    let error = Some(format!("request not understood by protocol version {VERSION}: {e}"));
+                    let error = Some(format!("{TAG_NOT_UNDERSTOOD} by protocol version {VERSION}: {e}"));
                     client.send(&Status { error, ..status.clone() })
                 }
             };

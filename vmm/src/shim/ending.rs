@@ -19,17 +19,17 @@ const RECORD_TRIES: u32 = 10;
 /// Says why a VMM exited that was not told to.
 pub fn describe_exit(status: ExitStatus, last_words: &str) -> String {
     let how = match (status.code(), status.signal()) {
-        (Some(0), _) => "exit code 0: a vCPU crashed, or somebody ended the process".to_owned(),
+        (Some(0), _) => "exit code 0: a vCPU crashed, or another program terminated the process".to_owned(),
         (Some(code), _) => format!("exit code {code}"),
-        (None, Some(libc::SIGSYS)) => {
-            "signal 31: it made a system call its seccomp filter forbids".to_owned()
+        (None, Some(libc::SIGSYS)) => "signal 31: its seccomp filter blocked a system call".to_owned(),
+        (None, Some(libc::SIGKILL)) => {
+            "signal 9: killed by a user, another program or the OOM killer".to_owned()
         }
-        (None, Some(libc::SIGKILL)) => "signal 9: somebody or the OOM killer killed it".to_owned(),
         (None, signal) => format!("signal {}", signal.unwrap_or(0)),
     };
     match last_words {
-        "" => format!("Cloud Hypervisor ended by itself ({how})"),
-        words => format!("Cloud Hypervisor ended by itself ({how}); its last words: {words}"),
+        "" => format!("Cloud Hypervisor exited unexpectedly ({how})"),
+        words => format!("Cloud Hypervisor exited unexpectedly ({how}). Its last output was: {words}"),
     }
 }
 
@@ -55,7 +55,7 @@ pub fn record_exit(dir: &VmDir, exit: &ExitRecord) -> bool {
     for _ in 0..RECORD_TRIES {
         match dir.set_exit(exit) {
             Ok(()) => return true,
-            Err(e) => note(&format!("exit.json cannot be written: {e}")),
+            Err(e) => note(&format!("cannot write exit.json: {e}")),
         }
         std::thread::sleep(Duration::from_secs(1));
     }

@@ -42,7 +42,7 @@ impl LeaseGuard {
         // A lease file has one lease in force: if that is another than before, the earlier one has ended.
         let mut armed = ArmedLease { id: lease.id, view, wake_ns: 0 };
         if !look(&mut armed, &self.timer) {
-            return Err(format!("lease {} of this node has ended", lease.id));
+            return Err(format!("lease {} of this node has expired", lease.id));
         }
         self.armed = Some(armed);
         Ok(())

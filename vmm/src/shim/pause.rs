@@ -19,12 +19,10 @@ impl Run {
                 return self.perform(effects, now);
             }
             Phase::Running | Phase::Paused if self.pause.is_idle() || self.pause.is_held() => {
-                "the guest is paused already"
+                "the guest is already paused"
             }
-            Phase::Running | Phase::Paused => {
-                "Cloud Hypervisor has not yet ended an earlier pause of the guest: try again"
-            }
-            _ => "the guest does not run",
+            Phase::Running | Phase::Paused => "an earlier pause of the guest has not ended yet. Try again",
+            _ => "the guest is not running",
         };
         self.perform(vec![Effect::Answer { client, error: Some(refusal.to_owned()) }], now);
     }
@@ -34,7 +32,7 @@ impl Run {
         let earlier = self.pause.failure().map(str::to_owned);
         let effects = self.pause.answered(call, error.map(|error| error.to_string()), now);
         if self.pause.failure() != earlier.as_deref() {
-            note(self.pause.failure().unwrap_or("the guest runs again"));
+            note(self.pause.failure().unwrap_or("the guest has resumed"));
         }
         self.perform(effects, now);
     }
@@ -45,7 +43,7 @@ impl Run {
             (Phase::Ending(_) | Phase::Ended(_), _) => self.pause.abandon(),
             // The guest must run in order to power off.
             (Phase::Stopping(_), _) => self.pause.release("the VM is being stopped"),
-            (_, Some(client)) if !self.control.has(client) => self.pause.release("the client is gone"),
+            (_, Some(client)) if !self.control.has(client) => self.pause.release("the client disconnected"),
             _ => Vec::new(),
         };
         effects.extend(self.pause.tick(now));

@@ -171,7 +171,7 @@ impl PauseState {
         match &self.step {
             Step::Waiting { call, .. } => vec![self.send(call.clone())],
             Step::Pausing => self.release("vm.pause: no response within the time limit of the pause"),
-            _ => self.release("the time limit of the pause is over"),
+            _ => self.release("the pause reached its time limit"),
         }
     }
 
@@ -186,7 +186,7 @@ impl PauseState {
     }
 
     fn resumed(&mut self) -> Vec<Effect> {
-        let mut effects = Vec::from_iter(self.dismiss("the guest runs again"));
+        let mut effects = Vec::from_iter(self.dismiss("the guest has resumed"));
         *self = Self::default();
         effects.push(Effect::Phase(Input::Resumed));
         effects
@@ -268,7 +268,7 @@ mod tests {
         state.answered(Call::Pause, None, now);
         assert_eq!(
             state.reported_running(),
-            [refusal("the guest runs again"), Effect::Phase(Input::Resumed)]
+            [refusal("the guest has resumed"), Effect::Phase(Input::Resumed)]
         );
     }
 }

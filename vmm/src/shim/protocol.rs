@@ -14,6 +14,11 @@ use crate::vm_state::Phase;
 /// Version of the protocol.
 pub const VERSION: u32 = 1;
 
+/// The tag at the start of [`Status::error`] for a request that the shim cannot parse. It must not change.
+pub const TAG_NOT_UNDERSTOOD: &str = "request not understood";
+/// The tag at the start of [`Status::error`] for a pause that was attempted and failed. It must not change.
+const TAG_PAUSE_FAILED: &str = "vm.pause";
+
 /// A request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
@@ -72,7 +77,29 @@ pub struct Status {
     pub error: Option<String>,
 }
 
-/// A call without an answer.
+/// The kind of a [`Status::error`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// The shim is too old for the request.
+    NotUnderstood,
+    /// The pause was attempted and failed.
+    PauseFailed,
+    /// Any other refusal.
+    Refused,
+}
+
+impl Status {
+    /// Decodes the tag of the error. Running shims of earlier releases report the kind in no other way.
+    pub fn error_kind(&self) -> Option<ErrorKind> {
+        Some(match self.error.as_deref()? {
+            error if error.starts_with(TAG_NOT_UNDERSTOOD) => ErrorKind::NotUnderstood,
+            error if error.starts_with(TAG_PAUSE_FAILED) => ErrorKind::PauseFailed,
+            _ => ErrorKind::Refused,
+        })
+    }
+}
+
+/// A call that has not received a response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingCall {
     pub call: String,

@@ -25,7 +25,7 @@ impl ResetCounter {
         }
         let seconds = now.saturating_duration_since(*self.recent.front()?).as_secs_f64();
         (self.recent.len() > LIMIT)
-            .then(|| format!("guest resets in a loop ({} in {seconds:.1} s)", self.recent.len()))
+            .then(|| format!("the guest is in a reset loop ({} resets in {seconds:.1} s)", self.recent.len()))
     }
 
     /// Number of resets in the whole run.
@@ -47,7 +47,7 @@ mod tests {
         }
         assert_eq!(
             counter.count(start + Duration::from_secs(2)).as_deref(),
-            Some("guest resets in a loop (11 in 2.0 s)")
+            Some("the guest is in a reset loop (11 resets in 2.0 s)")
         );
     }
 

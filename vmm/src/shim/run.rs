@@ -176,7 +176,7 @@ impl Run {
         }
         if self.lost_at.is_some_and(|at| now >= at) {
             self.lost_at = None;
-            let reason = "Cloud Hypervisor broke its API connection while the VM was being started";
+            let reason = "Cloud Hypervisor closed its API connection while the VM was starting";
             self.step(Input::StartFailed { reason: reason.to_owned() });
         }
         if self.control.deadline().is_some_and(|at| now >= at) {
@@ -370,7 +370,7 @@ impl Run {
             // The VMM was ended on purpose: its last words explain nothing, and they lie on a disk that may hang.
             _ if matches!(self.phase, Phase::Ending(_) | Phase::Stopping(_)) => String::new(),
             Ok(status) => describe_exit(status, &self.vmm_log.last_words()),
-            Err(e) => format!("Cloud Hypervisor ended, its exit status is lost: {e}"),
+            Err(e) => format!("Cloud Hypervisor exited, and its exit status cannot be read: {e}"),
         };
         self.step(Input::VmmExited { reason });
     }

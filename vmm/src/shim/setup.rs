@@ -29,13 +29,21 @@ impl Args {
             let slot = match name.to_str() {
                 Some("--dir") => &mut dir,
                 Some("--run-dir") => &mut run_dir,
-                _ => return Err(format!("unknown argument {name:?}; the daemon starts this, not a person")),
+                _ => {
+                    return Err(format!(
+                        "unknown argument {name:?}. This program is started by holmd and is not for manual use"
+                    ));
+                }
             };
             *slot = args.next().map(PathBuf::from);
         }
         match (dir, run_dir) {
             (Some(dir), Some(run_dir)) => Ok(Self { dir, run_dir }),
-            _ => Err("--dir and --run-dir are both needed; the daemon starts this, not a person".to_owned()),
+            _ => Err(
+                "--dir and --run-dir are required. This program is started by holmd and is not for manual \
+                 use"
+                .to_owned(),
+            ),
         }
     }
 
@@ -94,7 +102,7 @@ pub fn catch_signals() -> io::Result<SignalFd> {
 /// Asks the kernel to kill anything else first when memory runs out.
 pub fn protect_from_oom_killer() {
     if let Err(e) = std::fs::write("/proc/self/oom_score_adj", "-1000") {
-        note(&format!("not protected from the OOM killer: {e}"));
+        note(&format!("cannot protect this process from the OOM killer: {e}"));
     }
 }
 
@@ -102,7 +110,7 @@ pub fn protect_from_oom_killer() {
 pub fn lock_memory() {
     // SAFETY: a plain system call.
     if unsafe { libc::mlockall(libc::MCL_CURRENT | libc::MCL_FUTURE) } < 0 {
-        note(&format!("memory is not locked: {}", io::Error::last_os_error()));
+        note(&format!("cannot lock this process in memory: {}", io::Error::last_os_error()));
     }
 }
 
@@ -126,12 +134,14 @@ fn missing(capabilities: u64, memory_unlimited: bool) -> Vec<&'static str> {
     let mut missing = Vec::new();
     if !memory_unlimited && capabilities & CAP_IPC_LOCK == 0 {
         missing.push(
-            "their memory is not locked, so a disk that hangs can delay the end of a VM whose lease is over: allow the daemon CAP_IPC_LOCK, or set LimitMEMLOCK=infinity",
+            "shims cannot lock their memory, so an unresponsive disk can delay stopping a VM whose lease \
+             has expired. Give holmd CAP_IPC_LOCK, or set LimitMEMLOCK=infinity",
         );
     }
     if capabilities & CAP_SYS_RESOURCE == 0 {
         missing.push(
-            "the kernel may choose them when memory runs out, which ends their VMs: allow the daemon CAP_SYS_RESOURCE",
+            "the kernel can kill shims when memory runs out, which stops their VMs. Give holmd \
+             CAP_SYS_RESOURCE",
         );
     }
     missing

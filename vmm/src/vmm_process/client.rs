@@ -75,7 +75,7 @@ pub enum CallError {
     #[error("{0}")]
     Refused(String),
     /// The connection broke, so the outcome is unknown. Usually the process is gone too.
-    #[error("the connection to Cloud Hypervisor broke")]
+    #[error("the connection to Cloud Hypervisor was lost")]
     Broken(#[source] io::Error),
 }
 
@@ -206,7 +206,7 @@ fn exchange(
             return Ok(Some(answer));
         }
         if call.received.len() > ANSWER_LIMIT {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "answer too large"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "the response is too large"));
         }
     }
 }

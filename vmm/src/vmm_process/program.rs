@@ -60,7 +60,7 @@ pub async fn find(configured: Option<&Path>) -> Result<Binary, String> {
         Some(path) => path.to_owned(),
         None => on_path().ok_or_else(|| {
             format!(
-                "{BINARY} is not on PATH: install v{}.{} or later, or set its path in the configuration",
+                "{BINARY} is not on PATH. Install v{}.{} or later, or set its path in holmd.toml",
                 MIN_VERSION.0, MIN_VERSION.1
             )
         })?,
@@ -69,13 +69,13 @@ pub async fn find(configured: Option<&Path>) -> Result<Binary, String> {
     let version = version(&path).await?;
     let numbers = parse_version(&version).ok_or_else(|| {
         format!(
-            "{} does not print a Cloud Hypervisor version but {version:?}: is it Cloud Hypervisor?",
+            "{} printed {version:?} instead of a Cloud Hypervisor version. Check that the path is correct",
             path.display()
         )
     })?;
     if numbers < MIN_VERSION {
         return Err(format!(
-            "{} is {version}; Holm needs v{}.{} or later: install a newer one",
+            "{} is {version}, but Holm needs v{}.{} or later. Install a newer version",
             path.display(),
             MIN_VERSION.0,
             MIN_VERSION.1
@@ -95,9 +95,9 @@ fn check_file(path: &Path) -> Result<(), String> {
     let shown = path.display();
     let meta = path
         .metadata()
-        .map_err(|e| format!("{shown} cannot be used ({e}): install Cloud Hypervisor or correct its path"))?;
+        .map_err(|e| format!("cannot use {shown} ({e}). Install Cloud Hypervisor, or correct its path"))?;
     if !meta.is_file() || meta.permissions().mode() & 0o111 == 0 {
-        return Err(format!("{shown} is not an executable file: correct the path or its mode"));
+        return Err(format!("{shown} is not an executable file. Correct the path or the file's permissions"));
     }
     check_privileges(path)
 }
@@ -105,17 +105,22 @@ fn check_file(path: &Path) -> Result<(), String> {
 /// The part of [`find`] that the shim repeats before it starts the program: the file may have changed since.
 pub fn check_privileges(path: &Path) -> Result<(), String> {
     let shown = path.display();
-    let mode = path.metadata().map_err(|e| format!("{shown} cannot be used: {e}"))?.mode();
+    let mode = path.metadata().map_err(|e| format!("cannot use {shown}: {e}"))?.mode();
     if mode & 0o6000 != 0 {
-        return Err(format!("{shown} has a set-id bit, so it could outlive its shim: chmod ug-s it"));
+        return Err(format!(
+            "{shown} has a setuid or setgid bit, so it could outlive its shim. Remove the bit with \
+             `chmod ug-s`"
+        ));
     }
     let c_path = std::ffi::CString::new(path.as_os_str().as_bytes())
-        .map_err(|_| format!("{shown} holds a NUL byte: correct the path"))?;
+        .map_err(|_| format!("{shown} contains a NUL byte. Correct the path"))?;
     // SAFETY: both strings end in NUL; a null buffer of length 0 asks for the size only.
     let len =
         unsafe { libc::getxattr(c_path.as_ptr(), c"security.capability".as_ptr(), std::ptr::null_mut(), 0) };
     if len > 0 {
-        return Err(format!("{shown} has file capabilities, so it could outlive its shim: setcap -r it"));
+        return Err(format!(
+            "{shown} has file capabilities, so it could outlive its shim. Remove them with `setcap -r`"
+        ));
     }
     Ok(())
 }
@@ -126,8 +131,8 @@ async fn version(path: &Path) -> Result<String, String> {
     command.arg("--version").stdin(std::process::Stdio::null()).kill_on_drop(true);
     let output = tokio::time::timeout(VERSION_TIMEOUT, command.output())
         .await
-        .map_err(|_| format!("{shown} --version does not end: is it Cloud Hypervisor?"))?
-        .map_err(|e| format!("{shown} cannot be run: {e}"))?;
+        .map_err(|_| format!("{shown} --version timed out. Check that this program is Cloud Hypervisor"))?
+        .map_err(|e| format!("cannot run {shown}: {e}"))?;
     if !output.status.success() {
         return Err(format!(
             "{shown} --version failed ({}): {}",
@@ -170,7 +175,7 @@ mod tests {
         finder.find(Some(&path)).await.expect("usable");
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o4755)).expect("mode");
         let refused = finder.find(Some(&path)).await.expect_err("set-id");
-        assert!(refused.contains("set-id bit") && refused.contains("chmod ug-s"), "{refused}");
+        assert!(refused.contains("setuid or setgid bit") && refused.contains("chmod ug-s"), "{refused}");
         assert_eq!(check_privileges(&path), Err(refused), "the shim looks too");
     }
 

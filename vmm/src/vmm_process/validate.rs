@@ -21,16 +21,16 @@ const MIN_MTU: u16 = 576;
 /// Refuses invalid specifications, which Cloud Hypervisor would accept.
 pub fn validate(spec: &StartSpec) -> Result<(), String> {
     if spec.vcpus == 0 || spec.vcpus > MAX_VCPUS {
-        return Err(format!("vcpus is {}; it must be 1 to {MAX_VCPUS}", spec.vcpus));
+        return Err(format!("the VM has {} vCPUs, but must have between 1 and {MAX_VCPUS}", spec.vcpus));
     }
     if spec.memory_mib < MIN_MEMORY_MIB || spec.memory_mib > MAX_MEMORY_MIB {
         return Err(format!(
-            "memory_mib is {}; it must be {MIN_MEMORY_MIB} to {MAX_MEMORY_MIB}",
+            "the VM has {} MiB of memory, but must have between {MIN_MEMORY_MIB} and {MAX_MEMORY_MIB} MiB",
             spec.memory_mib
         ));
     }
     if spec.run == 0 {
-        return Err("run is 0; runs count from 1".to_owned());
+        return Err("the run number is 0, but must be at least 1".to_owned());
     }
     if let Some(cmdline) = &spec.cmdline {
         limits::cmdline("cmdline", cmdline).map_err(|reason| reason.to_string())?;
@@ -40,7 +40,7 @@ pub fn validate(spec: &StartSpec) -> Result<(), String> {
     validate_nics(spec)?;
     let mut devices = BTreeSet::new();
     match spec.pci_devices.iter().find(|device| !devices.insert(**device)) {
-        Some(twice) => Err(format!("pci_devices names {twice} twice")),
+        Some(twice) => Err(format!("PCI device {twice} is listed twice")),
         None => Ok(()),
     }
 }
@@ -49,13 +49,13 @@ fn validate_volumes(spec: &StartSpec) -> Result<(), String> {
     let mut paths = BTreeSet::new();
     for SharedVolume { name, path, read_only, reserved, .. } in &spec.volumes {
         if !path.is_absolute() {
-            return Err(format!("volumes: the path of `{name}` is not absolute"));
+            return Err(format!("the path of volume `{name}` is not absolute"));
         }
         if !paths.insert(path) {
-            return Err(format!("volumes: {} is there twice", path.display()));
+            return Err(format!("the volume path {} is listed twice", path.display()));
         }
         if *read_only && *reserved {
-            return Err(format!("volumes: `{name}` is read-only and has a writer's lock"));
+            return Err(format!("volume `{name}` is read-only, so it cannot have a write lock"));
         }
     }
     Ok(())
@@ -67,16 +67,16 @@ fn validate_nics(spec: &StartSpec) -> Result<(), String> {
         let is_name = (1..=TAP_NAME_MAX).contains(&tap.len())
             && tap.bytes().all(|b| b.is_ascii_graphic() && !matches!(b, b'/' | b':' | b'%'));
         if !is_name {
-            return Err(format!("nics: {tap:?} cannot be the name of a tap device"));
+            return Err(format!("{tap:?} is not a valid name for a tap device"));
         }
         if !is_unicast_mac(mac) {
-            return Err(format!("nics: {mac:?} is not the MAC of an interface, such as 52:54:00:12:34:56"));
+            return Err(format!("{mac:?} is not a valid unicast MAC address, such as 52:54:00:12:34:56"));
         }
         if *mtu < MIN_MTU {
-            return Err(format!("nics: the MTU of {tap} is {mtu}; it must be {MIN_MTU} or more"));
+            return Err(format!("the MTU of {tap} is {mtu}, but must be at least {MIN_MTU}"));
         }
         if !taps.insert(tap) || !macs.insert(mac.to_ascii_lowercase()) {
-            return Err(format!("nics: the tap {tap} or its MAC {mac} is there twice"));
+            return Err(format!("the tap {tap} or its MAC address {mac} is listed twice"));
         }
     }
     Ok(())
@@ -95,13 +95,19 @@ fn validate_affinity(spec: &StartSpec) -> Result<(), String> {
     let mut bound = BTreeSet::new();
     for VcpuAffinity { vcpu, host_cpus } in &spec.cpu_affinity {
         if *vcpu >= spec.vcpus {
-            return Err(format!("cpu_affinity names vCPU {vcpu}; the VM has 0 to {}", spec.vcpus - 1));
+            return Err(format!(
+                "the CPU affinity refers to vCPU {vcpu}, but the VM has only vCPUs 0 to {}",
+                spec.vcpus - 1
+            ));
         }
         if !bound.insert(vcpu) {
-            return Err(format!("cpu_affinity names vCPU {vcpu} twice"));
+            return Err(format!("the CPU affinity lists vCPU {vcpu} twice"));
         }
         if host_cpus.is_empty() {
-            return Err(format!("cpu_affinity gives vCPU {vcpu} no host CPU; leave it out, or name some"));
+            return Err(format!(
+                "the CPU affinity of vCPU {vcpu} has no host CPU. Omit the vCPU, or list at least one host \
+                 CPU"
+            ));
         }
     }
     Ok(())
@@ -121,25 +127,28 @@ mod tests {
         let device: PciAddress = "0000:65:00.1".parse().expect("address");
         let nic = |tap: &str, mac: &str, mtu| Nic { tap: tap.into(), mac: mac.into(), mtu, address: None };
         let cases = [
-            (StartSpec { vcpus: 0, ..good.clone() }, "vcpus"),
-            (StartSpec { vcpus: 255, ..good.clone() }, "vcpus"),
-            (StartSpec { memory_mib: 0, ..good.clone() }, "memory_mib"),
-            (StartSpec { memory_mib: 99 << 20, ..good.clone() }, "memory_mib"),
+            (StartSpec { vcpus: 0, ..good.clone() }, "vCPUs"),
+            (StartSpec { vcpus: 255, ..good.clone() }, "vCPUs"),
+            (StartSpec { memory_mib: 0, ..good.clone() }, "MiB of memory"),
+            (StartSpec { memory_mib: 99 << 20, ..good.clone() }, "MiB of memory"),
             (StartSpec { run: 0, ..good.clone() }, "run"),
             (StartSpec { cmdline: Some("x".repeat(3000)), ..good.clone() }, "cmdline"),
             (StartSpec { cmdline: Some("a\nb".into()), ..good.clone() }, "cmdline"),
-            (StartSpec { cpu_affinity: vec![bind(2, &[0])], ..good.clone() }, "cpu_affinity"),
-            (StartSpec { cpu_affinity: vec![bind(0, &[])], ..good.clone() }, "cpu_affinity"),
-            (StartSpec { cpu_affinity: vec![bind(0, &[0]), bind(0, &[1])], ..good.clone() }, "cpu_affinity"),
-            (StartSpec { volumes: vec![volume("sdb")], ..good.clone() }, "volumes"),
-            (StartSpec { volumes: vec![volume("/dev/sdb"), volume("/dev/sdb")], ..good.clone() }, "volumes"),
-            (StartSpec { nics: vec![nic("", "52:54:00:00:00:01", 1500)], ..good.clone() }, "nics"),
-            (StartSpec { nics: vec![nic("../tap", "52:54:00:00:00:01", 1500)], ..good.clone() }, "nics"),
-            (StartSpec { nics: vec![nic("tap", "52:54:00:00:00", 1500)], ..good.clone() }, "nics"),
-            (StartSpec { nics: vec![nic("tap", "53:54:00:00:00:01", 1500)], ..good.clone() }, "nics"),
-            (StartSpec { nics: vec![nic("tap", "52:54:00:00:00:01", 575)], ..good.clone() }, "nics"),
-            (StartSpec { nics: vec![nic("tap", "52:54:00:00:00:01", 1500); 2], ..good.clone() }, "nics"),
-            (StartSpec { pci_devices: vec![device, device], ..good }, "pci_devices"),
+            (StartSpec { cpu_affinity: vec![bind(2, &[0])], ..good.clone() }, "CPU affinity"),
+            (StartSpec { cpu_affinity: vec![bind(0, &[])], ..good.clone() }, "CPU affinity"),
+            (StartSpec { cpu_affinity: vec![bind(0, &[0]), bind(0, &[1])], ..good.clone() }, "CPU affinity"),
+            (StartSpec { volumes: vec![volume("sdb")], ..good.clone() }, "volume"),
+            (StartSpec { volumes: vec![volume("/dev/sdb"), volume("/dev/sdb")], ..good.clone() }, "volume"),
+            (StartSpec { nics: vec![nic("", "52:54:00:00:00:01", 1500)], ..good.clone() }, "tap device"),
+            (
+                StartSpec { nics: vec![nic("../tap", "52:54:00:00:00:01", 1500)], ..good.clone() },
+                "tap device",
+            ),
+            (StartSpec { nics: vec![nic("tap", "52:54:00:00:00", 1500)], ..good.clone() }, "MAC address"),
+            (StartSpec { nics: vec![nic("tap", "53:54:00:00:00:01", 1500)], ..good.clone() }, "MAC address"),
+            (StartSpec { nics: vec![nic("tap", "52:54:00:00:00:01", 575)], ..good.clone() }, "MTU"),
+            (StartSpec { nics: vec![nic("tap", "52:54:00:00:00:01", 1500); 2], ..good.clone() }, "twice"),
+            (StartSpec { pci_devices: vec![device, device], ..good }, "PCI device"),
         ];
         for (bad, field) in cases {
             let message = validate(&bad).expect_err(field);

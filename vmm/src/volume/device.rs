@@ -80,11 +80,11 @@ fn unfit_block_device(described: &Path) -> Option<&'static str> {
     if described.join("partition").exists() {
         Some("a partition")
     } else if described.join("dm").exists() {
-        Some("made by the device mapper (LVM, multipath, encryption)")
+        Some("a device mapper device (LVM, multipath or encryption)")
     } else if of_scsi {
         None
     } else {
-        Some("no SCSI disk (NVMe is not supported yet)")
+        Some("another type of disk (NVMe is not supported yet)")
     }
 }
 
@@ -119,7 +119,7 @@ mod tests {
     fn path_to_no_storage_is_refused_with_the_reason() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let refused = |path: &Path| Device::open(path, true).map(|_| ()).expect_err("refused").to_string();
-        assert!(refused(&dir.path().join("none")).contains("connect the storage"));
+        assert!(refused(&dir.path().join("none")).contains("Connect the storage"));
         assert!(refused(dir.path()).contains("neither a disk nor a file"));
         assert!(refused(Path::new("/dev/null")).contains("neither a disk nor a file"));
     }
@@ -157,12 +157,12 @@ mod tests {
         assert_eq!(described("8:1", Some("scsi"), &["partition"]), Some("a partition"));
         assert!(described("253:0", None, &["dm"]).is_some_and(|what| what.contains("device mapper")));
         assert!(described("259:0", Some("nvme"), &[]).is_some_and(|what| what.contains("NVMe")));
-        assert!(described("7:0", None, &[]).is_some_and(|what| what.contains("no SCSI disk")));
+        assert!(described("7:0", None, &[]).is_some_and(|what| what.contains("another type of disk")));
         let dir = tempfile::tempdir().expect("temporary directory");
         let device = Device::open(&file(dir.path(), 0o600), false).expect("opened");
         let refusal = device.reservable(Instant::now()).map(|_| ()).expect_err("a file").to_string();
         assert!(
-            refusal.contains("is a file: `lock: persistent-reservation` needs a whole SCSI disk"),
+            refusal.contains("is a file, but `lock: persistent-reservation` needs a whole SCSI disk"),
             "{refusal}"
         );
     }

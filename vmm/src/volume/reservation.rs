@@ -84,28 +84,34 @@ pub trait Unit {
 /// Why the lock was not taken.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("epoch {newer} has it, and epoch {mine} is older: another node runs the VM by now")]
+    #[error(
+        "another node now runs the VM. The reservation belongs to epoch {newer}, which is newer than this \
+         node's epoch {mine}"
+    )]
     Superseded { mine: u64, newer: u64 },
     #[error(
-        "another program, another cluster or another volume that leads to the same disk holds it (reservation key \
-         {key:#018x}): if it is not in use, clear it, for which the disk demands a registration first: `sg_persist --out \
+        "the disk is reserved by another program, cluster or volume (reservation key {key:#018x}). If the \
+         disk is not in use, register a key and clear the reservation with `sg_persist --out \
          --register-ignore --param-sark=1 DISK && sg_persist --out --clear --param-rk=1 DISK`"
     )]
     Foreign { key: u64 },
-    #[error("the device does not support persistent reservations: use storage that does, or `lock: none`")]
+    #[error(
+        "the device does not support persistent reservations. Use storage that supports them, or use \
+         `lock: none`"
+    )]
     Unsupported,
     #[error(
-        "the device does not keep reservations over a loss of power (APTPL): turn that on in the storage, or use \
-         `lock: none`"
+        "the device does not keep reservations after a power loss (APTPL). Enable APTPL on the storage, or \
+         use `lock: none`"
     )]
     NotKept,
     #[error("the holder of the reservation keeps changing")]
     Contended,
-    #[error("the storage answers too slowly")]
+    #[error("the storage responds too slowly")]
     Slow,
-    #[error("the device answers in an unknown way ({0})")]
+    #[error("the device returned an unexpected response ({0})")]
     Answer(String),
-    #[error("the device does not answer")]
+    #[error("the device is not responding")]
     Io(#[from] std::io::Error),
 }
 

@@ -60,7 +60,7 @@ impl<'a> Disk<'a> {
         let command = [PERSISTENT_RESERVE_IN, what, 0, 0, 0, 0, 0, length[0], length[1], 0];
         match self.command(&command, SG_DXFER_FROM_DEV, &mut answer)? {
             Status::Good => Ok(answer),
-            Status::Conflict => Err(Error::Answer("it refuses to be read".to_owned())),
+            Status::Conflict => Err(Error::Answer("a read was refused".to_owned())),
             Status::Check(key, asc, ascq) => Err(refusal(key, asc, ascq)),
         }
     }
@@ -102,7 +102,7 @@ impl<'a> Disk<'a> {
                 status => return Err(Error::Answer(format!("status {status:#04x}"))),
             }
         }
-        Err(Error::Answer(format!("it is busy, or was reset {TRIES} times")))
+        Err(Error::Answer(format!("still busy or reset after {TRIES} attempts")))
     }
 }
 
@@ -141,7 +141,7 @@ fn refusal(key: u8, asc: u8, ascq: u8) -> Error {
 fn list(answer: &[u8]) -> Result<&[u8], Error> {
     let length = answer.get(4..8).and_then(|bytes| bytes.try_into().ok()).map(u32::from_be_bytes);
     let list = length.and_then(|length| answer.get(8..8 + length as usize));
-    list.ok_or_else(|| Error::Answer("its list of keys is cut short".to_owned()))
+    list.ok_or_else(|| Error::Answer("the list of keys is truncated".to_owned()))
 }
 
 fn keys(answer: &[u8]) -> Result<Vec<Key>, Error> {
@@ -155,7 +155,7 @@ fn holder(answer: &[u8]) -> Result<Option<Key>, Error> {
         return Ok(None);
     }
     let (Some(key), Some(kind)) = (list.first_chunk::<8>(), list.get(13)) else {
-        return Err(Error::Answer("its reservation is cut short".to_owned()));
+        return Err(Error::Answer("the reservation is truncated".to_owned()));
     };
     let key = u64::from_be_bytes(*key);
     // A reservation of another type is not Holm's, whatever its key says.

@@ -29,22 +29,23 @@ struct WatchdogInfo {
 /// Why the watchdog cannot be fed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("{} is in use: only one process can open it, and systemd does when RuntimeWatchdogSec is set", path.display())]
+    #[error("{} is in use, and only one process can open it. For example, systemd opens it when \
+         RuntimeWatchdogSec is set", path.display())]
     InUse { path: PathBuf },
-    #[error("{} cannot be used", path.display())]
+    #[error("cannot use {}", path.display())]
     Device {
         path: PathBuf,
         #[source]
         source: io::Error,
     },
     #[error(
-        "{} takes no time-out from {timeout_s} to {LONGEST_S} s, and a host that is reset later is not reset in time: do without \
-         this watchdog", path.display()
+        "{} does not support a timeout between {timeout_s} and {LONGEST_S} s. A longer timeout would reset \
+         the host too late. Do not use this watchdog", path.display()
     )]
     Timeout { path: PathBuf, timeout_s: u32 },
     #[error("cannot read the identity of this process")]
     Process(#[source] io::Error),
-    #[error("signals cannot be caught")]
+    #[error("cannot install signal handlers")]
     Signals(#[source] io::Error),
 }
 
@@ -122,8 +123,8 @@ impl Device {
     /// Describes the device for the operator.
     pub fn describe(&self) -> String {
         match self.resets_after_s {
-            Some(seconds) => format!("it resets this host {seconds} s after it was fed last"),
-            None => "it is not a watchdog device, and resets nothing".to_owned(),
+            Some(seconds) => format!("the device resets this host if it is not fed for {seconds} s"),
+            None => "this is not a watchdog device, so it will not reset the host".to_owned(),
         }
     }
 
@@ -189,7 +190,7 @@ mod tests {
         assert!(matches!(Device::open(&path, 4), Err(Error::Device { .. })), "it is not made");
         std::fs::write(&path, "").expect("file");
         let mut device = Device::open(&path, 4).expect("opened");
-        assert!(device.describe().contains("resets nothing"));
+        assert!(device.describe().contains("will not reset the host"));
         device.feed().expect("fed");
         device.feed().expect("fed");
         device.close_in_order().expect("closed");
@@ -209,7 +210,7 @@ mod tests {
             return;
         }
         let mut device = Device::open(Path::new("/dev/watchdog"), 4).expect("opened");
-        assert_eq!(device.describe(), "it resets this host 4 s after it was fed last");
+        assert_eq!(device.describe(), "the device resets this host if it is not fed for 4 s");
         device.feed().expect("fed");
         assert!(matches!(Device::open(Path::new("/dev/watchdog"), 4), Err(Error::InUse { .. })));
         device.close_in_order().expect("turned off");

@@ -24,10 +24,10 @@ impl ScanResult {
     /// Describes the result for the operator.
     pub fn describe(&self) -> String {
         match self.is_safe() {
-            true => format!("all is well again; {} VMs depend on a lease", self.bound),
+            true => format!("feeding the watchdog again. {} VMs depend on a lease", self.bound),
             false => {
                 let outlived: Vec<_> = self.outlived.iter().map(String::as_str).collect();
-                format!("the watchdog is not fed: {}", outlived.join("; "))
+                format!("stopped feeding the watchdog: {}", outlived.join("; "))
             }
         }
     }
@@ -40,7 +40,7 @@ pub fn look(run_dir: &Path) -> ScanResult {
     let boot = match host::boot_id() {
         Ok(boot) => boot,
         Err(e) => {
-            sight.outlived.insert(format!("this host has no boot id: {e}"));
+            sight.outlived.insert(format!("cannot read this host's boot id: {e}"));
             return sight;
         }
     };
@@ -49,7 +49,7 @@ pub fn look(run_dir: &Path) -> ScanResult {
         // No VM has run since the boot.
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return sight,
         Err(e) => {
-            sight.outlived.insert(format!("{} cannot be listed: {e}", run_dir.display()));
+            sight.outlived.insert(format!("cannot list {}: {e}", run_dir.display()));
             return sight;
         }
     };
@@ -58,7 +58,7 @@ pub fn look(run_dir: &Path) -> ScanResult {
             Ok(Some(record)) => record,
             Ok(None) => continue,
             Err(e) => {
-                sight.outlived.insert(format!("the lease of {} cannot be read: {e}", dir.display()));
+                sight.outlived.insert(format!("cannot read the lease in {}: {e}", dir.display()));
                 continue;
             }
         };
@@ -69,7 +69,9 @@ pub fn look(run_dir: &Path) -> ScanResult {
         sight.bound += 1;
         if let Err(why) = record.lease.deadline() {
             let vm = dir.file_name().unwrap_or_default().to_string_lossy();
-            sight.outlived.insert(format!("VM {vm} (process {}) still runs although {why}", record.vmm.pid));
+            sight
+                .outlived
+                .insert(format!("VM {vm} (process {}) is still running although {why}", record.vmm.pid));
         }
     }
     sight

@@ -66,7 +66,7 @@ async fn a_reader_that_stalls_or_dies_with_unread_output_holds_up_nobody() {
     assert_eq!(rig.instance(spec.vm).await.state, InstanceState::Running);
 
     let mut stalled = stalled;
-    read_until(&mut stalled, "bytes left out, this reader was too slow]").await;
+    read_until(&mut stalled, "bytes were dropped because this reader was too slow]").await;
     rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
     rig.assert_no_leak(spec.vm);
 }

@@ -228,7 +228,7 @@ async fn shared_volumes_are_opened_and_a_refusal_names_the_volume() {
     let (data, tools) = (volume("data", false, false), volume("tools", true, false));
     boots(&rig, &with(vec![data, tools])).await;
     let file = with(vec![volume("data", false, true)]);
-    let words = "is a file: `lock: persistent-reservation` needs a whole SCSI disk";
+    let words = "is a file, but `lock: persistent-reservation` needs a whole SCSI disk";
     let error = rig.driver.start(file.clone()).await.expect_err("refused");
     assert!(matches!(&error, Error::BuildFailed(reason) if reason.contains(words)), "{error}");
     assert!(!rig.run_dir(file.vm).exists(), "no run was begun");

@@ -262,7 +262,10 @@ async fn a_shim_older_than_leases_is_recognised_and_its_vm_is_not_armed() {
     let here = rig.instance(spec.vm).await;
     assert_eq!((here.armed, here.can_arm), (None, false));
     let refused = rig.driver.arm(spec.vm, rig.lease(1)).await;
-    assert!(matches!(&refused, Err(Error::Refused(why)) if why.contains("stop and start")), "{refused:?}");
+    assert!(
+        matches!(&refused, Err(Error::Refused(why)) if why.contains("Stop the VM and start it again")),
+        "{refused:?}"
+    );
     rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
     assert!(rig.instance(spec.vm).await.can_arm, "what is started next can be");
 }

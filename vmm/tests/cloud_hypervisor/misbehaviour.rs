@@ -48,7 +48,7 @@ async fn a_guest_that_resets_in_a_loop_is_ended_with_that_reason() {
     let started = rig.driver.start(spec.clone()).await;
     assert!(matches!(started, Ok(()) | Err(Error::BuildFailed(_))), "{started:?}");
     let reason = failure(&rig, &spec).await;
-    assert!(reason.starts_with("guest resets in a loop (11 in "), "{reason}");
+    assert!(reason.starts_with("the guest is in a reset loop (11 resets in "), "{reason}");
     rig.assert_no_leak(spec.vm);
 }
 
@@ -80,8 +80,8 @@ async fn a_guest_resets_after_its_image_is_gone_but_not_after_its_own_link_is() 
     std::fs::remove_file(rig.vm_dir(spec.vm).join("kernel")).expect("link deleted");
     console.write_all(b"x").await.expect("typed");
     let reason = failure(&rig, &spec).await;
-    assert!(reason.contains("Cloud Hypervisor ended by itself"), "{reason}");
-    assert!(reason.contains("its last words"), "{reason}");
+    assert!(reason.contains("Cloud Hypervisor exited unexpectedly"), "{reason}");
+    assert!(reason.contains("Its last output"), "{reason}");
     rig.assert_no_leak(spec.vm);
 }
 
@@ -132,7 +132,7 @@ async fn a_vmm_that_hangs_is_unresponsive_is_not_restarted_and_can_be_killed() {
     rig.driver.start(spec.clone()).await.expect("started");
     let before = rig.processes(spec.vm);
     signal(before.1, libc::SIGSTOP);
-    let hanging = |state: &InstanceState| matches!(state, InstanceState::Unresponsive { reason } if reason.contains("has not answered vm.info"));
+    let hanging = |state: &InstanceState| matches!(state, InstanceState::Unresponsive { reason } if reason.contains("has not responded to vm.info"));
     rig.until(spec.vm, hanging).await;
     assert_eq!(rig.processes(spec.vm), before);
 
@@ -238,13 +238,13 @@ async fn file_that_is_no_kernel_is_refused_before_cloud_hypervisor_sees_it() {
 async fn a_missing_an_old_and_a_foreign_binary_are_reported_with_the_next_step() {
     let missing = Rig::with_binary(Some(PathBuf::from("/nonexistent/cloud-hypervisor")));
     let reason = missing.driver.facts().await.reason;
-    assert!(reason.contains("/nonexistent/cloud-hypervisor") && reason.contains("install"), "{reason}");
+    assert!(reason.contains("/nonexistent/cloud-hypervisor") && reason.contains("Install"), "{reason}");
     let refused = missing.driver.start(missing.spec(Variant::Banner)).await;
     assert!(matches!(refused, Err(Error::BuildFailed(_))), "{refused:?}");
 
     let cases = [
         ("echo cloud-hypervisor v38.0.0", "is v38.0.0; Holm needs v53.0 or later"),
-        ("echo bash 5.2", "is it Cloud Hypervisor?"),
+        ("echo bash 5.2", "instead of a Cloud Hypervisor version"),
         ("echo no libc >&2; exit 127", "no libc"),
     ];
     for (script, expected) in cases {
@@ -268,8 +268,7 @@ async fn a_vmm_that_crashes_at_start_is_quoted() {
     let Some(rig) = Rig::fake("crash at start", &script).await else { return };
     let spec = rig.spec(Variant::Banner);
     let refused = rig.driver.start(spec.clone()).await;
-    let expected =
-        "Cloud Hypervisor ended by itself (exit code 3); its last words: Error: no such device: /dev/boom";
+    let expected = "Cloud Hypervisor exited unexpectedly (exit code 3). Its last output was: Error: no such device: /dev/boom";
     assert!(matches!(&refused, Err(Error::BuildFailed(why)) if why == expected), "{refused:?}");
     assert_eq!(failure(&rig, &spec).await, expected);
     rig.assert_no_leak(spec.vm);
@@ -285,7 +284,7 @@ async fn a_vmm_that_cannot_be_executed_is_reported() {
     let fake = rig.path().join("fake-hypervisor");
     std::fs::write(&fake, "#!/nonexistent/interpreter\n").expect("written");
     let refused = rig.driver.start(spec.clone()).await;
-    assert!(matches!(&refused, Err(Error::BuildFailed(why)) if why.contains("cannot be run")), "{refused:?}");
+    assert!(matches!(&refused, Err(Error::BuildFailed(why)) if why.contains("cannot run")), "{refused:?}");
 }
 
 #[tokio::test]
@@ -297,7 +296,7 @@ async fn a_vmm_that_never_answers_is_unresponsive_from_its_start_and_can_be_stop
     rig.cut_start_short(&spec).await;
     let before = rig.processes(spec.vm);
     rig.restart();
-    let hanging = |state: &InstanceState| matches!(state, InstanceState::Unresponsive { reason } if reason.contains("has not answered vm.create"));
+    let hanging = |state: &InstanceState| matches!(state, InstanceState::Unresponsive { reason } if reason.contains("has not responded to vm.create"));
     rig.until(spec.vm, hanging).await;
     assert_eq!(rig.processes(spec.vm), before);
 

@@ -171,7 +171,7 @@ fn scenario() {
     assert_eq!(a.read(), "nine");
 
     let refusal = a.take(7).expect_err("7 is older than 9");
-    assert!(refusal.contains("epoch 9 has it, and epoch 7 is older"), "{refusal}");
+    assert!(refusal.contains("epoch 9, which is newer than this node's epoch 7"), "{refusal}");
     assert!(a.is_refused("stale"), "a take that was refused gives nothing");
     b.write("still nine").expect("and takes nothing");
 

@@ -185,7 +185,11 @@ fn send(socket: &Socket, bytes: &[u8]) -> io::Result<()> {
     let room = (bytes.len() + 4096).max(1 << 17);
     let _ = setsockopt(socket, SndBufForce, &room);
     let sent = socket.send_to(bytes, &SocketAddr::new(0, 0), 0)?;
-    if sent == bytes.len() { Ok(()) } else { Err(io::Error::other("nftables took part of a message")) }
+    if sent == bytes.len() {
+        Ok(())
+    } else {
+        Err(io::Error::other("nftables accepted only part of a message"))
+    }
 }
 
 fn write(into: &mut Vec<u8>, kind: u16, flags: u16, sequence: u32, prefix: [u8; PREFIX], attributes: &[u8]) {

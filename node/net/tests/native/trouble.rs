@@ -30,7 +30,7 @@ fn a_subnet_that_the_host_is_in_is_left_to_the_host() {
     node.namespace.sh("ip address add 10.86.7.1/24 dev eth0");
     site.sh("ip address add 10.86.7.2/24 dev eth0");
     let found = problems(&node, &nat(vec![port(2)]));
-    assert!(found.len() == 1 && found[0].contains("eth0 has 10.86.7.1/24"), "{found:?}");
+    assert!(found.len() == 1 && found[0].contains("overlaps 10.86.7.1/24 on eth0"), "{found:?}");
     assert!(node.namespace.reaches("10.86.7.2"));
 }
 

@@ -52,15 +52,15 @@ pub struct GrantedLease {
 /// Why a node gets no lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    #[error("it is not a member of the cluster")]
+    #[error("the node is not a member of the cluster")]
     NoMember,
-    #[error("it is fenced: it must first confirm that none of the VMs that it lost runs there")]
+    #[error("the node is fenced. It must first confirm that it no longer runs the VMs that were moved away")]
     Fenced,
-    #[error("it is about to be fenced")]
+    #[error("the node is about to be fenced")]
     Fencing,
-    #[error("it asked for leases and held none for too long: its VMs are to go elsewhere")]
+    #[error("the node's lease requests have failed for too long, so its VMs will be moved to other nodes")]
     HoldsNone,
-    #[error("another host reports under its identity")]
+    #[error("another host is using this node's identity")]
     OtherHost,
 }
 

@@ -95,7 +95,8 @@ impl Database {
         let mut whole = Vec::with_capacity(records.len());
         for (index, record) in records {
             let mut bytes = Vec::with_capacity(LENGTH_BYTES + record.len());
-            let length = u32::try_from(record.len()).map_err(|_| io::Error::other("a record over 4 GiB"))?;
+            let length = u32::try_from(record.len())
+                .map_err(|_| io::Error::other("a log record is larger than 4 GiB"))?;
             bytes.extend_from_slice(&length.to_be_bytes());
             bytes.extend_from_slice(record);
             whole.push((*index, bytes));
@@ -103,7 +104,8 @@ impl Database {
         let mut changes = Vec::new();
         for (index, bytes) in &whole {
             for (part, value) in bytes.chunks(part_bytes).enumerate() {
-                let part = u32::try_from(part).map_err(|_| io::Error::other("a record of too many parts"))?;
+                let part =
+                    u32::try_from(part).map_err(|_| io::Error::other("a log record has too many parts"))?;
                 changes.push((key(*index, part), Some(value)));
             }
         }
@@ -148,7 +150,7 @@ impl Database {
         }
         match partial {
             None => Ok(()),
-            Some(record) => Err(damaged(format!("log entry {} lacks its end", record.index))),
+            Some(record) => Err(damaged(format!("the end of log entry {} is missing", record.index))),
         }
     }
 
@@ -186,7 +188,7 @@ struct PartialRecord {
 impl PartialRecord {
     fn begin(index: u64, part: u32, value: &[u8]) -> io::Result<Self> {
         let Some((length, rest)) = value.split_first_chunk::<LENGTH_BYTES>().filter(|_| part == 0) else {
-            return Err(damaged(format!("log entry {index} lacks its beginning")));
+            return Err(damaged(format!("the beginning of log entry {index} is missing")));
         };
         let length = u32::from_be_bytes(*length) as usize;
         Ok(Self { index, next_part: 1, length, bytes: rest.to_vec() })
@@ -194,7 +196,7 @@ impl PartialRecord {
 
     fn add(mut self, index: u64, part: u32, value: &[u8]) -> io::Result<Self> {
         if index != self.index || part != self.next_part {
-            return Err(damaged(format!("log entry {} lacks part {}", self.index, self.next_part)));
+            return Err(damaged(format!("log entry {} is missing part {}", self.index, self.next_part)));
         }
         self.next_part += 1;
         self.bytes.extend_from_slice(value);
@@ -215,7 +217,7 @@ fn parse_key(key: &[u8]) -> io::Result<(u64, u32)> {
             let part = u32::from_be_bytes([part[0], part[1], part[2], part[3]]);
             Ok((u64::from_be_bytes(*index), part))
         }
-        _ => Err(damaged(format!("a log key of {} bytes", key.len()))),
+        _ => Err(damaged(format!("a log key has an invalid length of {} bytes", key.len()))),
     }
 }
 

@@ -43,6 +43,6 @@ pub(super) fn check() -> io::Result<()> {
         return Ok(());
     }
     Err(io::Error::other(
-        "this program was linked with another `sync_file_range`, so its store is not durable",
+        "this program was linked with the wrong `sync_file_range`, so its store is not durable",
     ))
 }

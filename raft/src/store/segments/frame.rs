@@ -133,7 +133,7 @@ impl<'a> Frame<'a> {
         if self.kind != Kind::Header as u8 {
             return Err(self.unknown());
         }
-        decode("its header", self.content)
+        decode("the segment header", self.content)
     }
 
     /// The record in this frame; for an entry only its place in the log.
@@ -167,7 +167,7 @@ impl<'a> Frame<'a> {
     }
 
     fn unknown(&self) -> io::Error {
-        let what = format!("a record of kind {} with {} bytes", self.kind, self.content.len());
+        let what = format!("unknown record of kind {} with {} bytes", self.kind, self.content.len());
         io::Error::new(io::ErrorKind::InvalidData, what)
     }
 }

@@ -237,7 +237,7 @@ impl Segments {
 
     fn read_entry(&self, place: FrameLocation) -> io::Result<Entry> {
         let segment = self.segments.iter().find(|segment| segment.number == place.segment);
-        let segment = segment.ok_or_else(|| io::Error::other("its segment is gone"))?;
+        let segment = segment.ok_or_else(|| io::Error::other("the segment is missing"))?;
         let length = place.length as usize;
         let mut written = Vec::new();
         let bytes = match place.start.checked_sub(segment.length) {

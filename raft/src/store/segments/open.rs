@@ -149,7 +149,7 @@ impl OpenedSegment {
 /// batch is only in the kernel's memory: it reads well, counts as written, and would never reach the disk.
 fn mend_end(file: &files::File, bytes: &[u8], scan: &Scan) -> io::Result<()> {
     if let Some(last) = bytes[scan.end..].iter().rposition(|byte| *byte != 0) {
-        tracing::info!(bytes = last + 1, "cuts off the end of the log, which was never acknowledged");
+        tracing::info!(bytes = last + 1, "discarding the unacknowledged end of the log");
     }
     if scan.end < bytes.len() {
         file.set_len(scan.end as u64)?;
@@ -177,7 +177,7 @@ impl Replay {
         let name = |number| path(dir, number).display().to_string();
         let number = found.segment.number;
         if (&found.header.owner, &found.header.marks) != (&self.owner, &self.marks) {
-            return Err(damaged(dir, format!("{} does not follow on the segment before it", name(number))));
+            return Err(damaged(dir, format!("{} does not continue the previous segment", name(number))));
         }
         for (record, place) in found.records {
             match record {
@@ -185,7 +185,10 @@ impl Replay {
                 Record::Entry(log_id) => {
                     let next = next_index(self.marks.last);
                     if log_id.index != next {
-                        return Err(damaged(dir, format!("log entry {next} is missing in {}", name(number))));
+                        return Err(damaged(
+                            dir,
+                            format!("log entry {next} is missing from {}", name(number)),
+                        ));
                     }
                     self.places.push(next, place);
                     self.marks.last = Some(log_id);

@@ -21,11 +21,11 @@ impl Scan {
     /// If a part is damaged that had been durable; says where.
     pub(super) fn new(bytes: &[u8], number: u64, is_last: bool) -> Result<Self, String> {
         let header = bytes.starts_with(MAGIC).then(|| frame::read(bytes, MAGIC.len(), 0, 0)).flatten();
-        let header = header.ok_or("has no sound header")?;
+        let header = header.ok_or("has no valid header")?;
         let mut end = header.end;
-        let header: Header = header.header().map_err(|error| format!("has another header: {error}"))?;
+        let header: Header = header.header().map_err(|error| format!("has an invalid header: {error}"))?;
         if header.number != number {
-            return Err(format!("is segment {} by its header", header.number));
+            return Err(format!("has the header of segment {}", header.number));
         }
         let (mut records, mut batch) = (Vec::new(), end);
         while let Some(frame) = frame::read(bytes, end, 0, header.salt) {
@@ -33,8 +33,8 @@ impl Scan {
             if record == Record::Mark {
                 batch = end;
             }
-            let length =
-                u32::try_from(frame.end - end).map_err(|_| format!("at byte {end}: a frame over 4 GiB"))?;
+            let length = u32::try_from(frame.end - end)
+                .map_err(|_| format!("at byte {end}: a frame is larger than 4 GiB"))?;
             records.push((record, FrameLocation { segment: number, start: end as u64, length }));
             end = frame.end;
         }

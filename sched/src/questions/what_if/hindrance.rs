@@ -51,10 +51,11 @@ pub fn without_majority(state: &State, lost: &BTreeSet<NodeId>, voters: &Voters)
     let stays = |node: &&Node| node.up && !lost.contains(&node.id);
     let stops = state.nodes.values().filter(stays).flat_map(|node| state.vms_on(node.id));
     let stops = stops.filter(|vm| moves_by_itself(vm)).count();
-    let too = if stops > 0 { format!(", {stops} of them on nodes that stay") } else { String::new() };
+    let too = if stops > 0 { format!(", including {stops} on the remaining nodes") } else { String::new() };
     let Votes { all, up } = votes;
     Some(format!(
-        "no majority is left, {up} of {all} voters: no VM starts elsewhere, and failover VMs stop{too}"
+        "the cluster would lose its quorum, with only {up} of {all} voters left. No VM would start \
+         elsewhere, and failover VMs would stop{too}"
     ))
 }
 
@@ -62,7 +63,7 @@ pub fn without_majority(state: &State, lost: &BTreeSet<NodeId>, voters: &Voters)
 pub fn without_fence(state: &State, node: &Node) -> Option<String> {
     let vms = state.vms_on(node.id).filter(|vm| moves_by_itself(vm)).count();
     let why = may_be_fenced(state, node).err().filter(|_| vms > 0 && node.fence.is_none())?;
-    Some(format!("{why}: its failover VMs ({vms} on `{}`) would wait for it", node.name))
+    Some(format!("{why}. The failover VMs ({vms} on `{}`) would wait for their node to return", node.name))
 }
 
 /// Causes that keep failover VMs from coming back, whichever node is lost next: a sentence each. Admission of a VM asks
@@ -74,7 +75,10 @@ pub fn hindrances_of_any_loss(state: &State, voters: &Voters) -> Vec<String> {
     let votes = Votes::of(state, voters, &BTreeSet::new());
     let majority = (votes.up <= votes.least()).then(|| {
         let (up, all) = (votes.up, votes.all);
-        format!("{up} of {all} voters are up: without one more no majority is left, and nothing fails over")
+        format!(
+            "only {up} of {all} voters are up. If one more fails, the cluster loses its quorum and no VM \
+             can fail over"
+        )
     });
     let up = state.nodes.values().filter(|node| node.up);
     majority.into_iter().chain(up.filter_map(|node| without_fence(state, node))).collect()

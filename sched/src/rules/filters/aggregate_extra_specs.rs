@@ -59,7 +59,8 @@ impl Filter for AggregateExtraSpecs {
             return String::new();
         };
         format!(
-            "set it on an aggregate of the node: `holm aggregate set AGGREGATE --property {key}=VALUE`; or another flavor"
+            "set the property on one of the node's aggregates with \
+             `holm aggregate set AGGREGATE --property {key}=VALUE`, or use another flavor"
         )
     }
 

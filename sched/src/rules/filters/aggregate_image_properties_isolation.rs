@@ -37,8 +37,9 @@ impl Filter for AggregateImagePropertiesIsolation {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "use another image, or allow this one: `holm aggregate set AGGREGATE --property KEY=VALUE,VALUE`, `holm aggregate list` \
-         names the aggregates of the node"
+        "use another image, or allow this one with \
+         `holm aggregate set AGGREGATE --property KEY=VALUE,VALUE`. To find the node's aggregates, run \
+         `holm aggregate list`"
             .to_owned()
     }
 

@@ -28,8 +28,8 @@ impl Filter for AggregateMultiTenancyIsolation {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "allow the project: `holm aggregate set AGGREGATE --property filter_tenant_id=PROJECT,PROJECT`; \
-         `holm aggregate list` names the aggregates of the node"
+        "allow the project with `holm aggregate set AGGREGATE --property \
+         filter_tenant_id=PROJECT,PROJECT`. To find the node's aggregates, run `holm aggregate list`"
             .to_owned()
     }
 

@@ -30,8 +30,8 @@ impl Filter for AvailabilityZone {
 
     fn fix(&self, _request: &Request<'_>, host: &Host<'_>) -> String {
         format!(
-            "ask for `--az {}` or for none; or put the node into the other zone: `holm aggregate add-node AGGREGATE \
-             NODE` (`holm az list` names the zones' aggregates)",
+            "use `--az {}` or omit the zone, or add the node to the requested zone with \
+             `holm aggregate add-node AGGREGATE NODE`. To find the zone's aggregates, run `holm az list`",
             host.zone()
         )
     }

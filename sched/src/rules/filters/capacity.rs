@@ -31,14 +31,18 @@ impl Filter for Capacity {
         }
         let is_too_small = |shortage: &Shortage<'_>| matches!(shortage, Shortage::Full { amount, capacity, .. } if amount > capacity);
         let room = if shortages.iter().any(is_too_small) {
-            "the node is too small for it even without other VMs: take a smaller flavor, or add a larger node"
+            "the node is too small for this VM even when it is empty. Use a smaller flavor, or add a \
+             larger node"
         } else {
-            "move or delete VMs (`holm vm list --node NODE`), take a smaller flavor, or add a node"
+            "move or delete VMs (see `holm vm list --node NODE`), use a smaller flavor, or add a node"
         };
         let is_vcpus =
             |shortage: &Shortage<'_>| matches!(shortage, Shortage::Full { class: ResourceClass::Vcpu, .. });
         if shortages.iter().all(is_vcpus) {
-            return format!("{room}; or overcommit more: `holm node set-inventory NODE VCPU --ratio N`");
+            return format!(
+                "{room}. You can also raise the overcommit ratio with \
+                 `holm node set-inventory NODE VCPU --ratio N`"
+            );
         }
         room.to_owned()
     }
@@ -59,13 +63,14 @@ impl Filter for Capacity {
 fn beyond_room(shortage: &Shortage<'_>) -> Option<String> {
     match shortage {
         Shortage::Absent { class } if class.name() == PCPU => {
-            Some("set CPUs apart there: `[cpu] dedicated` in the configuration of its `holmd`".to_owned())
+            Some("reserve CPUs with `[cpu] dedicated` in the node's holmd.toml".to_owned())
         }
-        Shortage::Absent { class } => {
-            Some(format!("if the node has some: `holm node set-inventory NODE {class} --total N`"))
-        }
+        Shortage::Absent { class } => Some(format!(
+            "if the node has this resource, run `holm node set-inventory NODE {class} --total N`"
+        )),
         Shortage::Unit { class, amount, inventory } => Some(format!(
-            "a flavor within those limits, or other limits: `holm node set-inventory NODE {class} {} N`",
+            "use a flavor within those limits, or change the limits with \
+             `holm node set-inventory NODE {class} {} N`",
             unit_flag(*amount, inventory)
         )),
         Shortage::Full { .. } => None,

@@ -105,7 +105,9 @@ impl Filter for ComputeCapabilities {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "take a flavor without that extra spec (`holm flavor list`); `holm node show NODE` has what the host reports".to_owned()
+        "use a flavor without that extra spec (see `holm flavor list`). To see the node's capabilities, \
+         run `holm node show NODE`"
+            .to_owned()
     }
 
     fn passes(&self, request: &Request<'_>, host: &Host<'_>) -> bool {

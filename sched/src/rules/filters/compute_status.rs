@@ -24,21 +24,22 @@ impl Filter for ComputeStatus {
         if !node.up {
             return match node.report {
                 Some(_) => {
-                    "bring it back (`holm node show NODE` says since when it is silent); if it is gone for good, \
-                     `holm node replace NODE` says what is lost"
+                    "bring the node back online (`holm node show NODE` shows when it went down). If it is \
+                     permanently lost, `holm node replace NODE` lists the affected VMs"
                 }
-                None => "start its daemon; once it has reported, it takes VMs",
+                None => "start holmd on the node. The node accepts VMs after its first report",
             }
             .to_owned();
         }
         let fix = if node.fence.is_some() {
-            "wait until its daemon has cleared up; `holm node show NODE` says what is left"
+            "wait until the node has cleaned up after its fence. To see the remaining VMs, run \
+             `holm node show NODE`"
         } else if node.maintenance.is_some() {
-            "end its maintenance when the work is done: `holm node maintenance NODE off`"
+            "when the work is done, end the maintenance with `holm node maintenance NODE off`"
         } else if !node.enabled {
-            "open it again: `holm node uncordon NODE`"
+            "allow new VMs on the node with `holm node uncordon NODE`"
         } else {
-            "repair the host; the node takes VMs again once it reports no such condition: `holm node show NODE`"
+            "fix the condition that `holm node show NODE` reports. The node then accepts VMs again"
         };
         fix.to_owned()
     }

@@ -28,8 +28,9 @@ impl Filter for DedicatedCpu {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "fewer vCPUs, or no `hw:numa_nodes`, in the flavor (`holm flavor create`); or set more CPUs apart there: \
-         `[cpu] dedicated` in the configuration of its `holmd`".to_owned()
+        "use a flavor with fewer vCPUs or without `hw:numa_nodes` (see `holm flavor create`), or reserve \
+         more CPUs with `[cpu] dedicated` in the node's holmd.toml"
+            .to_owned()
     }
 
     fn passes(&self, request: &Request<'_>, host: &Host<'_>) -> bool {

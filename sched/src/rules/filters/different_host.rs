@@ -27,7 +27,7 @@ impl Filter for DifferentHost {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "add a node; or create it without that `--different-host`".to_owned()
+        "add a node, or create the VM without that `--different-host`".to_owned()
     }
 
     fn passes(&self, request: &Request<'_>, host: &Host<'_>) -> bool {

@@ -27,7 +27,8 @@ impl Filter for Excluded {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "repair what failed there, then `holm vm start NAME`; a VM that lost its node is tried again by itself"
+        "fix the failure on the node, then run `holm vm start NAME`. Holm automatically retries a VM that \
+         lost its node"
             .to_owned()
     }
 

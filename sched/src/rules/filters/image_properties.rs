@@ -142,12 +142,14 @@ impl Filter for ImageProperties {
 
     fn fix(&self, request: &Request<'_>, host: &Host<'_>) -> String {
         if is_without_firmware(request, host) {
-            return "give the node the file CLOUDHV.fd (`holm node show` says where to get it), or boot with a kernel \
-                    image: `holm vm create … --kernel IMAGE`"
+            return "install the firmware CLOUDHV.fd on the node (`holm node show` shows where to get it), or \
+                 boot from a kernel image with `holm vm create … --kernel IMAGE`"
                 .to_owned();
         }
-        "an image made for this host, or the property corrected: `holm image import FILE --property KEY=VALUE`; \
-         `holm node show NODE` has what the host can do".to_owned()
+        "use an image that suits this node, or correct the property with \
+         `holm image import FILE --property KEY=VALUE`. To see the node's capabilities, run \
+         `holm node show NODE`"
+            .to_owned()
     }
 
     fn passes(&self, request: &Request<'_>, host: &Host<'_>) -> bool {

@@ -42,7 +42,7 @@ impl Filter for IoOps {
             Some(_) => "`holm aggregate set AGGREGATE --property max_io_ops_per_host=N`",
             None => "`holm scheduler set --max-io-ops-per-host N`",
         };
-        format!("wait, it fits when builds there have ended; or allow more: {more}")
+        format!("wait until the node has finished building other VMs, or raise the limit with {more}")
     }
 
     fn passes(&self, _request: &Request<'_>, host: &Host<'_>) -> bool {

@@ -95,8 +95,10 @@ impl Filter for IsolatedHosts {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "`holm scheduler show` has the isolated images and nodes; change them with \
-         `holm scheduler set --isolated-images IMAGE,IMAGE` and `holm scheduler set --isolated-nodes NODE,NODE`".to_owned()
+        "change the isolated images and nodes with `holm scheduler set --isolated-images IMAGE,IMAGE` and \
+         `holm scheduler set --isolated-nodes NODE,NODE`. To see the current ones, run \
+         `holm scheduler show`"
+            .to_owned()
     }
     fn sieve(&self, request: &Request<'_>, hosts: &[Host<'_>], left: &mut Vec<usize>) {
         let image_isolated = self.isolates_image(request);

@@ -53,7 +53,8 @@ impl Filter for NodeSelector {
             (Operator::In | Operator::Exists, _) => format!("{key}=VALUE"),
         };
         format!(
-            "if the node's labels are wrong: `holm node label NODE {change}`; or create it without that `--selector`"
+            "if the node's labels are wrong, run `holm node label NODE {change}`. Otherwise, create the VM \
+             without that `--selector`"
         )
     }
 

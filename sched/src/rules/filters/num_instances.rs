@@ -42,7 +42,7 @@ impl Filter for NumInstances {
             Some(_) => "`holm aggregate set AGGREGATE --property max_instances_per_host=N`",
             None => "`holm scheduler set --max-instances-per-host N`",
         };
-        format!("move or delete VMs (`holm vm list --node NODE`); or allow more: {more}")
+        format!("move or delete VMs (see `holm vm list --node NODE`), or raise the limit with {more}")
     }
 
     fn passes(&self, _request: &Request<'_>, host: &Host<'_>) -> bool {

@@ -28,8 +28,9 @@ impl Filter for PciDevices {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "move or delete VMs that hold some (`holm vm list --node NODE`); or offer more: `[[pci]]` in the configuration \
-         of its `holmd`".to_owned()
+        "move or delete VMs that use these devices (see `holm vm list --node NODE`), or add devices under \
+         `[[pci]]` in the node's holmd.toml"
+            .to_owned()
     }
 
     fn passes(&self, request: &Request<'_>, host: &Host<'_>) -> bool {

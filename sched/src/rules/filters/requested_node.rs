@@ -24,7 +24,9 @@ impl Filter for RequestedNode {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "create it without `--node`; `holm vm set NAME --any-node` frees a VM that waits or is off".to_owned()
+        "create the VM without `--node`. If the VM is waiting or off, you can run \
+         `holm vm set NAME --any-node` instead"
+            .to_owned()
     }
 
     fn passes(&self, request: &Request<'_>, host: &Host<'_>) -> bool {

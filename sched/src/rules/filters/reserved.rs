@@ -30,7 +30,9 @@ impl Filter for Reserved {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "wait, or create the VM with a higher `--priority N`; `holm scheduler set --reserve-after-s 0` keeps no hosts".to_owned()
+        "wait, or create the VM with a higher `--priority N`. To disable reservations, run \
+         `holm scheduler set --reserve-after-s 0`"
+            .to_owned()
     }
 
     #[inline]

@@ -38,15 +38,18 @@ impl Filter for SameHost {
     fn fix(&self, request: &Request<'_>, _host: &Host<'_>) -> String {
         let wanted = &request.same_host;
         if wanted.iter().any(|mate| mate.node.is_some()) {
-            return "make room on the node of the other VM; or create it without `--same-host`".to_owned();
+            return "free capacity on the other VM's node, or create the VM without `--same-host`".to_owned();
         }
         match wanted.iter().find_map(|mate| mate.name) {
             Some(name) => format!(
-                "first see that it gets a host: `holm vm explain {name}`; or create this one without `--same-host`"
+                "the other VM needs a node first (see `holm vm explain {name}`). You can also create this \
+                 VM without `--same-host`"
             ),
-            None => "the other VM was deleted: delete this VM, and create it without `--same-host`, or name a VM that \
-                     exists"
-                .to_owned(),
+            None => {
+                "the other VM was deleted. Delete this VM, then create it again without `--same-host` or \
+                 with an existing VM"
+                    .to_owned()
+            }
         }
     }
 

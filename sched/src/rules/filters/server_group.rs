@@ -32,10 +32,11 @@ impl Filter for ServerGroup {
         let (name, here) = (&group.record.name, group.members(host.id()).here);
         match group.record.policy {
             GroupPolicy::Affinity => format!(
-                "make room on the node of the group (`holm group show {name}` names it); or create it without `--group`"
+                "free capacity on the group's node (see `holm group show {name}`), or create the VM \
+                 without `--group`"
             ),
             _ => format!(
-                "add a node; or allow more of them on one: `holm group set {name} --max-per-host {}`",
+                "add a node, or allow more members per node with `holm group set {name} --max-per-host {}`",
                 here.saturating_add(1)
             ),
         }

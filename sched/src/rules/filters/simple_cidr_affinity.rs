@@ -38,7 +38,9 @@ impl Filter for SimpleCidrAffinity {
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {
-        "create it with another network or without `--near`; `holm node list` has the addresses".to_owned()
+        "create the VM with another network or without `--near`. To see the addresses of the nodes, run \
+         `holm node list`"
+            .to_owned()
     }
 
     fn passes_under_any_load(&self, request: &Request<'_>, host: &Host<'_>) -> bool {

@@ -45,7 +45,7 @@ impl Filter for Taints {
         };
         let tolerated = if value.is_empty() { key.clone() } else { format!("{key}={value}") };
         format!(
-            "create it with `--toleration {tolerated}`, or open the node to all: \
+            "create the VM with `--toleration {tolerated}`, or remove the taint with \
              `holm node taint NODE {key}:NoSchedule-`"
         )
     }

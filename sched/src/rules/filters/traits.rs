@@ -48,17 +48,23 @@ impl Filter for Traits {
         let unmet = wanted(request).find(|(name, demand)| !is_met(name, demand, host));
         match unmet {
             Some((name, "required")) => {
-                format!("if the node has it: `holm node trait NODE {name}`; or a flavor or image without it")
+                format!(
+                    "if the node has this trait, run `holm node trait NODE {name}`. Otherwise, use a \
+                     flavor or image that does not require it"
+                )
             }
             Some((name, "forbidden")) if host.node.traits.contains(name) => {
                 format!(
-                    "if the node has it no longer: `holm node trait NODE {name}-`; or a flavor or image without it"
+                    "if the node no longer has this trait, run `holm node trait NODE {name}-`. Otherwise, \
+                     use a flavor or image that does not forbid it"
                 )
             }
             Some((_, "forbidden")) => {
-                "the host itself reports it: a flavor or image that does not forbid it".to_owned()
+                "the node reports this trait itself. Use a flavor or image that does not forbid it".to_owned()
             }
-            _ => "a flavor or image that says `required` or `forbidden`: `holm flavor create`".to_owned(),
+            _ => "use a flavor or image that sets the trait to `required` or `forbidden` (see \
+                 `holm flavor create`)"
+                .to_owned(),
         }
     }
 
