@@ -3,8 +3,8 @@
 use holm_model::condition::REFUSING;
 use holm_net::Problem;
 
-use super::super::facts::{Binaries, Clock, Vmms, Watchdog};
 use super::*;
+use crate::health::facts::{Binaries, Clock, Vmms, Watchdog};
 
 const GIB: u64 = 1 << 30;
 const MIB: u64 = 1 << 20;

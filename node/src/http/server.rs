@@ -25,11 +25,9 @@ pub mod upgrade;
 pub use self::answer::Answer;
 pub use self::extract::{Change, Named, NoBody};
 pub use self::openapi::{MatchHeader, ProjectHeader, WriteHeaders};
-pub use self::page::checked_limit;
+pub use self::page::{Keys, checked_limit};
 pub use self::query::{Query, Repeated};
-pub use self::record::{
-    DeleteRequest, Keys, ListRequest, Listed, Record, ShowRequest, View, changed, created,
-};
+pub use self::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 pub use self::route::Route;
 pub(super) use self::route::route;
 pub use self::traffic::Traffic;

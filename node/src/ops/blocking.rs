@@ -6,7 +6,7 @@ use futures::FutureExt;
 use holm_api::Code;
 use tokio::task::JoinHandle;
 
-use super::{Failure, Result};
+use super::failure::{Failure, Result};
 
 type Output = Box<dyn Any + Send>;
 

@@ -5,7 +5,7 @@ use holm_model::access::{Access, AccessRole};
 use holm_model::secret::Digest;
 use holm_model::{ClusterId, JoinTokenId, State, Timestamp};
 
-use super::{Failure, Result};
+use super::failure::{Failure, Result};
 
 /// The name of root, and of callers without a token while the cluster is open. No access token can have this name.
 const ROOT: &str = "admin";

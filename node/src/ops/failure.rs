@@ -6,8 +6,6 @@ use holm_model::reply::Kind;
 use holm_model::{Reason, limits, names};
 use holm_raft::{ProposeError, ReadError};
 
-use super::Accepted;
-
 /// The result of an operation.
 pub type Result<T> = std::result::Result<T, Failure>;
 
@@ -72,19 +70,6 @@ impl Failure {
         Self::new(Code::UnknownReference, format!("{field}: there is no {kind} `{name_or_id}`"))
             .field(field)
             .hint(list_hint(kind))
-    }
-
-    /// The failure of a write that took effect, but whose record was deleted before it could be shown.
-    pub fn gone(kind: Kind, accepted: &Accepted) -> Self {
-        let revision = accepted.done.revision;
-        let detail =
-            format!("the request succeeded at revision {revision}, but the {kind} has been deleted since");
-        Self { duplicate: accepted.duplicate, ..Self::new(Code::NotFound, detail) }
-    }
-
-    /// The failure of a write whose outcome is of another kind than the command: a defect.
-    pub fn unexpected(accepted: &Accepted) -> Self {
-        Self::new(Code::Internal, format!("unexpected outcome {:?}", accepted.done.outcome))
     }
 }
 

@@ -8,7 +8,9 @@ use holm_model::reply::Done;
 use holm_model::{Actor, Command, IdempotencyKey, Proposal, Reason, Reply, Revision, State, secret};
 use sha2::{Digest, Sha256};
 
-use super::{Caller, Failure, Project, Result};
+use super::caller::Caller;
+use super::failure::{Failure, Result};
+use super::project::Project;
 
 /// How long a write may take, elections included, before its outcome is called unknown.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,7 +7,9 @@ use holm_model::reply::Kind;
 use holm_model::vm::Vm;
 use holm_model::{State as Model, VmId};
 
-use super::{Caller, Failure, Result, vm_name};
+use super::caller::Caller;
+use super::failure::{Failure, Result};
+use super::names::vm_name;
 
 /// A project by name, which may not exist: [`Project::known`] looks it up.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use holm_api::Consistency;
 use holm_model::State;
 use holm_raft::{Handle, Published};
 
-use super::Result;
+use super::failure::Result;
 
 /// How long a linearizable read waits for the leader and for this node to catch up.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(3);

@@ -14,8 +14,9 @@ use holm_model::reply::{Done, Kind};
 use holm_model::{Command, Reason, Reply, State};
 use holm_raft::{Committed, Handle, ProposeError, Published};
 
-use super::intent::repeated;
-use super::{Failure, Intent, READ_TIMEOUT, Result};
+use super::failure::{Failure, Result};
+use super::intent::{Intent, repeated};
+use super::read::READ_TIMEOUT;
 
 /// A write that took effect.
 pub struct Accepted {
@@ -24,6 +25,21 @@ pub struct Accepted {
     pub duplicate: bool,
     /// A state that contains the write.
     pub published: Arc<Published>,
+}
+
+impl Failure {
+    /// The failure of a write that took effect, but whose record was deleted before it could be shown.
+    pub fn gone(kind: Kind, accepted: &Accepted) -> Self {
+        let revision = accepted.done.revision;
+        let detail =
+            format!("the request succeeded at revision {revision}, but the {kind} has been deleted since");
+        Self { duplicate: accepted.duplicate, ..Self::new(Code::NotFound, detail) }
+    }
+
+    /// The failure of a write whose outcome is of another kind than the command: a defect.
+    pub fn unexpected(accepted: &Accepted) -> Self {
+        Self::new(Code::Internal, format!("unexpected outcome {:?}", accepted.done.outcome))
+    }
 }
 
 /// Whether the command may be built from this node's own copy of the state.

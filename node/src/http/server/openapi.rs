@@ -10,8 +10,8 @@ use utoipa::openapi::path::Operation;
 use utoipa::openapi::{Content, OpenApi, Ref, RefOr, Response};
 use utoipa::{IntoParams, OpenApi as _};
 
-use super::Route;
 use super::rights::{Rights, Scope};
+use super::route::Route;
 
 /// Headers that every write takes.
 #[derive(IntoParams)]

@@ -9,8 +9,10 @@ use holm_api::List;
 use holm_api::list::{DEFAULT_LIMIT, MAX_LIMIT};
 use holm_model::Revision;
 
-use super::record::Keys;
 use crate::ops::{Failure, Result};
+
+/// The range of keys from which a page is cut, from its marker on.
+pub type Keys<K> = (Bound<K>, Bound<K>);
 
 /// The part of a list that a request asks for.
 pub struct Page<K> {

@@ -1,7 +1,6 @@
 //! Renders lists, single records and the results of writes. Each resource describes its records with [`Listed`] and
 //! [`Record`].
 
-use std::collections::Bound;
 use std::fmt::Display;
 use std::marker::PhantomData;
 use std::str::FromStr;
@@ -19,7 +18,7 @@ use serde::de::DeserializeOwned;
 
 use super::answer::Answer;
 use super::extract::{Change, Named, NoBody};
-use super::page::Page;
+use super::page::{Keys, Page};
 use super::query::Query;
 use crate::app::{App, Shared};
 use crate::ops::{Accepted, Failure, Intent, Project, Result, Snapshot};
@@ -31,9 +30,6 @@ pub struct View<'a> {
     /// The project that the request is about.
     pub project: &'a Project,
 }
-
-/// The range of keys from which a page is cut, from its marker on.
-pub type Keys<K> = (Bound<K>, Bound<K>);
 
 /// A kind of record that REST lists, in the shape that it shows.
 pub trait Listed: Serialize + Sized + Send + 'static {

@@ -22,14 +22,14 @@ use crate::app::Shared;
 macro_rules! route {
     ($handler:ident, $role:ident, $scope:ident) => {
         utoipa_axum::paste! {
-            $crate::http::server::Route::documented::<[<__path_ $handler>]>(
+            $crate::http::server::route::Route::documented::<[<__path_ $handler>]>(
                 $crate::http::server::route!(@rights $role, $scope),
                 |request, app| axum::handler::Handler::call($handler, request, app),
             )
         }
     };
     ($method:ident, $path:expr, $handler:ident, $role:ident, $scope:ident) => {
-        $crate::http::server::Route::undocumented(
+        $crate::http::server::route::Route::undocumented(
             axum::http::Method::$method,
             $path,
             $crate::http::server::route!(@rights $role, $scope),
