@@ -66,23 +66,23 @@ impl Selection {
     }
 }
 
-struct Found(Key, Record);
+struct KeyedRecord(Key, Record);
 
-impl PartialEq for Found {
+impl PartialEq for KeyedRecord {
     fn eq(&self, other: &Self) -> bool {
         self.0 == other.0
     }
 }
 
-impl Eq for Found {}
+impl Eq for KeyedRecord {}
 
-impl PartialOrd for Found {
+impl PartialOrd for KeyedRecord {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Found {
+impl Ord for KeyedRecord {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.0.cmp(&other.0)
     }
@@ -100,13 +100,13 @@ pub fn newest(files: &[PathBuf], selection: &Selection) -> (Vec<Record>, bool) {
         for line in text.rsplit(|byte| *byte == b'\n') {
             let Some(at) = time(line).filter(|at| selection.may_have(at)) else { continue };
             let oldest = found.peek().filter(|_| found.len() == most);
-            if oldest.is_some_and(|Reverse(Found(key, _))| at < key.at.as_str()) {
+            if oldest.is_some_and(|Reverse(KeyedRecord(key, _))| at < key.at.as_str()) {
                 continue;
             }
             let Ok(record) = serde_json::from_slice::<Record>(line) else { continue };
             let key = Key { at: record.at.clone(), id: record.request_id.clone() };
             if selection.has(&key, &record) {
-                found.push(Reverse(Found(key, record)));
+                found.push(Reverse(KeyedRecord(key, record)));
                 if found.len() > most {
                     found.pop();
                 }
@@ -114,7 +114,7 @@ pub fn newest(files: &[PathBuf], selection: &Selection) -> (Vec<Record>, bool) {
         }
     }
     let mut records: Vec<_> =
-        found.into_sorted_vec().into_iter().map(|Reverse(Found(_, record))| record).collect();
+        found.into_sorted_vec().into_iter().map(|Reverse(KeyedRecord(_, record))| record).collect();
     let has_more = records.len() == most;
     records.truncate(selection.most);
     (records, has_more)

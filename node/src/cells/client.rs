@@ -19,7 +19,7 @@ use super::exchange::{IMAGE, ImageState, WantedImage};
 use crate::peer::links::Links;
 use crate::peer::read_body;
 
-/// Largest answer of a cell, in bytes: news of a thousand VMs have some 500 KiB.
+/// The largest response of a cell. An update with a thousand VMs has about 500 KiB.
 const RESPONSE_MAX_BYTES: usize = 16 << 20;
 /// Time limit for an answer, unless the cell is asked to wait.
 pub const TIMEOUT: Duration = Duration::from_secs(15);
@@ -45,7 +45,7 @@ pub struct CopyProgress {
     pub total: AtomicU64,
 }
 
-/// Why a request had no good answer.
+/// Why a request failed.
 #[derive(Debug)]
 pub enum RequestError {
     Refused(Box<Problem>),
@@ -82,7 +82,7 @@ impl CellClient {
     /// Posts `body` as the top itself.
     ///
     /// # Errors
-    /// In words, when there is no good answer.
+    /// The reason, when the request fails.
     pub async fn post<T: DeserializeOwned>(
         &self,
         path: &str,

@@ -52,12 +52,12 @@ pub struct Names {
 /// Most names in one [`Names`], so that it stays below the limit of a JSON body.
 pub const NAMES_AT_ONCE: usize = 1_000;
 
-/// A question for news.
+/// A request for an update.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct UpdateQuery {
     /// Revision of the cell's state up to which the top knows its VMs.
     pub since: Revision,
-    /// How long to wait for news, in milliseconds.
+    /// How long to wait for changes, in milliseconds.
     #[serde(default)]
     pub wait_ms: u64,
     /// Whether the ids of all VMs are wanted.
@@ -70,7 +70,7 @@ pub struct UpdateQuery {
     pub fingerprint: Option<Digest>,
 }
 
-/// News of a cell.
+/// The changes in a cell since a revision.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CellUpdate {
     /// Revision up to which the VMs that have changed are in `vms`.

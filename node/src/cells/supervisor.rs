@@ -1,5 +1,5 @@
-//! The top's side, while this process leads it: one task a cell asks for update and runs the tasks there. What it learns becomes
-//! entries of the log, so a new leader goes on where this one stopped.
+//! Runs on the leader of a top. For each cell, it polls for updates and runs the pending tasks. It records the results in the log,
+//! so a new leader continues where this one stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::app::{App, Shared};
 
 /// The actor of what the top does about its cells.
 const ACTOR: &str = "controller/cells";
-/// How long a cell waits with an answer until it has update.
+/// How long a cell delays its response while it has no changes.
 const WAIT: Duration = Duration::from_secs(5);
 /// Time for that answer to arrive.
 const GRACE: Duration = Duration::from_secs(5);
@@ -37,7 +37,7 @@ const TASKS_AT_ONCE: usize = 16;
 /// Most VMs that leave one cell at the same time.
 const MOVES_AT_ONCE: usize = 2;
 
-/// Attends to the cells while this process leads their top, until cancelled.
+/// Supervises the cells while this process leads their top, until cancelled.
 pub async fn run(app: Shared, stop: CancellationToken) {
     let mut states = app.raft.watch_part(|before, now| before.cells.cells.ptr_eq(&now.cells.cells));
     let mut status = app.raft.status();
@@ -66,7 +66,7 @@ pub async fn run(app: Shared, stop: CancellationToken) {
     tasks.values().for_each(|task| task.abort());
 }
 
-/// Attends to one cell for as long as this process leads.
+/// Supervises one cell for as long as this process leads.
 async fn supervise(app: Shared, cell: ClusterId) {
     let name = app.raft.state().state.cluster.as_ref().map(|top| top.name.clone()).unwrap_or_default();
     let (links, name) = (app.links.clone(), format!("top/{name}"));
@@ -74,7 +74,7 @@ async fn supervise(app: Shared, cell: ClusterId) {
     tokio::join!(poll_updates(&app, &client), run_tasks(&app, &client));
 }
 
-/// Asks for update, and records them.
+/// Polls the cell for updates, and records them.
 async fn poll_updates(app: &Shared, client: &CellClient) {
     let cell = client.cell;
     let mut heard = Instant::now();

@@ -1,4 +1,4 @@
-//! News of a cell: how a cell makes them from its state, and what its top learns from them. Pure: the simulation of cells drives
+//! Updates of a cell: the cell builds them from its state, and its top turns them into reports. Pure: the simulation of cells uses
 //! this code too.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ const VMS_AT_ONCE: usize = 1_000;
 /// Time between two comparisons of all ids with one cell.
 const COMPARE_AGAIN: Duration = Duration::from_secs(30);
 
-/// The known revision of a cell is recorded after so many changes that were no update. An idempotency window is four times as long.
+/// The known revision of a cell is recorded after so many changes that needed no report. An idempotency window is four times as long.
 const KEEP_UP: u64 = 4_096;
 
 /// What the cluster in `state` has to tell its top.
@@ -78,7 +78,7 @@ fn report(state: &State, vm: &Vm) -> CellVmReport {
     }
 }
 
-/// What the leader of a top remembers of its questions to one cell. A new leader begins anew.
+/// The progress of a top's leader in polling one cell. A new leader starts from the recorded revision.
 #[derive(Clone, Debug)]
 pub struct UpdateTracker {
     cell: ClusterId,
@@ -108,12 +108,12 @@ impl UpdateTracker {
         }
     }
 
-    /// Whether a report must be requested again soon, so that the next question should not wait long for update.
+    /// Whether a report must be requested again soon, so that the next query should not wait long for changes.
     pub fn expects_arrival(&self) -> bool {
         !self.arriving.is_empty()
     }
 
-    /// The next question.
+    /// The next query.
     pub fn query(&self) -> UpdateQuery {
         UpdateQuery { since: self.since, with_ids: self.with_ids, ..UpdateQuery::default() }
     }
@@ -130,7 +130,7 @@ impl UpdateTracker {
         let vms = update.vms.iter().map(|vm| vm.clone().for_version(state.version()));
         let is_known = |id: &&VmId| {
             let known = state.cells.vms().get(*id);
-            // Slow update may be older than the VM's move to this cell.
+            // A delayed update may be older than the VM's move to this cell.
             known.is_some_and(|vm| {
                 vm.cell == Some(self.cell) && (1..=update.revision.0).contains(&vm.reported.0)
             })
@@ -157,7 +157,7 @@ impl UpdateTracker {
         has_changes.then_some(report)
     }
 
-    /// Goes on after `update` whose report is in `state`.
+    /// Advances past an `update` whose report is in `state`.
     pub fn advance(&mut self, state: &State, update: &CellUpdate, now: Timestamp) {
         let is_missing = update.ids.as_ref().is_some_and(|ids| compare(&state.cells, self.cell, ids).1);
         // The top lacks VMs that have not changed lately: it was restored, or another cell had them.
@@ -193,7 +193,7 @@ fn is_arriving(state: &State, cell: ClusterId, vm: VmId) -> bool {
     moving.is_some_and(|moving| moving.to == cell && matches!(moving.phase, MovePhase::Switching { .. }))
 }
 
-/// A report without update.
+/// A report without changes.
 pub fn empty_report(state: &State, cell: ClusterId) -> ReportCell {
     let known = state.cells.cells.get(&cell);
     ReportCell {

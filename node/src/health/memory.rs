@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::facts::Memory;
 
 /// How long a killed process is reported.
-const NEWS: Duration = Duration::from_secs(600);
+const REPORTED_FOR: Duration = Duration::from_secs(600);
 
 /// Remembers how many processes the kernel has killed.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ impl MemoryWatch {
             total_mib: number(&meminfo, "MemTotal:")? / 1024,
             available_mib: number(&meminfo, "MemAvailable:")? / 1024,
             stalled_thousandths: read("pressure/memory").and_then(|text| stalled_thousandths(&text)),
-            killed_lately: self.killed_at.is_some_and(|at| at.elapsed() < NEWS),
+            killed_lately: self.killed_at.is_some_and(|at| at.elapsed() < REPORTED_FOR),
         })
     }
 }
