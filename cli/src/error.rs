@@ -201,6 +201,8 @@ mod tests {
             detail: "the VM name `web` is taken".into(),
             field: Some("name".into()),
             request_id: "r-17".into(),
+            message_code: None,
+            message_args: None,
             quota: None,
             hint: Some("choose another name, or delete the VM".into()),
         }))

@@ -6,6 +6,7 @@ use std::time::Duration;
 use holm_model::event::Since;
 use holm_model::{Event, Kind};
 use holm_raft::Handle;
+use holm_wording::Worded;
 use tokio_util::sync::CancellationToken;
 
 /// Pause after each look, so that a burst of writes does not wake this task for each of them.
@@ -39,6 +40,7 @@ pub async fn run(raft: Handle, stop: CancellationToken) {
 
 fn log(event: &Event) {
     let Event { revision, kind, name, what, message, actor, .. } = event;
+    let message = message.worded();
     let matters = match kind {
         Kind::Node => what != "reported",
         Kind::Cluster

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use holm_model::{Actor, Command, Proposal, Reply, Revision};
 use holm_raft::Handle;
+use holm_wording::Worded;
 
 /// How long one proposal may take before the workers are told to try again.
 pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,7 +27,11 @@ pub async fn propose_after(raft: &Handle, command: Command, seen: Revision) -> O
     match raft.propose(proposal, PROPOSE_TIMEOUT).await {
         Ok(committed) => {
             if let Reply::Rejected(reason) = &committed.reply {
-                tracing::debug!(command = name, %reason, "the cluster refused a command of this node");
+                tracing::debug!(
+                    command = name,
+                    reason = reason.worded(),
+                    "the cluster refused a command of this node"
+                );
             }
             Some(committed.reply)
         }

@@ -80,7 +80,7 @@ impl Core {
                 let published = self.state();
                 let name = published.state.nodes.get(&leader).map_or("the leader", |node| &node.name);
                 let message = format!("{name} runs an older release. Upgrade it, then try again");
-                ProposalResult::Refused(Reason::WrongState { message })
+                ProposalResult::Refused(Reason::WrongState { message: message.into() })
             }
             Some(Err(error)) => failed(&error),
             None => replaced(leader),

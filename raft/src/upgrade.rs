@@ -104,7 +104,8 @@ impl Core {
         actor: &Actor,
         deadline: Instant,
     ) -> Result<(), ProposalResult> {
-        let refuse = |message: String| Err(ProposalResult::Refused(Reason::WrongState { message }));
+        let refuse =
+            |message: String| Err(ProposalResult::Refused(Reason::WrongState { message: message.into() }));
         loop {
             let published = self.state();
             if published.state.version() >= to {

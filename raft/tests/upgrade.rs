@@ -12,6 +12,7 @@ use holm_model::command::RaiseVersion;
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::{Command, Reply};
 use holm_raft::{Handle, faults};
+use holm_wording::Worded;
 use support::{Cluster, PATIENCE, done, eventually, flavor, has_flavor, keyed, steady};
 
 async fn of_the_first_release() -> Cluster {
@@ -28,7 +29,7 @@ fn raise() -> Command {
 /// The refusal of a raise that `node` proposes.
 async fn refusal(node: &Handle) -> String {
     match node.propose(keyed(node, raise()), PATIENCE).await.unwrap().reply {
-        Reply::Rejected(reason) => reason.to_string(),
+        Reply::Rejected(reason) => reason.worded(),
         other => panic!("{other:?}"),
     }
 }

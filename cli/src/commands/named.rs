@@ -38,6 +38,8 @@ impl ResolvedName {
             detail: format!("`{}` belongs to project `{of}`, not to `{project}`", self.name),
             field: None,
             request_id: String::new(),
+            message_code: None,
+            message_args: None,
             hint: Some(format!("use `--project {of}`")),
             quota: None,
         }

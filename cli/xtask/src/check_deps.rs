@@ -22,14 +22,15 @@ use crate::workspace;
 const ALLOWED: &[(&str, &[&str])] = &[
     ("base2histogram", &[]),
     ("holm-model", &[]),
+    ("holm-wording", &["holm-model"]),
     ("holm-api", &["holm-model"]),
     ("holm-trust", &["holm-model"]),
     ("holm-backup", &["holm-model"]),
-    ("holm-raft", &["holm-model", "holm-trust"]),
-    ("holm-raft-shipped", &["holm-model", "holm-trust"]),
+    ("holm-raft", &["holm-model", "holm-trust", "holm-wording"]),
+    ("holm-raft-shipped", &["holm-model", "holm-trust", "holm-wording"]),
     ("holm-raft-sim", &["holm-model", "holm-raft"]),
-    ("holm-sched", &["holm-model"]),
-    ("holm-vmm", &["holm-model"]),
+    ("holm-sched", &["holm-model", "holm-wording"]),
+    ("holm-vmm", &["holm-model", "holm-wording"]),
     ("holm-net", &["holm-model"]),
     ("holm-node", BELOW_NODE),
     ("holm-sim", FROM_NODE),
@@ -48,6 +49,7 @@ const BELOW_NODE: &[&str] = &[
     "holm-raft-shipped",
     "holm-sched",
     "holm-vmm",
+    "holm-wording",
 ];
 const FROM_NODE: &[&str] = &[
     "holm-model",
@@ -57,6 +59,7 @@ const FROM_NODE: &[&str] = &[
     "holm-raft-shipped",
     "holm-sched",
     "holm-vmm",
+    "holm-wording",
     "holm-node",
 ];
 
@@ -64,6 +67,8 @@ const FROM_NODE: &[&str] = &[
 const HARNESS: &str = "holm-harness";
 /// The crate that reads the manual for the tests of any crate.
 const MANUAL: &str = "holm-manual";
+/// The crate that words refusals for the tests of any crate.
+const WORDING: &str = "holm-wording";
 
 /// Features that plant bugs, or replace the host by a simulation.
 const PLANTED: &[&str] = &["planted", "planted-faults", "simulation"];
@@ -173,6 +178,7 @@ fn faults(metadata: &Metadata) -> Vec<Fault> {
             members.contains_key(to.name.as_str())
                 && to.name != package.name
                 && !([HARNESS, MANUAL].contains(&to.name.as_str()) && to.kind.as_deref() == Some("dev"))
+                && !(to.name == WORDING && to.kind.as_deref() == Some("dev"))
                 && !allowed.contains(&to.name.as_str())
         });
         faults.extend(arrows.map(|to| Fault::Forbidden {
@@ -261,7 +267,7 @@ mod tests {
         let arrows = [("holm-sched", "holm-raft", Some("dev")), ("holm-model", "holm-sched", Some("dev"))];
         let expected = [
             "forbidden: holm-model → holm-sched (dev dependency); holm-model may depend on no crate of the workspace",
-            "forbidden: holm-sched → holm-raft (dev dependency); holm-sched may depend on holm-model",
+            "forbidden: holm-sched → holm-raft (dev dependency); holm-sched may depend on holm-model, holm-wording",
         ];
         assert_eq!(said(&arrows), expected);
     }

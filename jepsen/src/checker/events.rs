@@ -79,6 +79,8 @@ mod tests {
             what: (*what).to_owned(),
             message: String::new(),
             actor: String::new(),
+            message_code: None,
+            message_args: None,
         };
         let events = events.iter().map(event).collect();
         Stream { node: node.to_owned(), events, at: 9, connections: 1, broken: None }

@@ -96,6 +96,8 @@ mod tests {
             what: "created".to_owned(),
             message: String::new(),
             actor: String::new(),
+            message_code: None,
+            message_args: None,
         }
     }
 

@@ -85,6 +85,8 @@ pub fn event(revision: u64, name: &str, what: &str, message: &str) -> Event {
         what: what.to_owned(),
         message: message.to_owned(),
         actor: String::new(),
+        message_code: None,
+        message_args: None,
     }
 }
 

@@ -24,6 +24,13 @@ pub struct Event {
     pub what: String,
     /// A human-readable description, which can be empty.
     pub message: String,
+    /// Stable code of the message. Absent if the text has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message_code: Option<String>,
+    /// The arguments of `message_code`, by name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub message_args: Option<serde_json::Value>,
     /// The user or component that caused the event.
     pub actor: String,
 }

@@ -21,6 +21,7 @@ pub mod image;
 pub mod keep;
 pub mod keypair;
 pub mod list;
+pub mod message;
 pub mod network;
 pub mod node;
 pub mod policy;

@@ -33,6 +33,13 @@ pub struct Problem {
     /// The limits and usage, in a `quota_exceeded` failure.
     #[serde(default)]
     pub quota: Option<QuotaExceeded>,
+    /// Stable code of the refusal in `detail`, more specific than `code`. Absent if the text has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message_code: Option<String>,
+    /// The arguments of `message_code`, by name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub message_args: Option<serde_json::Value>,
 }
 
 /// The project's limit that a request would exceed.

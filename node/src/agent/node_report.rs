@@ -155,7 +155,7 @@ async fn next_report(
     here: &NodeSettings,
     probe: &mut HostProbe,
     facts: HypervisorFacts,
-    orphans: BTreeMap<VmId, String>,
+    orphans: BTreeMap<VmId, holm_model::Message>,
     last: Option<&NodeReport>,
 ) -> NodeReport {
     let known = app.raft.state();

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use holm_model::node::{ORPHAN_RUNS, ORPHANS_MAX};
-use holm_model::{ClusterId, NodeId, State, VmId};
+use holm_model::node::ORPHANS_MAX;
+use holm_model::{ClusterId, Message, NodeId, State, VmId, codes};
 use holm_vmm::hypervisor::Observation;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -13,12 +13,12 @@ use super::plan::{alive, is_foreign};
 /// The orphans found so far, with what is known of each.
 #[derive(Debug, Default)]
 pub struct Orphans {
-    found: Mutex<BTreeMap<VmId, String>>,
+    found: Mutex<BTreeMap<VmId, Message>>,
 }
 
 impl Orphans {
     /// Records an observation of `vm`, with the reason if it is [`stray`]. True if it changes the list of orphans.
-    pub fn note(&self, cluster: ClusterId, stray: Option<&str>, vm: VmId, observed: &Observation) -> bool {
+    pub fn note(&self, cluster: ClusterId, stray: Option<Message>, vm: VmId, observed: &Observation) -> bool {
         // A VM that cannot be observed changes nothing.
         if matches!(observed, Observation::Unknown { .. }) {
             return false;
@@ -38,40 +38,39 @@ impl Orphans {
     }
 
     /// The orphans for the node's report, no more than it may hold.
-    pub fn to_report(&self) -> BTreeMap<VmId, String> {
+    pub fn to_report(&self) -> BTreeMap<VmId, Message> {
         self.found().iter().take(ORPHANS_MAX).map(|(vm, description)| (*vm, description.clone())).collect()
     }
 
-    fn found(&self) -> MutexGuard<'_, BTreeMap<VmId, String>> {
+    fn found(&self) -> MutexGuard<'_, BTreeMap<VmId, Message>> {
         self.found.lock()
     }
 }
 
 /// Why the cluster cannot tell what became of the placement that is here, if it cannot: its disks may be the VM's only ones.
-pub fn stray(state: &State, me: NodeId, vm: VmId, observed: &Observation) -> Option<&'static str> {
+pub fn stray(state: &State, me: NodeId, vm: VmId, observed: &Observation) -> Option<Message> {
     let Observation::Known(here) = observed else { return None };
     if state.is_lost(here.epoch) {
-        return Some("placed by a change that this cluster has lost");
+        return Some(codes::orphan_of_lost_entry(&here.epoch));
     }
     let record = state.vms.get(&vm);
     if record.is_none() && !here.released && state.is_uncertain(here.epoch) {
-        return Some("placed before this cluster lost changes, and deleted while this node was unreachable");
+        return Some(codes::orphan_deleted_meanwhile(&here.epoch));
     }
     let claim = record.and_then(|vm| vm.claim.as_ref())?;
     // Each claim is on one node.
     let is_of_another = claim.epoch == here.epoch && claim.node != me;
-    is_of_another.then_some("placed here when this host was another node")
+    is_of_another.then(|| codes::orphan_of_former_node(&here.epoch))
 }
 
 /// Describes an orphan; none for a VM that this cluster placed.
-fn describe(cluster: ClusterId, stray: Option<&str>, observed: &Observation) -> Option<String> {
+fn describe(cluster: ClusterId, stray: Option<Message>, observed: &Observation) -> Option<Message> {
     let Observation::Known(instance) = observed else { return None };
-    let state = if alive(&instance.state) { ORPHAN_RUNS } else { "it is off" };
-    if let Some(why) = stray.filter(|_| !is_foreign(cluster, instance)) {
-        return Some(format!("{why} (epoch {}), and {state}", instance.epoch));
-    }
-    let placed_by = instance.cluster.filter(|_| is_foreign(cluster, instance))?;
-    Some(format!("placed by cluster {placed_by} (epoch {}), and {state}", instance.epoch))
+    let origin = match is_foreign(cluster, instance) {
+        true => codes::orphan_of_other_cluster(&instance.cluster?, &instance.epoch),
+        false => stray?,
+    };
+    Some(if alive(&instance.state) { codes::orphan_running(&origin) } else { codes::orphan_stopped(&origin) })
 }
 
 #[cfg(test)]
@@ -111,7 +110,7 @@ mod tests {
         assert!(orphans.note(cluster(1), None, vm, &running(Some(cluster(2)))));
         assert!(!orphans.note(cluster(1), None, vm, &running(Some(cluster(2)))), "told once");
         let told = orphans.to_report();
-        assert!(told[&vm].ends_with("(epoch 7), and it runs"), "{told:?}");
+        assert_eq!(told[&vm], codes::orphan_running(&codes::orphan_of_other_cluster(&cluster(2), &7)));
         orphans.note(cluster(1), None, vm, &Observation::Absent);
         assert!(orphans.to_report().is_empty(), "somebody removed it");
     }
@@ -122,12 +121,12 @@ mod tests {
         let vm = VmId(Uuid::from_u128(1));
         assert!(orphans.note(
             cluster(1),
-            Some("placed by a change that this cluster has lost"),
+            Some(codes::orphan_of_lost_entry(&7)),
             vm,
             &running(Some(cluster(1)))
         ));
         let told = orphans.to_report();
-        assert_eq!(told[&vm], "placed by a change that this cluster has lost (epoch 7), and it runs");
+        assert_eq!(told[&vm], codes::orphan_running(&codes::orphan_of_lost_entry(&7)));
     }
 
     #[test]

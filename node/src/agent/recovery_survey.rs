@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use holm_model::VmId;
-use holm_model::node::ORPHAN_RUNS;
+use holm_model::version::rules_of;
+use holm_model::{Message, VmId, codes, legacy};
 use holm_vmm::hypervisor::Observation;
 
 use super::orphans::{Orphans, stray};
@@ -36,7 +36,16 @@ impl RecoverySurvey {
 
     /// The orphans for the next report. A VM that cannot be compared with the state yet is included as a running orphan. None if
     /// the VMs cannot be listed, in which case the node must not report.
-    pub async fn orphans(&mut self, app: &App) -> Option<BTreeMap<VmId, String>> {
+    pub async fn orphans(&mut self, app: &App) -> Option<BTreeMap<VmId, Message>> {
+        let orphans = self.survey(app).await?;
+        let state = &app.raft.state().state;
+        // The state of an earlier generation may have a higher version than the recovered cluster.
+        let is_current = state.generation() >= app.raft.identity().generation().number;
+        let rules = rules_of(if is_current { state.version() } else { 1 });
+        Some(orphans.into_iter().map(|(vm, orphan)| (vm, legacy::stored(orphan, rules))).collect())
+    }
+
+    async fn survey(&mut self, app: &App) -> Option<BTreeMap<VmId, Message>> {
         if self.is_complete {
             return Some(self.orphans.to_report());
         }
@@ -63,10 +72,7 @@ impl RecoverySurvey {
                 Observation::Absent => false,
             };
             if may_be_orphan {
-                unverified.insert(
-                    vm,
-                    format!("not verified since the recovery, so Holm assumes that {ORPHAN_RUNS}"),
-                );
+                unverified.insert(vm, codes::orphan_unverified());
             } else if self.orphans.note(identity.cluster, stray(state, me, vm, &observed), vm, &observed) {
                 tracing::warn!(%vm, "found a VM on this host that is missing from the cluster state. Holm will not stop or delete it");
             }

@@ -3,6 +3,7 @@
 use holm_model::cell::Top;
 use holm_model::command::CreateImage;
 use holm_model::{Actor, Command, Proposal, Reply};
+use holm_wording::Worded;
 
 use super::exchange::{ImageState, WantedImage};
 use crate::app::Shared;
@@ -90,7 +91,7 @@ async fn record(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
     match app.raft.propose(proposal, RECORD_TIMEOUT).await {
         Ok(committed) => match committed.reply {
             Reply::Rejected(reason) => {
-                Err(format!("cannot add the top's image `{}` to the cell: {reason}", wanted.name))
+                Err(format!("cannot add the top's image `{}` to the cell: {}", wanted.name, reason.worded()))
             }
             Reply::Done(_) | Reply::Duplicate(_) => Ok(()),
         },

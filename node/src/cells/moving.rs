@@ -30,7 +30,7 @@ use super::outcome::TaskOutcome;
 const DELETED: &str = "the VM was deleted in its cell";
 
 fn abandoning(message: impl Into<String>) -> MoveStep {
-    MoveStep::Phase(MovePhase::Abandoning { message: message.into() })
+    MoveStep::Phase(MovePhase::Abandoning { message: holm_model::Message::Text(message.into()) })
 }
 
 impl CellClient {

@@ -38,7 +38,7 @@ impl TaskOutcome {
         match self {
             Self::Done | Self::Again(_) => None,
             Self::Refused(message) => {
-                let message = message.clone();
+                let message = message.as_str().into();
                 Some(Command::RefuseCellVm(RefuseCellVm { leadership, vm, cell, message }))
             }
             Self::Deleted if matches!(task, CellTask::Delete(_)) => {

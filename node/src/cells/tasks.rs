@@ -7,6 +7,7 @@ use holm_model::cell_vm::{CellRequest, CellVm};
 use holm_model::image::Image;
 use holm_model::{ImageId, State};
 use holm_sched::cells::CellTask;
+use holm_wording::Worded;
 use hyper::Method;
 
 use super::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_final};
@@ -100,7 +101,7 @@ impl CellClient {
 
     async fn take_back(&self, vm: &CellVm, request: &CellRequest) -> Result<TaskOutcome, RequestError> {
         let why = match &vm.fault {
-            Some(fault) => (**fault).clone(),
+            Some(fault) => fault.worded(),
             None => "the cell could not build the VM".to_owned(),
         };
         let body = TakeBack { key: key(vm, request), seen: request.seen, even_if_built: vm.delete_asked };

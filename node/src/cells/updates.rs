@@ -11,6 +11,7 @@ use holm_model::event::Since;
 use holm_model::shared::Shared;
 use holm_model::vm::Vm;
 use holm_model::{ClusterId, Kind, Revision, State, Timestamp, VmId};
+use holm_wording::Worded;
 
 use super::exchange::{CellUpdate, UpdateQuery};
 
@@ -69,7 +70,7 @@ fn report(state: &State, vm: &Vm) -> CellVmReport {
         size: vm.spec.size,
         flavor: vm.spec.flavor_name.clone(),
         image: state.images.get(&vm.spec.image).map(|image| image.name.clone()).unwrap_or_default(),
-        fault: vm.fault.as_ref().map(|fault| fault.message.clone()),
+        fault: vm.fault.as_ref().map(|fault| fault.message.worded()),
         created_at: vm.created_at,
         revision: vm.revision,
         on_site: !vm.from_top,
@@ -226,5 +227,6 @@ fn has_changes(cells: &Cells, cell: ClusterId, report: &CellVmReport) -> bool {
         || vm.on_site != report.on_site
         || (vm.status, vm.task_state, vm.size) != (report.status, report.task_state, report.size)
         || (vm.hypervisor, &vm.ports) != (report.hypervisor, &report.ports)
-        || (text(&vm.node), text(&vm.fault)) != (report.node.clone(), report.fault.clone())
+        || (text(&vm.node), vm.fault.as_ref().map(|fault| fault.worded()))
+            != (report.node.clone(), report.fault.clone())
 }

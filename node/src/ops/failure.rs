@@ -3,8 +3,9 @@
 
 use holm_api::{Code, QuotaExceeded};
 use holm_model::reply::Kind;
-use holm_model::{Reason, limits, names};
+use holm_model::{Message, Reason, limits, names};
 use holm_raft::{ProposeError, ReadError};
+use holm_wording::Worded;
 
 /// The result of an operation.
 pub type Result<T> = std::result::Result<T, Failure>;
@@ -14,6 +15,8 @@ pub type Result<T> = std::result::Result<T, Failure>;
 pub struct Failure {
     pub code: Code,
     pub detail: String,
+    /// The coded form of `detail`, if the cluster refused the request.
+    pub message: Option<Box<Message>>,
     pub field: Option<String>,
     pub hint: Option<String>,
     /// The limits and usage, in a `quota_exceeded` failure.
@@ -25,7 +28,15 @@ pub struct Failure {
 impl Failure {
     /// A failure without field and hint.
     pub fn new(code: Code, detail: impl Into<String>) -> Self {
-        Self { code, detail: detail.into(), field: None, hint: None, quota: None, duplicate: false }
+        Self {
+            code,
+            detail: detail.into(),
+            message: None,
+            field: None,
+            hint: None,
+            quota: None,
+            duplicate: false,
+        }
     }
 
     /// The failure of a request whose `field` has a bad value.
@@ -100,8 +111,8 @@ fn list_hint(kind: Kind) -> &'static str {
 
 impl From<Reason> for Failure {
     fn from(reason: Reason) -> Self {
-        let detail = reason.to_string();
-        let new = |code| Self::new(code, detail.clone());
+        let (detail, message) = (reason.worded(), reason.message().map(|message| Box::new(message.clip())));
+        let new = |code| Self { message: message.clone(), ..Self::new(code, detail.clone()) };
         match reason {
             Reason::NotFound { kind, .. } => new(Code::NotFound).hint(list_hint(kind)),
             Reason::NameTaken { .. } => {

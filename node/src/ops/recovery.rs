@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use holm_api::Code;
 use holm_model::vm::{VmStatus, WantPower};
-use holm_model::{Command, State};
+use holm_model::{Command, Reason, State};
 
-use super::{Failure, Result};
+use super::Result;
 use crate::app::App;
 
 /// Longest wait for this node's first report. `holm` waits five seconds for an answer.
@@ -46,5 +45,5 @@ pub fn refuse_second_run(state: &State, command: &Command) -> Result<()> {
         }
         _ => None,
     };
-    risk.map_or(Ok(()), |risk| Err(Failure::new(Code::WrongState, risk)))
+    risk.map_or(Ok(()), |risk| Err(Reason::WrongState { message: risk }.into()))
 }

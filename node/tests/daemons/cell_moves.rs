@@ -121,8 +121,8 @@ async fn move_drops_only_the_conflicting_settings_and_names_them() {
     assert_eq!(ports[0], json!(["10.71.0.51", "52:54:00:00:00:01", ["22:22"]]));
     assert_eq!(ports[1], json!(["10.72.0.50", "52:54:00:00:00:02", []]));
     let changes = [
-        "address 10.71.0.50 on network `front` is now 10.71.0.51 (10.71.0.50 is VM `db`'s)",
-        "published port 8080:80 is closed (port 8080 of the nodes leads to VM `db` already)",
+        "address 10.71.0.50 on network `front` is now 10.71.0.51 (10.71.0.50 already belongs to VM `db`)",
+        "published port 8080:80 is closed (8080 is a node port that is already published for VM `db`)",
     ];
     assert_eq!(web["move_changes"], json!(changes));
 

@@ -175,7 +175,7 @@ async fn cell_that_is_away_is_listed_at_once_and_obeys_when_it_is_back() {
     body["on_no_host"] = json!("fail");
     top.post("/v1/vms", body).await.expect(202);
     let next = top.until_status("next", "ERROR").await;
-    assert_eq!(next["fault"]["message"], "no cell takes it: berlin: it does not answer");
+    assert_eq!(next["fault"]["message"], "no cell accepts the VM: berlin: the cell does not respond");
 
     let berlin = berlin.again().await;
     until_cell(&top, "berlin", true).await;
@@ -310,7 +310,7 @@ async fn cell_copies_records_of_its_top_and_creates_vms_within_its_share_of_the_
     berlin.get("/v1/projects/shop").await.expect(200);
     berlin.get("/v1/access-tokens/mia").await.expect(200);
     let kept = berlin.delete("/v1/flavors/tiny").await.expect(409).json;
-    assert!(kept["detail"].as_str().is_some_and(|text| text.contains("change it there")), "{kept}");
+    assert!(kept["detail"].as_str().is_some_and(|text| text.contains("Change it there")), "{kept}");
 
     let refused = berlin.post("/v1/vms", vm("till")).await.expect(409).json;
     assert!(
@@ -332,7 +332,7 @@ async fn cell_copies_records_of_its_top_and_creates_vms_within_its_share_of_the_
         top.until_status(name, "ACTIVE").await;
     }
     let full = top.post("/v1/vms", vm("more")).await.expect(409).json;
-    assert!(full["detail"].as_str().is_some_and(|text| text.contains("1 lent to cells")), "{full}");
+    assert!(full["detail"].as_str().is_some_and(|text| text.contains("lent 1 to cells")), "{full}");
     berlin.post("/v1/vms", vm("till")).await.expect(202);
     berlin.until_status("till", "ACTIVE").await;
     berlin.post("/v1/vms", vm("till2")).await.expect(409);

@@ -172,7 +172,7 @@ async fn vms_without_another_host_run_on_until_there_is_room_or_the_drain_is_can
     assert_eq!(
         (node["drain"].clone(), node["enabled"].clone()),
         (Value::Null, json!(false)),
-        "it stays cordoned"
+        "the node stays cordoned"
     );
     assert_eq!(n1.until_status("web-1", "ACTIVE").await["run"], 1);
 

@@ -321,7 +321,7 @@ async fn images_are_isolated_by_id_and_kept_while_the_policy_names_them() {
     let refused =
         daemon.send(Method::DELETE, "/v1/images/guest", &[], Default::default()).await.expect(409).json;
     assert_eq!(refused["code"], "in_use");
-    assert_eq!(refused["detail"], "the image `guest` is in use by the scheduler's policy (isolated images)");
+    assert_eq!(refused["detail"], "the image `guest` is in use by the scheduler policy (isolated images)");
 
     let mut open = body;
     open["restrict_isolated_hosts_to_isolated_images"] = json!(false);

@@ -150,7 +150,7 @@ async fn images_of_default_are_shared_and_an_aggregate_may_be_for_one_project() 
     within(&daemon, "shop", Method::POST, "/v1/vms", vm("till")).await.expect(202);
     let dry = within(&daemon, "ship", Method::POST, "/v1/vms?dry_run=true", vm("a")).await.expect(200).json;
     assert_eq!(dry["hosts"][0]["by"], "AggregateMultiTenancyIsolation");
-    assert_eq!(dry["hosts"][0]["message"], "its aggregates are not for project `ship`");
+    assert_eq!(dry["hosts"][0]["message"], "its aggregates do not accept project `ship`");
     let path = "/v1/allocation-candidates?flavor=small";
     let candidates = within(&daemon, "ship", Method::GET, path, Value::Null).await.expect(200).json;
     assert_eq!(candidates["refusals"][0]["by"], "AggregateMultiTenancyIsolation");

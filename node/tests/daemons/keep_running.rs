@@ -31,7 +31,9 @@ async fn vm_is_evacuated_only_from_a_down_node_that_the_operator_confirmed_off()
     };
     let refused = evacuate(true).await.expect(409).json;
     assert!(
-        refused["detail"].as_str().is_some_and(|detail| detail.contains("node `n3` is up; drain it")),
+        refused["detail"]
+            .as_str()
+            .is_some_and(|detail| detail.contains("node `n3` is up, so its VMs cannot be evacuated")),
         "{refused}"
     );
 
@@ -110,7 +112,7 @@ async fn policies_are_given_at_creation_and_changed_later() {
     let failover = json!({"availability": "failover"});
     let refused = n1.patch("/v1/vms/bound", failover.clone()).await.expect(422).json;
     let detail = refused["detail"].as_str().unwrap_or_default();
-    assert!(detail.contains("created for n2") && detail.contains("--any-node"), "{refused}");
+    assert!(detail.contains("binds the VM to n2") && detail.contains("--any-node"), "{refused}");
     n1.patch("/v1/vms/bound", json!({"any_node": true})).await.expect(200);
     n1.patch("/v1/vms/bound", failover).await.expect(200);
 }

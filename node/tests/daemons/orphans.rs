@@ -47,7 +47,7 @@ async fn a_vm_of_another_cluster_is_named_and_left_alone() {
     assert_eq!(orphans.as_array().map(Vec::len), Some(1), "{orphans}");
     assert_eq!(orphans[0]["id"], ORPHAN);
     let message = orphans[0]["message"].as_str().unwrap_or_default();
-    assert!(message.contains(OTHER_CLUSTER) && message.contains("it runs"), "{message}");
+    assert!(message.contains(OTHER_CLUSTER) && message.contains("The VM is running"), "{message}");
     let disk = std::fs::read_to_string(dir(ORPHAN).join("root.img")).expect("its disk is there");
     assert_eq!(disk, "\"precious\"");
     let run = std::fs::read_to_string(dir(ORPHAN).join("simulated.json")).expect("its run is there");

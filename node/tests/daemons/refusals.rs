@@ -175,7 +175,7 @@ async fn each_refused_request_is_in_the_audit_log() {
         .await;
     assert_eq!(cluster.ask(&format!("GET /v1/whoami{short}"), "").await, 401);
     for (name, token, why) in [
-        ("n5", used.clone(), "as many nodes as it may"),
+        ("n5", used.clone(), "has no uses left"),
         ("n6", wrong.to_string(), "the join token is not valid"),
         ("n7", expired.clone(), "expired"),
     ] {

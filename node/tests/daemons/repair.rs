@@ -91,7 +91,7 @@ async fn witness_votes_and_gets_no_vm() {
             vm["refusals"].as_array().is_some_and(|refusals| !refusals.is_empty()).then_some(vm)
         })
         .await;
-    assert!(vm.to_string().contains("the node is a witness: it votes, and holds no VMs"), "{vm}");
+    assert!(vm.to_string().contains("the node is a witness, which votes but runs no VMs"), "{vm}");
     // A busy machine may have conditions for a while.
     let is_well = async |first: &Daemon| (node(first, "w").await["conditions"] == json!({})).then_some(());
     first.until("the witness has no condition", is_well).await;

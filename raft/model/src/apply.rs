@@ -47,6 +47,7 @@ use crate::command::{Command, Entry, IdempotencyKey, Proposal, RaiseVersion};
 use crate::state::event::Event;
 use crate::state::replicated::State;
 use crate::state::window::Verdict;
+use crate::values::codes;
 use crate::values::id::Timestamp;
 use crate::values::limits;
 use crate::values::reply::{Done, Outcome, Reason, Reply};
@@ -69,7 +70,7 @@ pub fn apply(state: &mut State, entry: &Entry) -> Applied {
         return Applied { reply, events: Vec::new() };
     }
     if let Err(reason) = check_key(proposal.key.as_ref()) {
-        return Applied { reply: Reply::Rejected(reason), events: Vec::new() };
+        return Applied { reply: Reply::Rejected(reason.stored(entry.rules)), events: Vec::new() };
     }
     let at = entry.at;
     let (actor, seen) = (&proposal.actor, proposal.seen);
@@ -86,13 +87,13 @@ pub fn apply(state: &mut State, entry: &Entry) -> Applied {
     }
     let reply = match result {
         Ok(outcome) => {
-            let reply = Reply::Done(Done { revision, outcome });
+            let reply = Reply::Done(Done { revision, outcome: outcome.stored(rules) });
             state.window.record(proposal, revision, &reply);
             reply
         }
         Err(reason @ Reason::Unadmitted { .. }) => Reply::Rejected(reason),
         Err(reason) => {
-            let reply = Reply::Rejected(reason);
+            let reply = Reply::Rejected(reason.stored(rules));
             state.window.record(proposal, revision, &reply);
             reply
         }
@@ -116,7 +117,7 @@ fn check_key(key: Option<&IdempotencyKey>) -> Result<(), Reason> {
     if key.is_empty() || key.len() > limits::KEY_MAX || fingerprint.len() > limits::KEY_MAX {
         return Err(Reason::Invalid {
             field: "Idempotency-Key".to_owned(),
-            message: format!("must be 1 to {} characters", limits::KEY_MAX),
+            message: codes::idempotency_key_length(&limits::KEY_MAX),
         });
     }
     Ok(())

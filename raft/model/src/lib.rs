@@ -26,6 +26,7 @@ pub use values::id::{
     AggregateId, BootId, ClusterId, Epoch, FlavorId, GroupId, ImageId, Incarnation, JoinTokenId, NetworkId,
     NodeId, ProjectId, Revision, Timestamp, VmId, VolumeId,
 };
+pub use values::message::Message;
 pub use values::reply::{Kind, Outcome, Reason, Reply};
 pub use values::resources::{Inventory, ResourceClass, Resources};
-pub use values::{decimal, id, limits, reply, resources, secret, shared, version};
+pub use values::{codes, decimal, id, legacy, limits, message, reply, resources, secret, shared, version};

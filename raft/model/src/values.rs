@@ -1,9 +1,12 @@
 //! Plain values: ids, amounts, limits, answers. They do not depend on records or on the state.
 
+pub mod codes;
 pub mod decimal;
 pub mod defaults;
 pub mod id;
+pub mod legacy;
 pub mod limits;
+pub mod message;
 pub mod reply;
 pub mod resources;
 pub mod secret;

@@ -5,6 +5,7 @@ use holm_model::command::*;
 use holm_model::node::Node;
 use holm_model::secret::{Certificate, Digest, Secret};
 use holm_model::*;
+use holm_wording::Worded;
 use uuid::Uuid;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -26,7 +27,7 @@ fn tell_at(state: &mut State, at: u64, command: Command) -> Result<Outcome, Stri
     invariant::check(state).unwrap();
     match applied.reply {
         Reply::Done(done) => Ok(done.outcome),
-        Reply::Rejected(reason) => Err(reason.to_string()),
+        Reply::Rejected(reason) => Err(reason.worded()),
         Reply::Duplicate(_) => unreachable!("no keys here"),
     }
 }
@@ -110,14 +111,14 @@ fn a_cluster_is_closed_only_when_every_node_has_a_key_and_there_is_an_authority(
 fn a_cluster_has_one_authority_for_ever() {
     let mut state = closed_cluster();
     let before = state.access.clone();
-    assert!(refusal(&mut state, authority()).contains("has a certificate authority already"));
+    assert!(refusal(&mut state, authority()).contains("already has a certificate authority"));
     assert_eq!(state.access, before);
 }
 
 #[test]
 fn no_two_nodes_have_the_same_key() {
     let mut state = closed_cluster();
-    assert_eq!(refusal(&mut state, set_key(2, 1)), "key: is that of node `n1`");
+    assert_eq!(refusal(&mut state, set_key(2, 1)), "key: already belongs to node `n1`");
     tell(&mut state, set_key(2, 2)).expect("its own again");
     tell(&mut state, set_key(2, 3)).expect("a new one");
     assert_eq!(state.nodes[&NodeId(2)].key, Some(key(3)));
@@ -143,7 +144,7 @@ fn a_join_token_admits_as_many_nodes_as_it_was_made_for() {
         tell(&mut state, Command::AdmitNode(admit(node, node as u8))).unwrap();
     }
     let refused = refusal(&mut state, Command::AdmitNode(admit(5, 5)));
-    assert!(refused.contains("has admitted as many nodes as it may"), "{refused}");
+    assert!(refused.contains("has no uses left"), "{refused}");
 }
 
 #[test]
@@ -156,7 +157,7 @@ fn a_node_that_did_not_hear_the_answer_is_admitted_once() {
     assert_eq!((state.nodes.len(), state.access.join_tokens[&TOKEN].uses_left), (3, 0));
     // Its name alone is no proof.
     let other = Command::AdmitNode(admit(3, 4));
-    assert!(refusal(&mut state, other).contains("has admitted as many"));
+    assert!(refusal(&mut state, other).contains("has no uses left"));
 }
 
 #[test]
@@ -164,7 +165,7 @@ fn a_refused_node_uses_up_no_token() {
     let mut state = closed_cluster();
     tell(&mut state, join_token(1)).unwrap();
     assert_eq!(refusal(&mut state, Command::AdmitNode(admit(2, 3))), "the node name `n2` is taken");
-    assert_eq!(refusal(&mut state, Command::AdmitNode(admit(3, 2))), "key: is that of node `n2`");
+    assert_eq!(refusal(&mut state, Command::AdmitNode(admit(3, 2))), "key: already belongs to node `n2`");
     assert_eq!(state.access.join_tokens[&TOKEN].uses_left, 1);
 }
 
@@ -238,17 +239,17 @@ fn access_tokens_with_contradictory_or_missing_parts_are_refused() {
     let mut state = open_cluster();
     let shop = || Some("shop".to_owned());
     let cases = [
-        (access_token("admin"), "name: `admin` is whom root"),
+        (access_token("admin"), "name: cannot be `admin`"),
         (access_token("a/b"), "name: has '/'"),
         (CreateAccessToken { project: shop(), ..access_token("a") }, "there is no project `shop`"),
-        (CreateAccessToken { ttl_ms: Some(0), ..access_token("a") }, "ttl_s: must be 1 to"),
+        (CreateAccessToken { ttl_ms: Some(0), ..access_token("a") }, "ttl_s: must be between 1 second and"),
         (
             CreateAccessToken {
                 project: Some("default".into()),
                 role: AccessRole::Administrator,
                 ..access_token("a")
             },
-            "project: an administrator is one of the whole cluster",
+            "project: cannot be combined with the administrator role",
         ),
     ];
     for (create, expected) in cases {
@@ -295,13 +296,16 @@ fn rotation_ends_when_the_authority_and_the_key_of_every_node_are_replaced() {
     let mut state = closed_cluster();
     tell(&mut state, join_token(1)).unwrap();
     let early = replace_authority(&state, "second");
-    assert_eq!(refusal(&mut state, early), "this authority is not to be replaced");
+    assert_eq!(
+        refusal(&mut state, early),
+        "no key rotation is waiting to replace this certificate authority"
+    );
     tell(&mut state, Command::RotateKeys(RotateKeys {})).unwrap();
     tell(&mut state, set_key(1, 1)).expect("its present key again");
     tell(&mut state, set_key(1, 3)).unwrap();
     let replace = replace_authority(&state, "second");
     tell(&mut state, replace.clone()).unwrap();
-    assert!(refusal(&mut state, replace).contains("is not to be replaced"), "it was made twice");
+    assert!(refusal(&mut state, replace).contains("no key rotation is waiting"), "it was made twice");
     assert!(state.access.join_tokens.is_empty(), "a join token names the former authority");
     let authority = state.access.authority.clone().unwrap();
     assert_eq!(authority.former.unwrap().certificate.der(), b"certificate");

@@ -7,6 +7,7 @@ use holm_model::command::*;
 use holm_model::policy::SchedulerPolicy;
 use holm_model::secret::{Certificate, Digest, Secret};
 use holm_model::*;
+use holm_wording::Worded;
 use uuid::Uuid;
 
 const LEADERSHIP: Revision = Revision(2);
@@ -29,7 +30,7 @@ fn tell(state: &mut State, command: Command) -> Result<Outcome, String> {
                 state.nodes == before.nodes && state.events == before.events,
                 "a refusal changes nothing"
             );
-            Err(reason.to_string())
+            Err(reason.worded())
         }
         Reply::Duplicate(_) => unreachable!("no keys here"),
     }
@@ -97,7 +98,7 @@ fn a_replacement_removes_the_old_node_and_adds_the_new_one_in_one_entry() {
     assert!(refused.contains("node `c` is up") && refused.contains("`holm node remove c`"), "{refused}");
     tell(&mut state, set_up(3, false)).unwrap();
     let refused = tell(&mut state, replace("d", 3)).unwrap_err();
-    assert!(refused.contains("join with `--name c`"), "{refused}");
+    assert!(refused.contains("Join with `--name c`"), "{refused}");
     let refused = tell(&mut state, replace("c", 2)).unwrap_err();
     assert!(refused.contains("the address of node `b`"), "{refused}");
     assert_eq!(tell(&mut state, replace("c", 3)), Ok(Outcome::Node(NodeId(4))), "it takes the address, too");
@@ -148,7 +149,7 @@ fn a_witness_takes_no_vm() {
     tell(&mut state, set_up(4, true)).unwrap();
     let refusal = |node| feasible::compute_status(&state.nodes[&NodeId(node)]);
     assert_eq!(refusal(1), Ok(()));
-    assert_eq!(refusal(4), Err("the node is a witness: it votes, and holds no VMs".to_owned()));
+    assert_eq!(refusal(4), Err(codes::node_is_witness()));
     assert!(!feasible::has_status(&state.nodes[&NodeId(4)]));
 }
 
@@ -162,15 +163,19 @@ fn events_tell_who_votes() {
         let event::Since::Events(events) = state.events.since(before) else { panic!("they are kept") };
         events
             .iter()
-            .map(|event| format!("{} {}: {}", event.name, event.what, event.message))
+            .map(|event| format!("{} {}: {}", event.name, event.what, event.message.worded()))
             .collect::<Vec<_>>()
     };
     assert_eq!(record(&[1, 2]), Vec::<String>::new(), "the record begins");
-    assert_eq!(record(&[1, 2, 3]), ["c promoted: votes, as one of 3"]);
-    assert_eq!(record(&[1, 3]), ["b demoted: votes no longer: the cluster has enough voters"]);
+    assert_eq!(record(&[1, 2, 3]), ["c promoted: now one of 3 voters"]);
+    assert_eq!(record(&[1, 3]), ["b demoted: no longer a voter, because the cluster has enough voters"]);
     tell(&mut state, set_up(3, false)).unwrap();
     let voters = [NodeId(1), NodeId(2)].into();
     tell(&mut state, Command::RecordVoters(RecordVoters { leadership: LEADERSHIP, voters })).unwrap();
     let event::Since::Events(events) = state.events.since(Revision(0)) else { panic!("they are kept") };
-    assert!(events.iter().any(|event| event.message == "votes no longer: it does not answer"));
+    assert!(
+        events
+            .iter()
+            .any(|event| event.message.worded() == "no longer a voter, because the node does not respond")
+    );
 }

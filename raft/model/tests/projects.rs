@@ -189,7 +189,7 @@ fn an_unused_project_can_be_deleted_unless_it_is_default() {
     cluster.done("shop", Command::CreateVm(vm(10, "till")));
     let limits = BTreeMap::from([(ResourceClass::Vcpu, Some(9))]);
     cluster.done("default", Command::SetQuota(SetQuota { project: "shop".into(), limits }));
-    let by = vec!["VM till".to_owned(), "its quota".to_owned()];
+    let by = vec![codes::user_vm(&"till"), codes::user_quota()];
     let in_use = Reason::InUse { kind: Kind::Project, name: "shop".into(), by };
     assert_eq!(cluster.refused("default", delete(5)), in_use);
     cluster.done("shop", Command::DeleteVm(DeleteVm { vm: VmId(id(10)), expected: None }));

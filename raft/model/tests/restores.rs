@@ -8,6 +8,7 @@ use holm_model::image::ImageKind;
 use holm_model::node::{DrainPinned, NodeReport};
 use holm_model::vm::{ObservedState, Origin, RestoreRequest, StopMode, Vm, WantPower};
 use holm_model::*;
+use holm_wording::Worded;
 use uuid::Uuid;
 
 const BOOT: BootId = BootId(Uuid::from_u128(4));
@@ -88,7 +89,7 @@ impl Cluster {
         let proposal = Proposal { key: None, seen: self.0.revision, actor, command };
         let reply = apply(&mut self.0, &Entry::new(Timestamp(1), proposal)).reply;
         invariant::check(&self.0).unwrap();
-        if let Reply::Rejected(reason) = reply { Err(reason.to_string()) } else { Ok(()) }
+        if let Reply::Rejected(reason) = reply { Err(reason.worded()) } else { Ok(()) }
     }
 
     fn done(&mut self, command: Command) {
@@ -216,7 +217,7 @@ fn vm_that_is_evacuated_before_its_first_start_awaits_its_disk_again() {
 #[test]
 fn recovered_cluster_learns_from_the_node_that_the_restore_had_finished() {
     let mut cluster = Cluster::with_vm(Some(request()));
-    begin_generation(&mut cluster.0, Timestamp(2), "a backup", false, &Default::default());
+    begin_generation(&mut cluster.0, Timestamp(2), &"a backup".into(), false, &Default::default());
     cluster.report(1, ObservedState::Running);
     assert_eq!((cluster.vm().awaited_restore(), cluster.vm().power.want), (None, WantPower::On));
     assert_eq!(cluster.vm().origin.as_ref().unwrap().instance_id, Some(SOURCE));
@@ -225,8 +226,8 @@ fn recovered_cluster_learns_from_the_node_that_the_restore_had_finished() {
 #[test]
 fn recovery_with_a_clock_that_is_behind_still_guards_against_a_second_run() {
     let mut cluster = Cluster::with_vm(None);
-    begin_generation(&mut cluster.0, Timestamp(0), "a backup", false, &Default::default());
+    begin_generation(&mut cluster.0, Timestamp(0), &"a backup".into(), false, &Default::default());
     invariant::check(&cluster.0).unwrap();
-    let risk = cluster.0.second_run_risk(cluster.vm(), None).unwrap();
+    let risk = cluster.0.second_run_risk(cluster.vm(), None).unwrap().worded();
     assert!(risk.contains("may run on node `n1`"), "{risk}");
 }

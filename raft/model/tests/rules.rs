@@ -14,6 +14,7 @@ use holm_model::scheduling::{Effect, Scheduling, Taint};
 use holm_model::version::RULES;
 use holm_model::vm::{Availability, DiskLoss, OnNoHost, StopMode, VmPolicies, WantPower};
 use holm_model::*;
+use holm_wording::Worded;
 use uuid::Uuid;
 
 /// The rules of the first release.
@@ -31,7 +32,7 @@ fn tell_under(state: &mut State, rules: u32, command: Command) -> Result<(), Str
     invariant::check(state).unwrap();
     match reply {
         Reply::Done(_) => Ok(()),
-        Reply::Rejected(reason) => Err(reason.to_string()),
+        Reply::Rejected(reason) => Err(reason.worded()),
         Reply::Duplicate(_) => unreachable!("no keys here"),
     }
 }
@@ -166,7 +167,7 @@ fn dedicated_cpus_can_be_reserved_but_not_counted_by_an_operator() {
     let pcpus = |change| Command::UpdateNode(update_node(&[("PCPU", Some(change))]));
     let total = InventoryOverride { total: Some(4), ..InventoryOverride::default() };
     let refused = tell(&mut cluster(), pcpus(total)).unwrap_err();
-    assert!(refused.contains("the host sets apart"), "{refused}");
+    assert!(refused.contains("cannot set the total of PCPU"), "{refused}");
     let reserved = InventoryOverride { reserved: Some(1), ..InventoryOverride::default() };
     let command = Command::UpdateAggregate(UpdateAggregate {
         id: AggregateId(id(1)),
@@ -206,15 +207,15 @@ fn settings_without_an_effect_and_names_in_use_are_refused() {
     let cases = [
         (flavor(2, &[("hw:numa_nodes", "1")]), "hw:numa_nodes"),
         (flavor(2, &[("resources1:CUSTOM_GPU", "1")]), "request groups"),
-        (vm(2, in_group(&[1])), "stays on one host"),
+        (vm(2, in_group(&[1])), "must share one node"),
         (aggregate(Some("b"), &[]), "in use by n1"),
         (aggregate(None, &[("ram_weight_multiplier", "much")]), "ram_weight_multiplier"),
-        (aggregate(None, &[("foo_weight_multiplier", "1")]), "is no weigher's"),
+        (aggregate(None, &[("foo_weight_multiplier", "1")]), "does not belong to a weigher"),
         (aggregate(None, &[("cpu_allocation_ratio", "4")]), "set-inventory AGGREGATE VCPU --ratio"),
-        (flavor(2, &[("hw:mem_page_size", "large")]), "nothing in Holm reads it"),
-        (flavor(2, &[("capabilities:numa_nodes", "< 2")]), "`<` is no operator"),
-        (flavor(2, &[("trait:custom_quiet", "required")]), "is no trait"),
-        (node(&["FOO"], &[]), "\"FOO\" is no trait"),
+        (flavor(2, &[("hw:mem_page_size", "large")]), "Holm does not use this key"),
+        (flavor(2, &[("capabilities:numa_nodes", "< 2")]), "`<` is not an operator"),
+        (flavor(2, &[("trait:custom_quiet", "required")]), "is not a valid trait"),
+        (node(&["FOO"], &[]), "\"FOO\" is not a valid trait"),
         (node(&[], &["yes", "no"]), "has `gpu` twice"),
         (
             Command::UpdateGroup(UpdateGroup {
@@ -382,5 +383,5 @@ fn vm_that_was_created_to_stay_off_can_be_started_while_it_waits_for_a_host() {
     let power = state.vms[&VmId(id(50))].power;
     assert_eq!((power.want, power.run), (WantPower::On, 1), "its first run is still to come");
     let refused = tell(&mut state, start()).unwrap_err();
-    assert!(refused.contains("is being built already"), "{refused}");
+    assert!(refused.contains("is already being built"), "{refused}");
 }

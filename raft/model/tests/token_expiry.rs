@@ -80,7 +80,7 @@ impl Cluster {
     }
 
     fn restore_at(&mut self, now: u64) -> &mut Self {
-        begin_generation(&mut self.state, Timestamp(now), "a backup", false, &Default::default());
+        begin_generation(&mut self.state, Timestamp(now), &"a backup".into(), false, &Default::default());
         self.now = now;
         self
     }

@@ -10,6 +10,7 @@ use holm_model::scheduling::Scheduling;
 use holm_model::vm::{Availability, OnNoHost};
 use holm_model::volume::VolumeLock;
 use holm_model::*;
+use holm_wording::Worded;
 use uuid::Uuid;
 
 fn tell(state: &mut State, command: Command) -> Result<(), String> {
@@ -19,7 +20,7 @@ fn tell(state: &mut State, command: Command) -> Result<(), String> {
     invariant::check(state).unwrap();
     match applied.reply {
         Reply::Done(_) => Ok(()),
-        Reply::Rejected(reason) => Err(reason.to_string()),
+        Reply::Rejected(reason) => Err(reason.worded()),
         Reply::Duplicate(_) => unreachable!("no keys here"),
     }
 }
@@ -121,7 +122,7 @@ fn a_volume_has_one_writer_and_any_number_of_readers() {
 fn failover_needs_a_lock_that_the_storage_enforces() {
     let mut state = with_volumes();
     let refusal = tell(&mut state, vm(1, Availability::Failover, &[2, 1])).unwrap_err();
-    assert!(refusal.starts_with("volumes: ") && refusal.contains("`v1` has `lock: none`"), "{refusal}");
+    assert!(refusal.starts_with("volumes: ") && refusal.contains("`v1` has no lock"), "{refusal}");
     tell(&mut state, vm(1, Availability::Failover, &[2, 3])).unwrap();
     tell(&mut state, vm(2, Availability::Pinned, &[1])).unwrap();
     let later = |vm: u128, availability| {
@@ -138,7 +139,7 @@ fn failover_needs_a_lock_that_the_storage_enforces() {
         })
     };
     let refusal = tell(&mut state, later(2, Availability::Failover)).unwrap_err();
-    assert!(refusal.contains("lock: persistent-reservation"), "names the fix: {refusal}");
+    assert!(refusal.contains("--lock persistent-reservation"), "names the fix: {refusal}");
     tell(&mut state, later(1, Availability::Pinned)).unwrap();
     tell(&mut state, later(1, Availability::Failover)).unwrap();
 }
@@ -161,8 +162,8 @@ fn missing_repeated_and_too_many_volumes_are_refused() {
     let mut state = with_volumes();
     let mut refused = |volumes: &[u128]| tell(&mut state, vm(1, Availability::Pinned, volumes)).unwrap_err();
     assert!(refused(&[9]).starts_with("there is no volume"));
-    assert_eq!(refused(&[3, 3]), "volumes: names `v3` twice");
-    assert_eq!(refused(&[3; 17]), "volumes: has 17 entries, at most 16 are allowed");
+    assert_eq!(refused(&[3, 3]), "volumes: lists `v3` twice");
+    assert_eq!(refused(&[3; 17]), "volumes: has 17 entries, but the maximum is 16");
 }
 
 #[test]
@@ -172,22 +173,22 @@ fn a_volume_is_refused_by_the_field_that_is_wrong() {
     for (bad, words) in [
         (CreateVolume { name: "".into(), ..good.clone() }, "name: must not be empty"),
         (CreateVolume { name: "v1".into(), ..good.clone() }, "the volume name `v1` is taken"),
-        (CreateVolume { id: id(1), ..good.clone() }, "id: is taken"),
-        (at(""), "path: must be absolute"),
-        (at("sdb"), "path: must be absolute"),
-        (at("/"), "path: must name a file"),
-        (at("/dev/../etc/shadow"), "path: must name a file"),
-        (at("/dev//sdb"), "path: must name a file"),
+        (CreateVolume { id: id(1), ..good.clone() }, "id: is already used"),
+        (at(""), "path: must be an absolute path"),
+        (at("sdb"), "path: must be an absolute path"),
+        (at("/"), "path: must be the path of a file"),
+        (at("/dev/../etc/shadow"), "path: must be the path of a file"),
+        (at("/dev//sdb"), "path: must be the path of a file"),
         (at("/dev/sdb\n"), "path: must not contain control characters"),
         (at(&format!("/{}", "x".repeat(1024))), "path: is 1025 bytes long"),
-        (at("/dev/disk/by-id/1"), "path: is volume `v1` already"),
+        (at("/dev/disk/by-id/1"), "path: already belongs to volume `v1`"),
         (
             CreateVolume { lock: VolumeLock::PersistentReservation, ..at("/srv/file") },
-            "path: `lock: persistent",
+            "path: must be a disk below /dev",
         ),
         (
             CreateVolume { lock: VolumeLock::PersistentReservation, read_only: true, ..good.clone() },
-            "lock: a read-only volume",
+            "lock: is not allowed for a read-only volume",
         ),
     ] {
         let mut state = with_volumes();
@@ -215,5 +216,5 @@ fn a_project_must_exist_and_stays_while_it_has_a_volume() {
     assert!(matches!(by("default", &mut state, others), Reply::Rejected(Reason::NotFound { .. })));
     let remove = Command::DeleteProject(DeleteProject { id: shop, expected: None });
     let Reply::Rejected(refusal) = by("default", &mut state, remove) else { panic!("it has a volume") };
-    assert!(refusal.to_string().contains("volume v1"), "{refusal}");
+    assert!(refusal.worded().contains("volume v1"), "{refusal:?}");
 }

@@ -100,7 +100,7 @@ fn rejection(reply: &Reply) -> Option<String> {
     match reply {
         Reply::Done(_) => None,
         Reply::Duplicate(original) => rejection(original),
-        Reply::Rejected(why) => Some(why.to_string()),
+        Reply::Rejected(why) => Some(format!("{why:?}")),
     }
 }
 

@@ -144,7 +144,7 @@ pub(crate) async fn carry_out(data_dir: &Path) -> Result<(), Error> {
         match &plan.step {
             Step::Open { is_complete, off } => {
                 let (last, mut state) = all_of(data_dir).await?;
-                let source = format!("node `{}`", identity.name);
+                let source = holm_model::codes::node_named(&identity.name);
                 holm_model::begin_generation(&mut state, wall(), &source, *is_complete, off);
                 write_store(&next, &identity, last, &state)?;
             }

@@ -6,6 +6,7 @@ use std::path::Path;
 use holm_model::command::AddNode;
 use holm_model::{ClusterId, Reason, State};
 use holm_trust::Members;
+use holm_wording::Worded;
 use uuid::Uuid;
 
 use super::plan::{self, Plan, Step, prepared};
@@ -48,14 +49,14 @@ pub fn restore_cluster(node: NewNode<'_>, mut state: State, source: &str) -> Res
         api_addr: node.api_addr.to_owned(),
     };
     let key = credentials.key().map(|key| key.digest());
-    let id = holm_model::restore(&mut state, wall(), source, &add, key).map_err(|reason| {
+    let id = holm_model::restore(&mut state, wall(), &source.into(), &add, key).map_err(|reason| {
         let hint = match reason {
             Reason::NameTaken { .. } => {
                 ". The nodes in the backup keep their names, so choose another name with --name"
             }
             _ => "",
         };
-        Error::Invalid { field: "first node", message: format!("{reason}{hint}") }
+        Error::Invalid { field: "first node", message: reason.worded() + hint }
     })?;
     let cluster = state.cluster.as_ref().map(|cluster| cluster.id).unwrap_or_default();
     if let Some(members) = Members::of(&state) {

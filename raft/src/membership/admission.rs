@@ -9,6 +9,7 @@ use holm_model::node::Node;
 use holm_model::secret::Digest;
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::{Actor, ClusterId, Command, IdempotencyKey, Kind, Outcome, Proposal, Reason, Reply, State};
+use holm_wording::Worded;
 
 use crate::core::Core;
 use crate::peers::rpc::{
@@ -164,19 +165,20 @@ fn joined(cluster: ClusterId, reply: Reply) -> Result<JoinedCluster, JoinRefused
 /// The refusal in words, with advice if another node has the name or address that this one asks for.
 fn refusal(reason: &Reason) -> String {
     let gone = "removes that node permanently, including its VMs and their disks";
+    let text = reason.worded();
     match reason {
         Reason::NameTaken { kind: Kind::Node, name } => {
             format!(
-                "{reason}. Choose another --name. If this host replaces that node, run \
+                "{text}. Choose another --name. If this host replaces that node, run \
                  `holm node replace {name}` on a member to get the join command. This {gone}"
             )
         }
         Reason::Invalid { field, .. } if field.ends_with("_addr") => {
             format!(
-                "{reason}. Choose another address, or free this one with `holm node remove`. That command \
+                "{text}. Choose another address, or free this one with `holm node remove`. That command \
                  {gone}"
             )
         }
-        _ => reason.to_string(),
+        _ => text,
     }
 }

@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use holm_model::command::{AddNode, InitCluster};
 use holm_model::{Actor, ClusterId, Command, Entry, NodeId, Proposal, Reply, Revision, State, limits};
 use holm_trust::token::Invitation;
+use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::data_dir;
@@ -89,7 +90,7 @@ fn rehearse(init: &InitCluster) -> Result<(), IdentityError> {
     let proposal = Proposal { key: None, seen: Revision(0), actor, command };
     match holm_model::apply(&mut State::default(), &Entry::new(wall(), proposal)).reply {
         Reply::Rejected(reason) => {
-            Err(IdentityError::Invalid { field: "first node", message: reason.to_string() })
+            Err(IdentityError::Invalid { field: "first node", message: reason.worded() })
         }
         _ => Ok(()),
     }
@@ -246,10 +247,8 @@ impl NewNode<'_> {
 
 fn check_name(field: &'static str, name: &str) -> Result<(), IdentityError> {
     limits::name(field, name).map_err(|reason| {
-        let message = reason.to_string();
-        let message =
-            message.strip_prefix(field).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(&message);
-        IdentityError::Invalid { field, message: message.to_owned() }
+        let message = reason.message().map_or_else(|| reason.worded(), Worded::worded);
+        IdentityError::Invalid { field, message }
     })
 }
 

@@ -69,7 +69,7 @@ async fn host_without_a_valid_token_does_not_join_a_closed_cluster() {
 
     cluster.join_invited(&once).await.unwrap();
     let refused = refusal(cluster.join_invited(&once).await);
-    assert!(refused.contains("as many nodes as it may"), "{refused}");
+    assert!(refused.contains("has no uses left"), "{refused}");
 
     let short = cluster.invitation(1, 1).await;
     eventually("the token expires", || {

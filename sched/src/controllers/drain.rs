@@ -4,6 +4,7 @@
 //! remembers nothing: the records say what is under way, so a drain goes on under the next leader, and a cancelled one
 //! simply ends.
 
+use holm_model::codes;
 use holm_model::command::{Command, StopForDrain, VacateVms};
 use holm_model::group::GroupPolicy;
 use holm_model::vm::{StopMode, Vm};
@@ -45,7 +46,7 @@ impl Controller for Drain {
                 commands.push(Command::VacateVms(VacateVms {
                     leadership: leadership.revision,
                     vms,
-                    reason: format!("drain of {}", node.name),
+                    reason: holm_wording::for_cluster(state, codes::drain_of(&node.name)),
                     stop: StopMode::Graceful { timeout_s: request.stop_timeout_s },
                 }));
             }

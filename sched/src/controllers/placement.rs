@@ -75,8 +75,7 @@ impl Controller for Placement {
         let eviction = batch.eviction(&unplaced).filter(|(vm, of)| hold_back::may_evict(&offered, *vm, of));
         let preempting = eviction.as_ref().map(|(vm, _)| *vm);
         let reservations = batch.reservations(&unplaced, facts.now);
-        let build_timeout_ms = state.scheduler.build_timeout_ms();
-        let mut said = ReasonCache::of(&batch, queue::no_choice(state, &withheld), build_timeout_ms, &short);
+        let mut said = ReasonCache::of(state, &batch, queue::no_choice(state, &withheld), &short);
         // The first VM of a batch stands for the whole batch.
         let first = turns(&unplaced).map(|turn| turn[0]);
         let no_hosts = first.enumerate().filter_map(|(place, vm)| {
@@ -109,6 +108,7 @@ impl Controller for Placement {
 
 /// Reasons, worked out once for all VMs of a shape: thousands may wait for the same.
 struct ReasonCache<'b, 'a> {
+    state: &'b State,
     batch: &'b Batch<'a>,
     /// The choice that is recorded for each VM.
     choice: Choice,
@@ -124,24 +124,25 @@ struct ReasonCache<'b, 'a> {
 
 impl<'b, 'a> ReasonCache<'b, 'a> {
     fn of(
+        state: &'b State,
         batch: &'b Batch<'a>,
         choice: Choice,
-        build_timeout_ms: u64,
         short: &'b BTreeMap<VmId, Reasons>,
     ) -> Self {
         let (shared, by_shape) = (!batch.keeps_hosts(), VecDeque::new());
-        Self { batch, choice, build_timeout_ms, short, shared, by_shape }
+        let build_timeout_ms = state.scheduler.build_timeout_ms();
+        Self { state, batch, choice, build_timeout_ms, short, shared, by_shape }
     }
 
     fn reasons(&mut self, vm: &'a Vm) -> Rc<Reasons> {
         if let Some(reasons) = vm.batch.and_then(|batch| self.short.get(&batch)) {
-            return Rc::new(reasons.clone());
+            return Rc::new(reasons.clone().for_cluster(self.state));
         }
         let same = |(other, _): &&(&Vm, Rc<Reasons>)| self.shared && request::same_shape(other, vm);
         if let Some((_, reasons)) = self.by_shape.iter().rev().find(same) {
             return Rc::clone(reasons);
         }
-        let reasons = Rc::new(self.batch.reasons(vm));
+        let reasons = Rc::new(self.batch.reasons(vm).for_cluster(self.state));
         if self.by_shape.len() == SHAPES_MAX {
             self.by_shape.pop_front();
         }
@@ -170,7 +171,7 @@ impl<'b, 'a> ReasonCache<'b, 'a> {
             return None;
         }
         let reasons = self.reasons(vm);
-        let news = must || differ(&reasons, vm);
+        let news = must || reasons.differ_from_record(self.state, vm);
         let no_host = self.entry(leadership, vm, reasons.as_ref().clone());
         news.then_some(NoHost { give_up, reserve, retry, ..no_host })
     }
@@ -207,8 +208,8 @@ impl ReasonCache<'_, '_> {
     fn held_back(&self, leadership: Revision, now: Timestamp, vm: &Vm, why: HostReason) -> Option<NoHost> {
         let give_up = gives_up(vm, now, self.build_timeout_ms);
         let counts = [(why.by.clone(), 1)].into();
-        let reasons = Reasons { counts, refusals: vec![why], batch: None };
-        let news = give_up || vm.reserved.is_some() || differ(&reasons, vm);
+        let reasons = Reasons { counts, refusals: vec![why], batch: None }.for_cluster(self.state);
+        let news = give_up || vm.reserved.is_some() || reasons.differ_from_record(self.state, vm);
         let no_host = self.entry(leadership, vm, reasons);
         news.then_some(NoHost { give_up, ..no_host })
     }
@@ -233,17 +234,4 @@ fn is_to_retry(vm: &Vm, now: Timestamp) -> bool {
 
 fn waited_too_long(vm: &Vm, now: Timestamp, build_timeout_ms: u64) -> bool {
     vm.waiting_since.is_some_and(|since| now.since_ms(since) >= build_timeout_ms)
-}
-
-/// Whether other rules refuse hosts than the record says, or another number of hosts. Numbers within a message are not
-/// compared: free amounts change with every placement, and recording each change for every waiting VM would write more
-/// than it tells. `explain` has the current numbers.
-fn differ(now: &Reasons, vm: &Vm) -> bool {
-    fn rule(reason: &HostReason) -> (NodeId, &str, Option<&str>) {
-        (reason.node, &reason.by, reason.message.split(':').next())
-    }
-    let recorded = &vm.refusals;
-    now.refusals.len() != recorded.len()
-        || now.refusals.iter().zip(recorded).any(|(a, b)| rule(a) != rule(b))
-        || vm.fault.as_ref().is_none_or(|fault| fault.message != now.message())
 }

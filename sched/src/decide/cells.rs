@@ -8,7 +8,8 @@ use holm_model::cell_vm::{CellRefusal, CellRequest, CellVm, Demands};
 use holm_model::command::{ChooseCells, ChosenCell, DeleteCellVm, MoveCellVm, NoCell};
 use holm_model::flavor::Size;
 use holm_model::vm::VmStatus;
-use holm_model::{ClusterId, State, Timestamp, VmId};
+use holm_model::{ClusterId, Message, State, Timestamp, VmId, codes};
+use holm_wording::Worded;
 
 /// A cell that refused a VM is asked again after this long.
 pub const ASK_AGAIN_MS: u64 = 60_000;
@@ -19,7 +20,7 @@ pub const CHOICES_AT_ONCE: usize = 500;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
     pub by: &'static str,
-    pub message: String,
+    pub message: Message,
 }
 
 /// What a VM wants of its next cell, and which cells have refused it.
@@ -55,7 +56,7 @@ pub fn choose(state: &State, now: Timestamp) -> Option<ChooseCells> {
         let Some(request) = &vm.request else { continue };
         let unheard: Vec<&str> = state.may_have_built(vm).map(|cell| cell.name.as_str()).collect();
         if !unheard.is_empty() {
-            refused.extend(held(vm, &unheard));
+            refused.extend(held(state, vm, &unheard));
             continue;
         }
         match best(state, vm, &CellDemands::of(request), &promised, now) {
@@ -70,12 +71,10 @@ pub fn choose(state: &State, now: Timestamp) -> Option<ChooseCells> {
     is_news.then_some(ChooseCells { leadership, chosen, refused })
 }
 
-fn held(vm: &CellVm, unheard: &[&str]) -> Option<NoCell> {
-    let message = format!(
-        "changes were lost when this cluster was recovered, and a cell that has not reported since may run the VM: {}",
-        unheard.join(", ")
-    );
-    let is_known = vm.fault.as_ref().is_some_and(|fault| **fault == message);
+fn held(state: &State, vm: &CellVm, unheard: &[&str]) -> Option<NoCell> {
+    let message = codes::cells_may_run_vm(&unheard);
+    let message = holm_wording::for_cluster(state, message);
+    let is_known = vm.fault.as_ref().is_some_and(|fault| **fault == message.clip());
     (!is_known).then_some(NoCell { vm: vm.id, message, give_up: false })
 }
 
@@ -141,31 +140,31 @@ fn verdict(
     promised: Option<&Amounts>,
     now: Timestamp,
 ) -> Result<u64, Refusal> {
-    let refuse = |by, message: String| Err(Refusal { by, message });
+    let refuse = |by, message: Message| Err(Refusal { by, message });
     let demands = wish.demands;
     if demands.cell.is_some_and(|wanted| wanted != cell.id) {
-        return refuse("Asked", "another cell was asked for".to_owned());
+        return refuse("Asked", codes::other_cell_requested());
     }
     if !cell.enabled {
-        return refuse("Enabled", "it is disabled".to_owned());
+        return refuse("Enabled", codes::cell_disabled());
     }
     if !cell.up {
-        return refuse("Up", "it does not answer".to_owned());
+        return refuse("Up", codes::cell_down());
     }
-    let Some(summary) = &cell.summary else { return refuse("Up", "it has not reported yet".to_owned()) };
+    let Some(summary) = &cell.summary else { return refuse("Up", codes::cell_not_reported()) };
     let refused = wish.refusals.iter().find(|refusal| refusal.cell == cell.id);
     if let Some(refusal) = refused.filter(|refusal| now.since_ms(refusal.at) < ASK_AGAIN_MS) {
         return refuse("Cell", refusal.message.clone());
     }
     if let Some(missing) = demands.traits.iter().find(|wanted| !summary.traits.contains(*wanted)) {
-        return refuse("Traits", format!("no node has the trait {missing}"));
+        return refuse("Traits", codes::cell_lacks_trait(&missing));
     }
     let zones: Vec<&ZoneRoom> = match &demands.zone {
         Some(zone) => summary.zones.get(zone).into_iter().collect(),
         None => summary.zones.values().collect(),
     };
     if let Some(zone) = demands.zone.as_ref().filter(|_| zones.is_empty()) {
-        return refuse("Zone", format!("it has no nodes in zone {zone} that take VMs"));
+        return refuse("Zone", codes::cell_lacks_zone(&zone));
     }
     let takes = |room: &&ZoneRoom| {
         u64::from(size.vcpus) <= room.largest.vcpus
@@ -173,24 +172,20 @@ fn verdict(
             && size.disk_gib <= room.largest.disk_gib
     };
     if zones.is_empty() {
-        return refuse("Room", "none of its nodes takes new VMs".to_owned());
+        return refuse("Room", codes::cell_has_no_nodes());
     }
     if !zones.iter().any(takes) {
         let freest =
             zones.iter().map(|room| room.largest).max_by_key(|room| room.memory_mib).unwrap_or_default();
-        return refuse("Room", format!("its freest node has {}", amounts(&freest)));
+        return refuse("Room", codes::cell_too_small(&freest.vcpus, &freest.memory_mib, &freest.disk_gib));
     }
     let free: u64 = zones.iter().filter(|room| takes(room)).map(|room| room.free.memory_mib).sum();
     let promised = promised.copied().unwrap_or_default();
     let Some(left) = free.checked_sub(promised.memory_mib + size.memory_mib) else {
-        return refuse("Room", "its free capacity is reserved for VMs on their way there".to_owned());
+        return refuse("Room", codes::cell_capacity_promised());
     };
     let has_image = demands.image.is_some_and(|image| summary.images.contains(&image));
     Ok(if has_image { left + left / 4 } else { left })
-}
-
-fn amounts(Amounts { vcpus, memory_mib, disk_gib }: &Amounts) -> String {
-    format!("{vcpus} vCPUs, {memory_mib} MiB of memory and {disk_gib} GiB of disk free")
 }
 
 /// The news for a VM that no cell takes; none if its record says so already.
@@ -205,23 +200,24 @@ fn no_cell(
     let give_up = request.demands.fail || waited >= state.scheduler.build_timeout_ms();
     let cells =
         state.cells.cells.values().filter(|cell| request.demands.cell.is_none_or(|one| one == cell.id));
-    let mut reasons: Vec<String> = cells
+    let mut reasons: Vec<Message> = cells
         .filter_map(|cell| {
             let refusal =
                 verdict(cell, &vm.size, &CellDemands::of(request), promised.get(&cell.id), now).err()?;
-            Some(format!("{}: {}", cell.name, refusal.message))
+            Some(codes::labelled(&cell.name, &refusal.message))
         })
         .collect();
     let more = reasons.len().saturating_sub(REASONS);
     reasons.truncate(REASONS);
     if more > 0 {
-        reasons.push(format!("and {more} more"));
+        reasons.push(codes::more(&more));
     }
     let message = match reasons.as_slice() {
-        [] => "there is no cell".to_owned(),
-        reasons => format!("no cell takes it: {}", reasons.join("; ")),
+        [] => codes::no_cells(),
+        reasons => codes::no_cell_fits(&reasons),
     };
-    let is_known = vm.fault.as_ref().is_some_and(|fault| **fault == message);
+    let message = holm_wording::for_cluster(state, message);
+    let is_known = vm.fault.as_ref().is_some_and(|fault| **fault == message.clip());
     (give_up || !is_known).then_some(NoCell { vm: vm.id, message, give_up })
 }
 
@@ -268,7 +264,7 @@ pub fn drain_waits_for(state: &State, cell: &Cell, now: Timestamp) -> Option<Str
         return None;
     }
     if !cell.up {
-        return Some("it does not answer".to_owned());
+        return Some(codes::cell_down().worded());
     }
     // The copy of a moving VM counts both as promised and as used in its new cell, so sums are exact only between moves.
     let is_exact = state.cells.pending().all(|vm| vm.move_under_way().is_none());
@@ -276,7 +272,7 @@ pub fn drain_waits_for(state: &State, cell: &Cell, now: Timestamp) -> Option<Str
     let nothing = Demands::default();
     let mut obstacles = state.cells.vms_in(cell.id).filter(waits_to_leave).filter_map(|vm| {
         if let Some(why) = state.share_prevents_move(vm, &cell.name) {
-            return Some(why);
+            return Some(why.worded());
         }
         let refusals = vm.moving.as_ref().map_or(&[][..], |moving| &moving.refusals);
         let wish = CellDemands { demands: &nothing, refusals };
@@ -306,11 +302,11 @@ fn why_no_other_cell(
     let others = state.cells.cells.values().filter(|other| Some(other.id) != vm.cell);
     let reasons = others.filter_map(|other| {
         let refusal = verdict(other, &vm.size, wish, promised.get(&other.id), now).err()?;
-        Some(format!("{}: {}", other.name, refusal.message))
+        Some(format!("{}: {}", other.name, refusal.message.worded()))
     });
     let reasons: Vec<String> = reasons.take(REASONS).collect();
     let reasons = if reasons.is_empty() { "there is no other cell".to_owned() } else { reasons.join("; ") };
-    format!("no cell takes VM {}: {reasons}", vm.name())
+    format!("no cell accepts VM {}: {reasons}", vm.name())
 }
 
 /// Something that the top has to do in a cell.

@@ -92,7 +92,7 @@ impl<'a> DrainOutlook<'a> {
     pub(crate) fn reasons_of(&self, left: &RemainingVm<'a>, worded: usize) -> Reasons {
         let mut reasons = self.batch.reasons_of(left.vm, worded);
         if let Some(message) = held_back(self.state, left) {
-            let held = HostReason { node: left.node, by: "ServerGroup".to_owned(), message };
+            let held = HostReason { node: left.node, by: "ServerGroup".to_owned(), message: message.into() };
             reasons.replace(held, self.batch.refusing(left.vm, left.node));
         }
         reasons

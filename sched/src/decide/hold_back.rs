@@ -8,6 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use holm_model::Message;
+use holm_model::codes;
 use holm_model::policy::NPlusOne as Rule;
 use holm_model::vm::{HostReason, Vm, WantPower};
 use holm_model::{NodeId, State, VmId};
@@ -156,7 +158,7 @@ impl AdmissionFilter {
     }
 
     /// The reason why an equal VM is held back already: since then room was only taken, so it holds for this VM too.
-    fn is_like_held(&self, turn: &[(VmId, NodeId)]) -> Option<String> {
+    fn is_like_held(&self, turn: &[(VmId, NodeId)]) -> Option<Message> {
         let [(vm, _)] = turn else { return None };
         let record = |vm: &VmId| self.steady.state.vms.get(vm).filter(|vm| vm.batch.is_none());
         let vm = record(vm)?;
@@ -170,14 +172,14 @@ impl AdmissionFilter {
         }
         self.looks += 1;
         let taken = match self.looks > LOOKS_MAX {
-            true => "it has not been judged yet, because many other VMs are held back".to_owned(),
+            true => codes::failover_check_pending(),
             false => match self.steady.put(&turns.concat()) {
                 Ok(()) => return,
-                Err(taken) => taken.sentences(&self.steady.state).join("; "),
+                Err(taken) => codes::failover_needs_capacity(&taken.failures(&self.steady.state)),
             },
         };
         if let [turn] = turns {
-            self.hold(turn, &format!("failover VMs need the room: with it there, {taken}"));
+            self.hold(turn, &taken);
             return;
         }
         let (first, rest) = turns.split_at(turns.len() / 2);
@@ -185,9 +187,8 @@ impl AdmissionFilter {
         self.sift(rest);
     }
 
-    fn hold(&mut self, turn: &[(VmId, NodeId)], message: &str) {
-        let reason =
-            |node| HostReason { node, by: queue::HELD_BACK_BY.to_owned(), message: message.to_owned() };
+    fn hold(&mut self, turn: &[(VmId, NodeId)], message: &Message) {
+        let reason = |node| HostReason { node, by: queue::HELD_BACK_BY.to_owned(), message: message.clone() };
         self.held.extend(turn.iter().map(|(vm, node)| (*vm, reason(*node))));
     }
 }

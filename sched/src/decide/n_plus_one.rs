@@ -10,10 +10,13 @@
 mod demands;
 mod proof;
 
+use holm_model::Message;
+use holm_model::codes;
 use holm_model::command::Command;
 use holm_model::reply::Reason;
 use holm_model::vm::Vm;
 use holm_model::{Actor, NodeId, Proposal, Reply, Resources, State, Timestamp, VmId, apply_hypothetically};
+use holm_wording::Worded;
 use serde::{Deserialize, Serialize};
 
 use self::demands::Demands;
@@ -67,37 +70,37 @@ impl NPlusOne {
 
     /// A sentence for each failure of N+1, with names from `state`; none when N+1 holds.
     pub fn sentences(&self, state: &State) -> Vec<String> {
+        self.failures(state).iter().map(Worded::worded).collect()
+    }
+
+    /// [`NPlusOne::sentences`] as codes.
+    pub fn failures(&self, state: &State) -> Vec<Message> {
         let waiting = self.waiting.len();
         let names = |vms: &[VmId]| some_names(state, vms);
         let now = (waiting > 0).then(|| {
             let (all, names) = (self.vms, names(&self.waiting));
-            format!("{waiting} of {all} failover VMs fit nowhere even now ({names})")
+            codes::failover_vms_waiting(&waiting, &all, &names)
         });
         let loss = |loss: &Loss| {
             let name =
                 state.nodes.get(&loss.node).map_or_else(|| loss.node.to_string(), |node| node.name.clone());
             let missing = loss.missing.0.iter().filter(|(_, amount)| **amount > 0);
-            let missing: Vec<String> = missing.map(|(class, amount)| format!("{amount} {class}")).collect();
-            format!(
-                "without node `{name}`, {} of its {} failover VMs would fit nowhere ({}); they claim {}",
-                loss.stuck.len(),
-                loss.vms,
-                names(&loss.stuck),
-                missing.join(", ")
-            )
+            let missing: Vec<Message> =
+                missing.map(|(class, amount)| codes::amount_of(&amount, &class)).collect();
+            codes::failover_vms_stranded(&name, &loss.stuck.len(), &loss.vms, &names(&loss.stuck), &missing)
         };
         now.into_iter().chain(self.losses.iter().map(loss)).collect()
     }
 }
 
 /// The names of the first few VMs, and how many more there are.
-fn some_names(state: &State, vms: &[VmId]) -> String {
+fn some_names(state: &State, vms: &[VmId]) -> Vec<Message> {
     let name = |vm: &VmId| state.vms.get(vm).map_or_else(|| vm.to_string(), |vm| vm.name.clone());
-    let mut names: Vec<String> = vms.iter().take(NAMES_MAX).map(name).collect();
+    let mut names: Vec<Message> = vms.iter().take(NAMES_MAX).map(name).map(Message::Text).collect();
     if vms.len() > NAMES_MAX {
-        names.push(format!("and {} more", vms.len() - NAMES_MAX));
+        names.push(codes::more(&(vms.len() - NAMES_MAX)));
     }
-    names.join(", ")
+    names
 }
 
 /// Judges one state after another, and keeps counts in between: a judgement then costs only the VMs that have changed,

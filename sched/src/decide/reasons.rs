@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use holm_model::command::BatchFit;
 use holm_model::feasible::{no_batch_fits, no_node_fits};
-use holm_model::vm::HostReason;
+use holm_model::version::rules_of;
+use holm_model::vm::{HostReason, Vm};
+use holm_model::{Message, State, legacy};
 
 /// Most hosts whose messages are recorded; `explain` has the messages of all.
 pub const REASONS_MAX: usize = 32;
@@ -23,12 +25,32 @@ pub struct Reasons {
 }
 
 impl Reasons {
-    /// The reasons in a sentence, as it is recorded.
-    pub fn message(&self) -> String {
+    /// The summary that becomes the fault of the VM.
+    pub fn message(&self) -> Message {
         match self.batch {
             Some(fit) => no_batch_fits(fit, &self.counts),
             None => no_node_fits(&self.counts),
         }
+    }
+
+    /// The reasons in a form that all members of the cluster can read.
+    pub(crate) fn for_cluster(mut self, state: &State) -> Self {
+        for refusal in &mut self.refusals {
+            refusal.message = holm_wording::for_cluster(state, std::mem::take(&mut refusal.message));
+        }
+        self
+    }
+
+    /// Whether the record of `vm` has other reasons, or other counts of hosts. Numbers within a message are not compared,
+    /// because free amounts change with every placement. `explain` has the current numbers.
+    pub(crate) fn differ_from_record(&self, state: &State, vm: &Vm) -> bool {
+        let is_same = |(a, b): (&HostReason, &HostReason)| {
+            (a.node, &a.by) == (b.node, &b.by) && a.message.equals_except_numbers(&b.message)
+        };
+        let summary = || legacy::stored(self.message(), rules_of(state.version()));
+        self.refusals.len() != vm.refusals.len()
+            || !self.refusals.iter().zip(&vm.refusals).all(is_same)
+            || vm.fault.as_ref().is_none_or(|fault| fault.message != summary())
     }
 
     /// Replaces the reason of a host that refuses, which the filter `counted` has in the counts so far.

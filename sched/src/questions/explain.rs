@@ -75,7 +75,7 @@ pub struct HostVerdict {
 pub enum Verdict {
     Refused {
         by: String,
-        message: String,
+        message: Refusal,
         /// Filters that would refuse the host next, in the order they are asked: an operator should see them before
         /// mending the first.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -92,7 +92,7 @@ pub enum Verdict {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FurtherRefusal {
     pub by: String,
-    pub message: String,
+    pub message: Refusal,
 }
 
 /// One weigher's part in a score.

@@ -11,6 +11,7 @@ mod hindrance;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use holm_model::codes;
 use holm_model::node::{Drain, DrainPinned, Node};
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, HostReason, Vm, VmStatus};
 use holm_model::{NodeId, State, Timestamp, VmId};
@@ -279,6 +280,6 @@ fn begin_drain(node: &mut Node) {
     node.drain = node.drain.or(Some(asked));
     if node.enabled {
         node.enabled = false;
-        node.disabled_reason = Some("draining".to_owned());
+        node.disabled_reason = Some(codes::draining());
     }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use holm_model::NodeId;
 use holm_model::aggregate::Aggregate;
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 
 use crate::rules::filter::Filter;
@@ -73,17 +74,17 @@ impl Filter for Demand {
         }
         Err(match self {
             Self::AnyTrait(traits) => match traits.as_slice() {
-                [only] => format!("trait `{only}`: required, the node lacks it"),
-                any => format!("traits: one of {} required, the node has none", quoted(any)),
+                [only] => codes::trait_missing(&only),
+                any => codes::traits_missing(&any),
             },
-            Self::NoTrait(name) => format!("trait `{name}`: forbidden, the node has it"),
+            Self::NoTrait(name) => codes::trait_forbidden(&name),
             Self::AnyAggregate(members) => match members.names.as_slice() {
-                [only] => format!("aggregate `{only}`: the node is not in it"),
-                any => format!("aggregates: the node is in none of {}", quoted(any)),
+                [only] => codes::not_in_aggregate(&only),
+                any => codes::in_no_aggregate(&any),
             },
             Self::NoAggregate(members) => match members.names.as_slice() {
-                [only] => format!("aggregate `{only}`: the node is in it"),
-                any => format!("aggregates: the node is in one of {}", quoted(any)),
+                [only] => codes::in_forbidden_aggregate(&only),
+                any => codes::in_a_forbidden_aggregate(&any),
             },
         })
     }
@@ -114,9 +115,4 @@ impl Filter for Demand {
             Self::NoAggregate(members) => !members.nodes.contains(&host.id()),
         }
     }
-}
-
-fn quoted(names: &[String]) -> String {
-    let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
-    names.join(", ")
 }

@@ -17,10 +17,11 @@ pub trait Filter: Send + Sync {
         true
     }
 
-    /// Why `host` will not do: `subject: detail`, where the subject stays the same while numbers change.
+    /// Why `host` will not do. Pass amounts that change with every placement as numbers, so that the refusal is not recorded
+    /// again for each change.
     ///
     /// # Errors
-    /// The refusal, in words with the numbers that led to it.
+    /// The refusal, as a code with the values that led to it.
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal>;
 
     /// The next step about `host`, which the filter refuses: a clause with the commands of `holm`, or the options of

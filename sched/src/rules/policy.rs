@@ -2,6 +2,7 @@
 //! multiplier. Built from `State::scheduler` for each decision; it costs a microsecond.
 
 use holm_model::aggregate::Aggregate;
+use holm_model::codes;
 use holm_model::decimal::Decimal;
 use holm_model::feasible::Refusal;
 use holm_model::policy::{MULTIPLIER_MAX, SchedulerPolicy, multiplier_key};
@@ -138,7 +139,7 @@ impl Filter for UnknownFilter {
     }
 
     fn check(&self, _request: &Request<'_>, _host: &Host<'_>) -> Result<(), Refusal> {
-        Err(format!("filter `{}`: this version does not know it; upgrade the leader", self.filter))
+        Err(codes::filter_unsupported(&self.filter))
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use holm_model::Message;
+use holm_model::codes;
 use holm_model::device_request;
 use holm_model::feasible::{self, Members, Refusal};
 use holm_model::group::{GroupPolicy, ServerGroup};
@@ -80,8 +82,8 @@ pub struct NamedVm<'a> {
 
 impl NamedVm<'_> {
     /// The VM's name, quoted, or words that it was deleted.
-    pub fn words(&self) -> String {
-        self.name.map_or_else(|| "a VM that was deleted".to_owned(), |name| format!("`{name}`"))
+    pub fn described(&self) -> Message {
+        self.name.map_or_else(codes::deleted_vm, |name| codes::quoted(&name))
     }
 }
 

@@ -11,6 +11,7 @@ use holm_sched::admission::{admitted_at, is_judged, objections};
 use holm_sched::controllers::Placement;
 use holm_sched::rebalance::{Bounds, due};
 use holm_sched::{Controller, Facts, NPlusOneChecker, Policy, n_plus_one, rebalance};
+use holm_wording::Worded;
 use proptest::prelude::*;
 
 use crate::cluster::{Cluster, SMALL_VM};
@@ -81,7 +82,7 @@ fn a_pinned_vm_that_takes_the_last_place_is_refused_and_the_failover_vm_is_named
     let beside = Command::CreateVm(cluster.request(flavor, |vm| vm.node = Some(NodeId(1))));
     assert_eq!(propose(&mut cluster, beside), Ok(()));
     let next = pinned(&mut cluster);
-    let words = "without node `n1`, 1 of its 3 failover VMs would fit nowhere (vm3); they claim 2 VCPU, 1040 \
+    let words = "without node `n1`, 1 of its 3 failover VMs would fit nowhere (vm3). They need 2 VCPU, 1040 \
                  MEMORY_MB, 1 DISK_GB";
     assert_eq!(propose(&mut cluster, next.clone()), Err(vec![words.to_owned()]));
     cluster.policy(|policy| policy.n_plus_one = NPlusOne::Warn);
@@ -225,9 +226,12 @@ fn a_waiting_vm_is_held_back_and_its_record_names_the_failover_vms() {
     let (mut cluster, waits) = waits_for_three();
     let refusals = &cluster.record(waits).refusals;
     let [refusal] = refusals.as_slice() else { panic!("{refusals:?}") };
-    let words = "failover VMs need the room: with it there, without node `n1`, 2 of its 3 failover VMs would fit \
-                 nowhere (vm2, vm3); they claim 4 VCPU, 2080 MEMORY_MB, 2 DISK_GB";
-    assert_eq!((refusal.node, refusal.by.as_str(), refusal.message.as_str()), (NodeId(3), "NPlusOne", words));
+    let words = "failover VMs need this capacity. If the VM were placed here, without node `n1`, 2 of its 3 failover VMs would fit \
+                 nowhere (vm2, vm3). They need 4 VCPU, 2080 MEMORY_MB, 2 DISK_GB";
+    assert_eq!(
+        (refusal.node, refusal.by.as_str(), refusal.message.worded().as_str()),
+        (NodeId(3), "NPlusOne", words)
+    );
     assert!(n_plus_one(&cluster.state).holds());
     // The refusal is recorded once.
     let facts = Facts { now: cluster.now, ..Facts::default() };
@@ -257,7 +261,7 @@ fn a_held_back_vm_fails_at_the_time_out_and_is_placed_under_another_policy() {
     let record = cluster.record(waits);
     let fault = record.fault.as_ref().expect("it failed");
     assert_eq!(record.status, VmStatus::Error);
-    assert!(fault.message.contains("NPlusOne"), "{}", fault.message);
+    assert!(fault.message.worded().contains("NPlusOne"), "{:?}", fault.message);
     let mut cluster = held;
     cluster.policy(|policy| policy.n_plus_one = NPlusOne::Warn);
     assert_eq!(cluster.placed_on(waits), Some(3));

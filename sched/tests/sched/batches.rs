@@ -9,6 +9,7 @@ use holm_sched::admissible_prefix::admissible_prefix;
 use holm_sched::admission::{admitted_at, objections};
 use holm_sched::controllers::Placement;
 use holm_sched::{Controller, Facts, NPlusOneChecker, decide_again, forecast, n_plus_one};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM};
 
@@ -47,8 +48,8 @@ fn an_atomic_batch_is_placed_only_when_all_its_vms_fit() {
     for vm in &vms {
         let record = cluster.record(*vm);
         assert_eq!((record.status, record.claim.is_none()), (VmStatus::Build, true));
-        let why = &record.fault.as_ref().expect("it waits for a reason").message;
-        let expected = "6 of the 10 VMs of its batch fit, which is placed as a whole or not at all; for the next, no \
+        let why = &record.fault.as_ref().expect("it waits for a reason").message.worded();
+        let expected = "only 6 of the 10 VMs of its atomic batch fit. For the next VM, no \
                         node fits it (3 × Capacity)";
         assert_eq!(why, expected);
         assert_eq!(
@@ -93,7 +94,7 @@ fn an_atomic_batch_that_does_not_wait_fails_as_a_whole() {
     for vm in &vms {
         let record = cluster.record(*vm);
         assert_eq!((record.status, record.batch), (VmStatus::Error, None));
-        assert!(record.fault.as_ref().expect("why").message.starts_with("6 of the 7"));
+        assert!(record.fault.as_ref().expect("why").message.worded().starts_with("only 6 of the 7"));
     }
     let vms = batch(&mut cluster, 6, OnNoHost::Fail);
     cluster.carry_out(decide(&cluster));

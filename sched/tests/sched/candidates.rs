@@ -9,6 +9,7 @@ use holm_model::{NodeId, ResourceClass};
 use holm_sched::candidates::Demand;
 use holm_sched::explain::Verdict;
 use holm_sched::{Batch, Policy, explain};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, MEDIUM};
 
@@ -45,7 +46,9 @@ fn asked(cluster: &mut Cluster, demands: Vec<Demand>) -> (BTreeSet<u64>, Vec<Str
     for host in explained.hosts {
         match host.verdict {
             Verdict::Fits { .. } => _ = fit.insert(host.node.0),
-            Verdict::Refused { by, message, .. } => words.push(format!("{} {by}: {message}", host.name)),
+            Verdict::Refused { by, message, .. } => {
+                words.push(format!("{} {by}: {}", host.name, message.worded()))
+            }
         }
     }
     (fit, words)
@@ -134,7 +137,7 @@ fn a_question_about_one_class_meets_no_unit_of_another() {
     let explained = explain(&cluster.state, &policy, &vm);
     assert_eq!(explained.best, Some(NodeId(2)));
     assert_eq!(Batch::new(&cluster.state, &policy).fill(&vm, NodeId(2), 1000), 3);
-    let message = "CUSTOM_GPU: the node has none".to_owned();
+    let message = holm_model::codes::class_absent(&"CUSTOM_GPU");
     let refused = Verdict::Refused { by: "Capacity".into(), message, also: Vec::new() };
     assert_eq!(explained.hosts[0].verdict, refused);
 }

@@ -12,6 +12,7 @@ use holm_model::*;
 use holm_sched::cells::{ASK_AGAIN_MS, CellTask, drain_waits_for, judge, pending_tasks};
 use holm_sched::controllers::Cells;
 use holm_sched::{Controller, Facts, cell_summary};
+use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, MEDIUM};
@@ -98,7 +99,7 @@ fn cell_of(cluster: &Cluster, vm: VmId) -> Option<ClusterId> {
 
 fn fault(cluster: &Cluster, vm: VmId) -> String {
     let vm = cluster.state.cells.vms().get(&vm).expect("the VM is known");
-    vm.fault.as_ref().map_or_else(String::new, |fault| (**fault).clone())
+    vm.fault.as_ref().map_or_else(String::new, |fault| fault.worded())
 }
 
 #[test]
@@ -115,13 +116,13 @@ fn vm_goes_to_the_cell_with_most_free_memory_that_meets_its_demands() {
             700,
             only(BERLIN),
             None,
-            "berlin: its freest node has 4 vCPUs, 600 MiB of memory and 10 GiB of disk free",
+            "berlin: its node with the most free memory has 4 vCPUs, 600 MiB of memory and 10 GiB of disk free",
         ),
         (
             100,
             zone("stern"),
             None,
-            "berlin: it has no nodes in zone stern that take VMs; hamburg: it has no nodes in zone stern that take VMs",
+            "berlin: no node in zone stern accepts new VMs; hamburg: no node in zone stern accepts new VMs",
         ),
         (
             100,
@@ -134,7 +135,7 @@ fn vm_goes_to_the_cell_with_most_free_memory_that_meets_its_demands() {
         request(&mut cluster, VM, memory_mib, demands.clone());
         decide(&mut cluster);
         assert_eq!(cell_of(&cluster, VM), expected, "{memory_mib} MiB, {demands:?}");
-        let why = if why.is_empty() { String::new() } else { format!("no cell takes it: {why}") };
+        let why = if why.is_empty() { String::new() } else { format!("no cell accepts the VM: {why}") };
         assert_eq!(fault(&cluster, VM), why);
     }
 }
@@ -150,7 +151,7 @@ fn promised_room_is_not_given_twice() {
     let chosen: Vec<_> = vms.iter().map(|vm| cell_of(&cluster, *vm)).collect();
     assert_eq!(chosen, [Some(BERLIN), Some(HAMBURG), Some(BERLIN), Some(HAMBURG), None]);
     let full = "its free capacity is reserved for VMs on their way there";
-    assert_eq!(fault(&cluster, vms[4]), format!("no cell takes it: berlin: {full}; hamburg: {full}"));
+    assert_eq!(fault(&cluster, vms[4]), format!("no cell accepts the VM: berlin: {full}; hamburg: {full}"));
 }
 
 #[test]
@@ -160,12 +161,12 @@ fn cell_that_refused_is_asked_again_after_the_others_and_a_pause() {
     decide(&mut cluster);
     assert_eq!(pending_tasks(&cluster.state, BERLIN).collect::<Vec<_>>(), [CellTask::HandOver(VM)]);
     for (refuses, then) in [(BERLIN, Some(HAMBURG)), (HAMBURG, None)] {
-        let (leadership, message) = (cluster.leadership(), "no host".to_owned());
+        let (leadership, message) = (cluster.leadership(), "no host".into());
         cluster.done(Command::RefuseCellVm(RefuseCellVm { leadership, vm: VM, cell: refuses, message }));
         decide(&mut cluster);
         assert_eq!(cell_of(&cluster, VM), then);
     }
-    assert_eq!(fault(&cluster, VM), "no cell takes it: berlin: no host; hamburg: no host");
+    assert_eq!(fault(&cluster, VM), "no cell accepts the VM: berlin: no host; hamburg: no host");
     let verdicts: Vec<_> = judge(&cluster.state, &cluster.state.cells.vms()[&VM], cluster.now)
         .map(|(cell, verdict)| (cell.name.clone(), verdict.map_err(|refusal| refusal.by)))
         .collect();
@@ -193,7 +194,10 @@ fn vm_that_no_cell_takes_becomes_an_error_at_once_or_after_the_build_time_out() 
         cluster.now = cluster.now.after_ms(waits_ms);
         decide(&mut cluster);
         assert_eq!(cluster.state.cells.vms()[&VM].status, VmStatus::Error);
-        assert_eq!(fault(&cluster, VM), "no cell takes it: berlin: it is disabled; hamburg: it is disabled");
+        assert_eq!(
+            fault(&cluster, VM),
+            "no cell accepts the VM: berlin: the cell is disabled; hamburg: the cell is disabled"
+        );
     }
 }
 
@@ -269,10 +273,10 @@ fn drain_names_only_the_vms_that_no_cell_takes() {
     drain_berlin(&mut cluster, &vms[..2]);
     assert_eq!(why(&cluster), None, "hamburg has 800 MiB for both");
     drain_berlin(&mut cluster, &vms);
-    let full = "no cell takes VM vm302: hamburg: its free capacity is reserved for VMs on their way there \
+    let full = "no cell accepts VM vm302: hamburg: its free capacity is reserved for VMs on their way there \
                 (1 more VM cannot move either)";
     assert_eq!(why(&cluster).as_deref(), Some(full));
     cluster.done(Command::RemoveCell(RemoveCell { cell: HAMBURG, confirm_cell_gone: false, expected: None }));
-    let alone = "no cell takes VM vm300: there is no other cell (3 more VMs cannot move either)";
+    let alone = "no cell accepts VM vm300: there is no other cell (3 more VMs cannot move either)";
     assert_eq!(why(&cluster).as_deref(), Some(alone));
 }

@@ -13,6 +13,7 @@ use holm_sched::controllers::drain::{MOVES_AT_ONCE, STOPS_AT_ONCE};
 use holm_sched::drain_outlook::{DrainAction, DrainOutlook};
 use holm_sched::reasons::REASONS_MAX;
 use holm_sched::{Controller, Facts, Policy};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 
@@ -79,7 +80,10 @@ fn failover_vms_leave_a_few_at_a_time_until_none_is_left() {
     let commands = decide(&cluster);
     let [Command::VacateVms(vacate)] = commands.as_slice() else { panic!("{commands:?}") };
     assert_eq!(vacate.vms, vms[..MOVES_AT_ONCE]);
-    assert_eq!((vacate.reason.as_str(), vacate.stop), ("drain of n1", StopMode::Graceful { timeout_s: 30 }));
+    assert_eq!(
+        (vacate.reason.worded().as_str(), vacate.stop),
+        ("drain of n1", StopMode::Graceful { timeout_s: 30 })
+    );
     cluster.carry_out(commands);
     assert_eq!(decide(&cluster), [], "as many as may leave at once");
 
@@ -270,7 +274,10 @@ fn a_group_stays_if_one_member_cannot_leave_and_the_reason_names_it() {
     let refusals = outlook.reasons(&outlook.left[0]).refusals;
     let told = refusals.iter().find(|refusal| refusal.node == NodeId(1)).expect("the drained node tells");
     let name = &cluster.record(keeper).name;
-    assert!(told.message.contains(name) && told.message.contains("--availability failover"), "{told:?}");
+    assert!(
+        told.message.worded().contains(name) && told.message.worded().contains("--availability failover"),
+        "{told:?}"
+    );
 }
 
 /// With more hosts than reasons name, the drained node comes last, and a filter refuses it like many others.

@@ -4,6 +4,7 @@ use holm_model::NodeId;
 use holm_sched::controllers::Placement;
 use holm_sched::explain::{HostVerdict, Verdict};
 use holm_sched::{Controller, Facts, Policy, explain};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 
@@ -30,7 +31,7 @@ fn each_host_has_its_refusal_or_its_score_by_weigher() {
                     weights.iter().map(|w| (w.weigher.as_str(), w.raw, w.normalised_millionths)).collect();
                 format!("{} {score_millionths} {weights:?}", host.name)
             }
-            Verdict::Refused { by, message, .. } => format!("{} {by}: {message}", host.name),
+            Verdict::Refused { by, message, .. } => format!("{} {by}: {}", host.name, message.worded()),
         })
         .collect();
     let expected = [
@@ -61,8 +62,8 @@ fn a_host_that_several_filters_refuse_names_them_all_in_order() {
     let explanation = explain(&cluster.state, &Policy::default(), cluster.record(vm));
     let refusals = |host: &HostVerdict| match &host.verdict {
         Verdict::Refused { by, message, also } => {
-            let also = also.iter().map(|further| format!("{}: {}", further.by, further.message));
-            std::iter::once(format!("{by}: {message}")).chain(also).collect()
+            let also = also.iter().map(|further| format!("{}: {}", further.by, further.message.worded()));
+            std::iter::once(format!("{by}: {}", message.worded())).chain(also).collect()
         }
         Verdict::Fits { .. } => Vec::new(),
     };
@@ -80,7 +81,7 @@ fn verdicts_read_well_as_json() {
         name: "n3".into(),
         verdict: Verdict::Refused {
             by: "Capacity".into(),
-            message: "VCPU: 4 wanted, 2 free of 8".into(),
+            message: holm_model::codes::class_full(&"VCPU", &4, &2, &8),
             also: Vec::new(),
         },
     };

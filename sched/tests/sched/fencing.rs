@@ -9,6 +9,7 @@ use holm_model::vm::{Availability, DiskLoss, StopMode, TaskState, VmStatus, Want
 use holm_model::{BootId, Command, NodeId, Reply, State, VmId, invariant};
 use holm_sched::controllers::Fencing;
 use holm_sched::{Controller, Facts};
+use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
@@ -360,7 +361,7 @@ fn a_vm_that_is_leaving_its_node_cannot_take_back_its_consent_to_disk_loss() {
         expected: None,
     };
     match cluster.apply(Command::SetVmPolicies(refuse)) {
-        Reply::Rejected(reason) => assert!(reason.to_string().contains("disk_loss"), "{reason}"),
+        Reply::Rejected(reason) => assert!(reason.worded().contains("disk_loss"), "{reason:?}"),
         other => panic!("{other:?}"),
     }
 }

@@ -12,6 +12,7 @@ use holm_model::vm::OnNoHost;
 use holm_model::{NodeId, ResourceClass, VmId};
 use holm_sched::request::BatchPlacements;
 use holm_sched::{Controller, Facts, Host, Policy, Request, filters, ignored};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 
@@ -20,7 +21,7 @@ pub fn verdicts(cluster: &Cluster, filter: &str, vm: VmId) -> Vec<Result<(), Str
     let filter = filters::by_name(filter, &cluster.state.scheduler).expect("it exists");
     let request = Request::new(&cluster.state, &BatchPlacements::new(), cluster.record(vm));
     let verdict = |host: &Host<'_>| {
-        let verdict = filter.check(&request, host);
+        let verdict = filter.check(&request, host).map_err(|refusal| refusal.worded());
         assert_eq!(filter.passes(&request, host), verdict.is_ok(), "passes and check agree");
         assert!(filter.applies(&request) || verdict.is_ok(), "what does not apply refuses nothing");
         verdict
@@ -50,7 +51,10 @@ fn a_policy_with_a_filter_of_the_future_places_nothing_and_says_so() {
     let vm = cluster.vm(SMALL_VM);
     assert_eq!(cluster.placed_on(vm), None);
     let refusal = &cluster.record(vm).refusals[0];
-    assert_eq!(refusal.message, "filter `Luck`: this version does not know it; upgrade the leader");
+    assert_eq!(
+        refusal.message.worded(),
+        "this release of Holm does not support the filter `Luck`. Upgrade the leader"
+    );
 }
 
 #[test]
@@ -180,7 +184,7 @@ fn requested_node_allows_the_named_one_only() {
     let anywhere = cluster.vm(SMALL_VM);
     let there = cluster.vm_with(SMALL_VM, Some(2), OnNoHost::Queue);
     assert_eq!(verdicts(&cluster, "RequestedNode", anywhere), [Ok(()), Ok(())]);
-    assert_eq!(verdicts(&cluster, "RequestedNode", there), [refused("another node was asked for"), Ok(())]);
+    assert_eq!(verdicts(&cluster, "RequestedNode", there), [refused("the VM requests another node"), Ok(())]);
 }
 
 /// Nova's `ignore_hosts` of a request that is tried again (`conductor/manager.py`): the VM does not go where it failed.
@@ -318,7 +322,7 @@ fn capacity_takes_memory_in_units_of_what_the_guest_gets() {
             &cluster.state.nodes[&NodeId(1)],
             cluster.record(vm),
         );
-        assert_eq!(apply.map_err(|(_, refusal)| refusal), expected, "apply says the same");
+        assert_eq!(apply.map_err(|(_, refusal)| refusal.worded()), expected, "apply says the same");
     }
 }
 
@@ -367,7 +371,7 @@ fn node_selector_compares_labels_as_kubernetes_does() {
     });
     let no = |label: &str, detail: &str| refused(&format!("label `{label}`: {detail}"));
     let none = |label: &str, wanted: &str| no(label, &format!("{wanted} wanted, the node has none"));
-    let nvme = |wanted: &str| no("disk", &format!("{wanted} wanted, it is `nvme`"));
+    let nvme = |wanted: &str| no("disk", &format!("{wanted} wanted, the node has `nvme`"));
     let cases = [
         ("disk", Operator::In, &["ssd", "nvme"][..], Ok(()), none("disk", "ssd or nvme")),
         ("disk", Operator::In, &["ssd"], nvme("ssd"), none("disk", "ssd")),
@@ -380,7 +384,7 @@ fn node_selector_compares_labels_as_kubernetes_does() {
             "rack",
             Operator::Gt,
             &["7"],
-            no("rack", "more than 7 wanted, it is `7`"),
+            no("rack", "more than 7 wanted, the node has `7`"),
             none("rack", "more than 7"),
         ),
         ("rack", Operator::Lt, &["10"], Ok(()), none("rack", "less than 10")),

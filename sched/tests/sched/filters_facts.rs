@@ -30,14 +30,14 @@ fn compute_capabilities_compares_scoped_and_unscoped_keys() {
     let cases = [
         ("capabilities:arch", "x86_64", Ok(()), none("arch", "x86_64")),
         ("arch", "<or> aarch64 <or> x86_64", Ok(()), Ok(())),
-        ("arch", "aarch64", refused("capability `arch`: aarch64 wanted, it is x86_64"), Ok(())),
+        ("arch", "aarch64", refused("capability `arch`: aarch64 wanted, the node has x86_64"), Ok(())),
         ("quota", "gold", Ok(()), Ok(())),
         ("capabilities:quota", "gold", none("quota", "gold"), none("quota", "gold")),
         ("capabilities:cpu_info:cores", ">= 8", Ok(()), none("cpu_info:cores", ">= 8")),
         (
             "capabilities:cpu_info:cores",
             ">= 9",
-            refused("capability `cpu_info:cores`: >= 9 wanted, it is 8"),
+            refused("capability `cpu_info:cores`: >= 9 wanted, the node has 8"),
             none("cpu_info:cores", ">= 9"),
         ),
         // Keys of other scopes are for other filters.
@@ -85,7 +85,7 @@ fn compute_capabilities_answers_the_pages_keys_from_the_host() {
         }
     }
     let vm = cluster.vm_of(&[("free_ram_mb", ">= 7153")]);
-    let words = refused("capability `free_ram_mb`: >= 7153 wanted, it is 7152");
+    let words = refused("capability `free_ram_mb`: >= 7153 wanted, the node has 7152");
     assert_eq!(verdicts(&cluster, "ComputeCapabilities", vm)[0], words);
 }
 
@@ -164,7 +164,7 @@ fn image_properties_want_architecture_hypervisor_and_firmware() {
     for (n, (property, value, expected)) in (10..).zip(cases) {
         let image = cluster.image(n, &[(property, value)]);
         let vm = cluster.create(SMALL_VM, |vm| vm.image = image);
-        let silent = no(property, value, "does not say");
+        let silent = no(property, value, "reports none");
         assert_eq!(verdicts(&cluster, "ImageProperties", vm), [expected, silent], "{property}={value}");
     }
     let image = cluster.image(30, &[("os_distro", "debian")]);
@@ -247,6 +247,6 @@ fn image_properties_require_machine_mode_and_version_unless_they_are_empty() {
     };
     let older = "image property `img_hv_requested_version`: >=53.0 wanted, the node has 52.1.0";
     assert_eq!(words(&mut cluster, 40, ">=53.0"), refused(older));
-    let none = "image property `img_hv_requested_version`: `53` is no version, such as >=53.0";
+    let none = "image property `img_hv_requested_version`: `53` is not a version requirement such as >=53.0";
     assert_eq!(words(&mut cluster, 41, "53"), refused(none));
 }

@@ -9,6 +9,7 @@ use holm_model::policy::SchedulerPolicy;
 use holm_model::scheduling::Scheduling;
 use holm_model::{Command, ImageId, NodeId, Reply, VmId};
 use holm_sched::extra_specs::matches;
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
 use crate::filters::{passes, verdicts};
@@ -85,7 +86,7 @@ fn same_host_and_different_host_look_for_the_named_vms() {
     let apart =
         |vms: &[VmId]| Scheduling { different_host: vms.iter().copied().collect(), ..Scheduling::default() };
     let beside = cluster.vm_like(with(&[db]));
-    let nowhere = refused("same host as `vm1`: none has a host yet");
+    let nowhere = refused("the VM must share a node with `vm1`, which has no node yet");
     assert_eq!(verdicts(&cluster, "SameHost", beside), [nowhere.clone(), nowhere]);
     let away = cluster.vm_like(apart(&[db, cache]));
     assert_eq!(passes(&cluster, "DifferentHost", away), [true, true]);
@@ -98,10 +99,10 @@ fn same_host_and_different_host_look_for_the_named_vms() {
     let beside = cluster.vm_like(with(&[db]));
     assert_eq!(
         verdicts(&cluster, "SameHost", beside)[1],
-        refused("same host as `vm1`: none of them is here")
+        refused("the VM must share a node with `vm1`, which is not here")
     );
     let away = cluster.vm_like(apart(&[db]));
-    let here = refused("different host from `vm1`: it is here");
+    let here = refused("the VM must not share a node with `vm1`, which is here");
     assert_eq!(verdicts(&cluster, "DifferentHost", away), [here, Ok(())]);
 }
 
@@ -125,8 +126,8 @@ fn aggregate_extra_specs_compares_with_any_value_of_the_hosts_aggregates() {
     let vm = cluster.vm_of(&[("ssd", "true")]);
     let expected = [
         Ok(()),
-        refused("extra spec `ssd`: true wanted, its aggregates say false"),
-        refused("extra spec `ssd`: true wanted, its aggregates do not say"),
+        refused("extra spec `ssd`: true wanted, its aggregates have false"),
+        refused("extra spec `ssd`: true wanted, its aggregates do not set it"),
     ];
     assert_eq!(verdicts(&cluster, "AggregateExtraSpecs", vm), expected);
 }
@@ -155,7 +156,7 @@ fn aggregate_image_properties_isolation_compares_only_shared_keys() {
     }
     let image = cluster.image(30, &[("os_distro", "arch")]);
     let vm = cluster.create(SMALL_VM, |vm| vm.image = image);
-    let words = refused("image property `os_distro`: it is arch, its aggregates take debian, fedora only");
+    let words = refused("image property `os_distro` is arch, but its aggregates accept only debian, fedora");
     assert_eq!(verdicts(&cluster, "AggregateImagePropertiesIsolation", vm)[1], words);
 }
 
@@ -166,7 +167,7 @@ fn aggregate_multi_tenancy_isolation_keeps_other_projects_out() {
     cluster.aggregate(1, &[1, 3], &[("filter_tenant_id", "blue, green")]);
     cluster.aggregate(2, &[2, 3], &[("filter_tenant_id", "default")]);
     let vm = cluster.vm(SMALL_VM);
-    let other = refused("its aggregates are not for project `default`");
+    let other = refused("its aggregates do not accept project `default`");
     // Node 3 is in both aggregates: one that names the project is enough. Node 4 is in none.
     let got = verdicts(&cluster, "AggregateMultiTenancyIsolation", vm);
     assert_eq!(got, [other, Ok(()), Ok(()), Ok(())]);
@@ -185,7 +186,7 @@ fn aggregate_multi_tenancy_isolation_reads_every_key_with_its_prefix() {
     cluster.aggregate(5, &[5], &[("no_filter_tenant_id", "blue")]);
     let vm = cluster.vm(SMALL_VM);
     assert_eq!(passes(&cluster, "AggregateMultiTenancyIsolation", vm), [true, false, false, true, true]);
-    let words = refused("its aggregates are not for project `default`");
+    let words = refused("its aggregates do not accept project `default`");
     assert_eq!(verdicts(&cluster, "AggregateMultiTenancyIsolation", vm)[1], words);
 }
 
@@ -258,7 +259,7 @@ fn isolated_images_and_nodes_exist_and_cannot_be_removed() {
     let mut cluster = Cluster::of(&[MEDIUM; 2]);
     let image = cluster.image(2, &[]);
     let reason = |cluster: &mut Cluster, command| match cluster.apply(command) {
-        Reply::Rejected(reason) => reason.to_string(),
+        Reply::Rejected(reason) => reason.worded(),
         other => panic!("{other:?}"),
     };
     let set = |images: &[String], nodes: &[&str]| {
@@ -272,18 +273,21 @@ fn isolated_images_and_nodes_exist_and_cannot_be_removed() {
     let gone = ImageId(uuid::Uuid::from_u128(9)).to_string();
     let before = cluster.state.scheduler.clone();
     let said = reason(&mut cluster, set(std::slice::from_ref(&gone), &[]));
-    assert_eq!(said, format!("isolated_images: there is no image `{gone}`"));
-    assert_eq!(reason(&mut cluster, set(&[], &["9"])), "isolated_nodes: there is no node `9`");
+    assert_eq!(said, format!("isolated_images: contains image `{gone}`, which does not exist"));
+    assert_eq!(
+        reason(&mut cluster, set(&[], &["9"])),
+        "isolated_nodes: contains node `9`, which does not exist"
+    );
     assert_eq!(cluster.state.scheduler, before, "nothing changed");
 
     // Images and nodes are listed by id, and by names that earlier releases stored.
     for (images, nodes) in [(image.to_string(), "2"), ("guest2".to_owned(), "n2")] {
         cluster.done(set(&[images], &[nodes]));
         let delete = Command::DeleteImage(DeleteImage { id: image, expected: None });
-        let kept = "the image `guest2` is in use by the scheduler's policy (isolated images)";
+        let kept = "the image `guest2` is in use by the scheduler policy (isolated images)";
         assert_eq!(reason(&mut cluster, delete), kept);
         let remove = Command::RemoveNode(RemoveNode { node: NodeId(2), confirm_node_off: true });
-        let kept = "the node `n2` is in use by the scheduler's policy (isolated nodes)";
+        let kept = "the node `n2` is in use by the scheduler policy (isolated nodes)";
         assert_eq!(reason(&mut cluster, remove), kept);
     }
     cluster.done(set(&[], &[]));
@@ -297,7 +301,7 @@ fn num_instances_and_io_ops_count_vms_and_builds() {
     let placed: Vec<VmId> = (0..2).map(|_| cluster.vm_with(SMALL_VM, Some(1), Default::default())).collect();
     placed.iter().for_each(|vm| assert_eq!(cluster.placed_on(*vm), Some(1)));
     let vm = cluster.vm(SMALL_VM);
-    for (max, expected) in [(3, Ok(())), (2, refused("it has as many VMs as are allowed, 2"))] {
+    for (max, expected) in [(3, Ok(())), (2, refused("the node has reached its limit of 2 VMs"))] {
         cluster.policy(|policy| policy.max_instances_per_host = max);
         assert_eq!(verdicts(&cluster, "NumInstances", vm), [expected, Ok(())]);
     }
@@ -342,8 +346,9 @@ fn num_instances_and_io_ops_take_the_aggregates_number() {
 /// An aggregate takes no value that the policy would refuse.
 #[test]
 fn numbers_of_aggregates_are_checked_like_those_of_the_policy() {
-    let multiplier = "must be a number within ±1000000, such as 1.5, with at most three decimals";
-    let count = "must be a whole number from 1 to 4294967295";
+    let multiplier =
+        "must be a number between -1000000 and 1000000 with at most three decimals, for example 1.5";
+    let count = "must be a whole number between 1 and 4294967295";
     let cases = [
         ("ram_weight_multiplier", "nan", Some(multiplier)),
         ("ram_weight_multiplier", "1e3", Some(multiplier)),
@@ -388,7 +393,7 @@ fn numbers_of_aggregates_are_checked_like_those_of_the_policy() {
                 continue;
             };
             let Reply::Rejected(reason) = reply else { panic!("{key}={value}: {reply:?}") };
-            assert_eq!(reason.to_string(), format!("metadata.{key}: is {value:?}, {wrong}"));
+            assert_eq!(reason.worded(), format!("metadata.{key}: {wrong}, but is {value:?}"));
             assert_eq!(cluster.state.aggregates, before, "nothing changed");
         }
     }
@@ -435,5 +440,8 @@ fn simple_cidr_affinity_compares_the_nodes_address_with_the_network() {
     let vm = cluster.vm_like(Scheduling { near: Some("10.1.0.0/16".into()), ..Scheduling::default() });
     let words = verdicts(&cluster, "SimpleCidrAffinity", vm);
     assert_eq!(words[1], refused("near `10.1.0.0/16`: the node's address is 10.2.0.1"));
-    assert_eq!(words[3], refused("near `10.1.0.0/16`: the node's address `node4.example:7460` is no IP"));
+    assert_eq!(
+        words[3],
+        refused("near `10.1.0.0/16`: the node's address `node4.example:7460` is not an IP address")
+    );
 }

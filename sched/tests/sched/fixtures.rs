@@ -19,6 +19,7 @@ use holm_sched::controllers::Placement;
 use holm_sched::explain::{HostVerdict, Verdict};
 use holm_sched::preempt::Eviction;
 use holm_sched::{Controller, Explanation, Facts, Policy, explain, n_plus_one};
+use holm_wording::Worded;
 use serde::Deserialize;
 
 use crate::cluster::{Cluster, HostSize};
@@ -254,7 +255,7 @@ fn words(about: &str, state: &State, explanation: &Explanation) -> String {
                 let also: Vec<_> = also.iter().map(|further| further.by.as_str()).collect();
                 let also =
                     if also.is_empty() { String::new() } else { format!("; also {}", also.join(", ")) };
-                format!("{by}: {message}{also}")
+                format!("{by}: {}{also}", message.worded())
             }
             Verdict::Fits { score_millionths, weights } => {
                 let telling = weights.iter().filter(|weight| weight.normalised_millionths != 0);

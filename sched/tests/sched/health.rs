@@ -8,6 +8,7 @@ use holm_model::condition::{IDENTITY_CLONED, INVENTORY_BELOW_ALLOCATIONS, REFUSI
 use holm_model::node::{Condition, Node};
 use holm_model::vm::VmStatus;
 use holm_model::{BootId, Command, NodeId, Outcome, Reply, Timestamp};
+use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
@@ -39,7 +40,7 @@ fn conditions_under_which_a_vm_would_fail_refuse_in_their_own_words() {
         let mut cluster = Cluster::of(&[MEDIUM; 2]);
         sick(&mut cluster, 1, &[name]);
         let refused = holm_model::feasible::compute_status(node(&cluster, 1));
-        assert_eq!(refused, Err(format!("{name}: as a test says")));
+        assert_eq!(refused.map_err(|refusal| refusal.worded()), Err(format!("{name}: as a test says")));
         sick(&mut cluster, 1, &[]);
         assert_eq!(holm_model::feasible::compute_status(node(&cluster, 1)), Ok(()), "it clears itself");
     }
@@ -55,7 +56,11 @@ fn a_host_that_lost_memory_keeps_its_vms_and_gets_no_more() {
     cluster.report(1, HostSize { memory_mib: 512, ..MEDIUM });
     let found = node(&cluster, 1).findings[INVENTORY_BELOW_ALLOCATIONS].clone();
     assert_eq!(found.since, Timestamp(2_000_000));
-    assert!(found.message.starts_with("MEMORY_MB: 1040 claimed, 512 there"), "{}", found.message);
+    assert!(
+        found.message.worded().starts_with("MEMORY_MB: 1040 claimed, 512 available"),
+        "{:?}",
+        found.message
+    );
     let record = &cluster.state.vms[&vm];
     assert_eq!((record.status, record.claim.is_some()), (VmStatus::Active, true));
     let next = cluster.vm(SMALL_VM);

@@ -7,13 +7,14 @@ use holm_model::group::GroupPolicy;
 use holm_model::scheduling::{Operator, Requirement, Scheduling};
 use holm_model::vm::WantPower;
 use holm_model::{AggregateId, GroupId, NodeId, Reply};
+use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, MEDIUM};
 
 fn refusal(reply: Reply) -> String {
     match reply {
-        Reply::Rejected(reason) => reason.to_string(),
+        Reply::Rejected(reason) => reason.worded(),
         other => panic!("{other:?}"),
     }
 }
@@ -120,7 +121,7 @@ fn a_vm_wanted_beside_a_deleted_vm_says_so() {
     cluster.delete(mate);
     assert_eq!(cluster.placed_on(vm), None);
     let refusals = &cluster.record(vm).refusals;
-    assert_eq!(refusals[0].message, "same host as a VM that was deleted: it never has a host again");
+    assert_eq!(refusals[0].message.worded(), "the VM must share a node with a VM that was deleted");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn n_plus_one_holds_while_the_other_nodes_have_room() {
     assert_eq!((verdict.vms, verdict.losses.len()), (9, 3));
     let first = &verdict.losses[0];
     assert_eq!((first.node, first.vms, first.stuck.len()), (NodeId(1), 3, 1));
-    let words = "without node `n1`, 1 of its 3 failover VMs would fit nowhere (vm3); they claim 2 VCPU, 1040 MEMORY_MB, 1 DISK_GB";
+    let words = "without node `n1`, 1 of its 3 failover VMs would fit nowhere (vm3). They need 2 VCPU, 1040 MEMORY_MB, 1 DISK_GB";
     assert_eq!(verdict.sentences(&full.state)[0], words);
 }
 

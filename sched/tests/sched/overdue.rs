@@ -7,6 +7,7 @@ use holm_model::{Timestamp, VmId};
 use holm_sched::controllers::Overdue;
 use holm_sched::controllers::overdue::is_said;
 use holm_sched::{Controller, Facts};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
 
@@ -41,7 +42,7 @@ fn power(cluster: &mut Cluster, vm: VmId, want: WantPower, reboot: bool, stop: S
 }
 
 fn vacate(cluster: &mut Cluster, vm: VmId, stop: StopMode) {
-    let (leadership, reason) = (cluster.leadership(), "test".to_owned());
+    let (leadership, reason) = (cluster.leadership(), "test".into());
     cluster.done(Command::VacateVms(VacateVms { leadership, vms: vec![vm], reason, stop }));
 }
 
@@ -97,7 +98,12 @@ fn every_step_of_a_node_has_its_deadline() {
         let stays = !matches!(step, TaskState::PoweringOn | TaskState::Rebooting);
         assert_eq!(record.task_state, stays.then_some(step), "{step:?}: only its node ends these");
         assert_eq!(record.status == VmStatus::Error, !stays, "{step:?}: is {:?}", record.status);
-        assert!(record.fault.as_ref().is_some_and(|fault| fault.message.contains("not finished in time")));
+        assert!(
+            record
+                .fault
+                .as_ref()
+                .is_some_and(|fault| fault.message.worded().contains("not finished in time"))
+        );
         pass(&mut cluster, deadline_ms);
         assert_eq!(decide(&cluster).len(), usize::from(stays), "{step:?}: it is said again after as long");
     }

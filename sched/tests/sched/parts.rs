@@ -10,6 +10,7 @@ use holm_model::resources::PCPU;
 use holm_model::vm::OnNoHost;
 use holm_model::{Command, FlavorId, Inventory, NodeId, Reason, Reply, ResourceClass, VmId, invariant};
 use holm_sched::{Batch, Policy, explain};
+use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, MEDIUM, strings};
@@ -55,7 +56,7 @@ fn cpus(cluster: &mut Cluster, vcpus: u32, extra_specs: &[(&str, &str)]) -> Opti
 fn refusal(cluster: &Cluster, vm: VmId) -> String {
     let explanation = explain(&cluster.state, &Policy::of(&cluster.state.scheduler), cluster.record(vm));
     match &explanation.hosts[0].verdict {
-        holm_sched::explain::Verdict::Refused { by, message, .. } => format!("{by}: {message}"),
+        holm_sched::explain::Verdict::Refused { by, message, .. } => format!("{by}: {}", message.worded()),
         other => panic!("{other:?}"),
     }
 }
@@ -111,15 +112,16 @@ fn an_operator_keeps_dedicated_cpus_back_and_overcommits_none() {
         inventory: over(twice),
         expected: None,
     };
-    let refused = "PCPU: allocation_ratio must be 1: a dedicated CPU is one VM's";
+    let refused =
+        "is not valid for PCPU: allocation_ratio must be 1, because a dedicated CPU belongs to one VM";
     assert_eq!(
         refused_field(&mut cluster, Command::UpdateNode(update)),
         ("inventory".into(), refused.into())
     );
     let limits = BTreeMap::from([(ResourceClass::Custom(PCPU.into()), Some(4))]);
     let quota = Command::SetQuota(SetQuota { project: "default".into(), limits });
-    let refused = "PCPU: a flavor asks for dedicated CPUs with `hw:cpu_policy=dedicated`, and quotas count them as \
-                   VCPU, like all vCPUs";
+    let refused = "cannot contain PCPU. A flavor requests dedicated CPUs with `hw:cpu_policy=dedicated`, and quotas count them as \
+                   VCPU";
     assert_eq!(refused_field(&mut cluster, quota), ("limits".into(), refused.into()));
 }
 
@@ -150,7 +152,7 @@ fn as_many_fit_as_there_are_parts_units_and_places_for() {
 
 fn refused_field(cluster: &mut Cluster, command: Command) -> (String, String) {
     match cluster.apply(command) {
-        Reply::Rejected(Reason::Invalid { field, message }) => (field, message),
+        Reply::Rejected(Reason::Invalid { field, message }) => (field, message.worded()),
         other => panic!("{other:?}"),
     }
 }
@@ -198,13 +200,33 @@ fn devices_are_given_by_alias_near_the_cpus_first() {
 fn extra_specs_that_cannot_be_read_make_no_flavor_and_refuse_every_host() {
     let mut cluster = Cluster::of(&[MEDIUM]);
     for (key, value, words) in [
-        (PINNED, "pinned", "`hw:cpu_policy`: `pinned` is neither `dedicated` nor `shared`"),
-        ("hw:numa_nodes", "2", "`hw:numa_nodes`: `2` is not supported, only 1"),
-        (ALIAS, "gpu:x", "`pci_passthrough:alias`: `gpu:x` is not NAME:COUNT, such as `gpu:1`"),
-        (ALIAS, "gpu:0", "`pci_passthrough:alias`: `gpu:0` is not NAME:COUNT, such as `gpu:1`"),
-        (ALIAS, "gpu:1,", "`pci_passthrough:alias`: `` is not NAME:COUNT, such as `gpu:1`"),
-        (ALIAS, "gpu:-1", "`pci_passthrough:alias`: `gpu:-1` is not NAME:COUNT, such as `gpu:1`"),
-        (ALIAS, "gpu:4294967295,gpu:1", "`pci_passthrough:alias`: more than 4294967295 of `gpu` are wanted"),
+        (PINNED, "pinned", "`hw:cpu_policy` must be `dedicated` or `shared`, but is `pinned`"),
+        ("hw:numa_nodes", "2", "`hw:numa_nodes` must be 1, but is `2`"),
+        (
+            ALIAS,
+            "gpu:x",
+            "`pci_passthrough:alias` must have the form NAME:COUNT, for example `gpu:1`, but has `gpu:x`",
+        ),
+        (
+            ALIAS,
+            "gpu:0",
+            "`pci_passthrough:alias` must have the form NAME:COUNT, for example `gpu:1`, but has `gpu:0`",
+        ),
+        (
+            ALIAS,
+            "gpu:1,",
+            "`pci_passthrough:alias` must have the form NAME:COUNT, for example `gpu:1`, but has ``",
+        ),
+        (
+            ALIAS,
+            "gpu:-1",
+            "`pci_passthrough:alias` must have the form NAME:COUNT, for example `gpu:1`, but has `gpu:-1`",
+        ),
+        (
+            ALIAS,
+            "gpu:4294967295,gpu:1",
+            "`pci_passthrough:alias` requests more than 4294967295 devices of `gpu`",
+        ),
     ] {
         assert_eq!(no_flavor(&mut cluster, &[(key, value)]), format!("extra_specs: {words}"));
         let vm = vm(&mut cluster, 1, &[]);
@@ -225,7 +247,7 @@ fn no_flavor(cluster: &mut Cluster, extra_specs: &[(&str, &str)]) -> String {
         extra_specs: strings(extra_specs),
     };
     match cluster.apply(Command::CreateFlavor(flavor)) {
-        Reply::Rejected(reason) => reason.to_string(),
+        Reply::Rejected(reason) => reason.worded(),
         other => panic!("{extra_specs:?} gave {other:?}"),
     }
 }
@@ -235,16 +257,25 @@ fn no_flavor(cluster: &mut Cluster, extra_specs: &[(&str, &str)]) -> String {
 #[test]
 fn a_flavor_asks_for_nothing_that_would_be_ignored() {
     let mut cluster = Cluster::of(&[MEDIUM]);
-    let groups = "request groups are not supported; `resources:CLASS=N` and `trait:NAME=required` are";
-    let shared = "`hw:numa_nodes`: does nothing for shared CPUs, which run on every NUMA node; \
-                  add `hw:cpu_policy=dedicated`, or leave it out";
+    let groups = "request groups are not supported. Use `resources:CLASS=N` or `trait:NAME=required`";
+    let shared = "`hw:numa_nodes` has no effect on shared CPUs, which run on every NUMA node. \
+                  Add `hw:cpu_policy=dedicated`, or remove it";
     let cases = [
         (&[("hw:numa_nodes", "1")][..], shared.to_owned()),
         (&[("hw:numa_nodes", "1"), (PINNED, "shared")], shared.to_owned()),
-        (&[("resources1:CUSTOM_GPU", "1")], format!("resources1:CUSTOM_GPU=1: {groups}")),
-        (&[("resources_GPU:CUSTOM_GPU", "1")], format!("resources_GPU:CUSTOM_GPU=1: {groups}")),
-        (&[("trait1:CUSTOM_FAST", "required")], format!("trait1:CUSTOM_FAST=required: {groups}")),
-        (&[("group_policy", "isolate")], format!("group_policy=isolate: {groups}")),
+        (
+            &[("resources1:CUSTOM_GPU", "1")],
+            format!("`resources1:CUSTOM_GPU=1` is not valid, because {groups}"),
+        ),
+        (
+            &[("resources_GPU:CUSTOM_GPU", "1")],
+            format!("`resources_GPU:CUSTOM_GPU=1` is not valid, because {groups}"),
+        ),
+        (
+            &[("trait1:CUSTOM_FAST", "required")],
+            format!("`trait1:CUSTOM_FAST=required` is not valid, because {groups}"),
+        ),
+        (&[("group_policy", "isolate")], format!("`group_policy=isolate` is not valid, because {groups}")),
         (
             &[("trait:CUSTOM_FAST", "maybe")],
             "trait:CUSTOM_FAST=maybe: must be `required` or `forbidden`".into(),

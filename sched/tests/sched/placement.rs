@@ -10,6 +10,7 @@ use holm_sched::controllers::{NO_HOST_MAX, Placement, TOLD_MAX};
 use holm_sched::decide_again;
 use holm_sched::queue::PLACEMENTS_MAX;
 use holm_sched::{Controller, Facts};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 
@@ -70,9 +71,9 @@ fn refusals_are_recorded_once_and_again_when_another_rule_refuses() {
     let [Command::NoHost(no_host)] = commands.as_slice() else { panic!("{commands:?}") };
     assert!(!no_host.give_up);
     let said: Vec<_> =
-        no_host.refusals.iter().map(|r| (r.node.0, r.by.as_str(), r.message.as_str())).collect();
-    let words = "VCPU: 200 wanted, 8 free of 8";
-    assert_eq!(said, [(1, "Capacity", words), (2, "Capacity", words)]);
+        no_host.refusals.iter().map(|r| (r.node.0, r.by.as_str(), r.message.worded())).collect();
+    let words = "VCPU: 200 wanted, 8 free of 8".to_owned();
+    assert_eq!(said, [(1, "Capacity", words.clone()), (2, "Capacity", words)]);
     cluster.carry_out(commands);
     assert_eq!(decide(&cluster), [], "nothing new to say");
 
@@ -213,8 +214,8 @@ fn equal_vms_without_a_host_share_one_entry() {
     assert_eq!(cluster.state.revision.0, before + 1);
     for vm in &wait[1..] {
         let record = cluster.record(*vm);
-        let why = record.fault.as_ref().map(|fault| fault.message.as_str());
-        assert_eq!((why, record.refusals.len()), (Some("no node fits it (3 × Capacity)"), 3));
+        let why = record.fault.as_ref().map(|fault| fault.message.worded());
+        assert_eq!((why.as_deref(), record.refusals.len()), (Some("no node fits it (3 × Capacity)"), 3));
         let made = record.decision.as_ref().expect("it is kept");
         assert_eq!(&decide_again(&seen, *vm, made), made);
     }

@@ -10,6 +10,7 @@ use holm_model::vm::{DiskLoss, OnNoHost, StopMode, VmStatus};
 use holm_model::{GroupId, NodeId, Reply, State, VmId};
 use holm_sched::controllers::Placement;
 use holm_sched::{Controller, Facts, Policy, explain};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, MEDIUM};
 use crate::world::{Dice, world};
@@ -64,7 +65,7 @@ fn no_vm_is_evicted_unless_the_policy_allows_it() {
     let victims = cluster.state.vms_on(NodeId(1)).map(|vm| vm.id).collect();
     let command = PreemptVms { leadership, vm, node: NodeId(1), victims, stop: StopMode::Force };
     let Reply::Rejected(reason) = cluster.apply(Command::PreemptVms(command)) else { panic!("it is off") };
-    assert_eq!(reason.to_string(), "preemption is off");
+    assert_eq!(reason.worded(), "preemption is disabled in the scheduler policy");
 }
 
 #[test]
@@ -101,14 +102,14 @@ fn vms_of_equal_priority_or_the_same_group_or_not_preemptible_stay() {
     assert_eq!(evictions(&cluster), None);
     let leadership = cluster.leadership();
     for (victim, node, words) in [
-        (mate, 2, "it is in the same server group"),
-        (firm, 2, "it is not preemptible"),
-        (firm, 1, "is not on that node, or leaves it already"),
+        (mate, 2, "both VMs are in the same server group"),
+        (firm, 2, "the VM is not preemptible"),
+        (firm, 1, "is not on that node, or is already leaving it"),
     ] {
         let victims = vec![victim];
         let command = PreemptVms { leadership, vm, node: NodeId(node), victims, stop: StopMode::Force };
         let Reply::Rejected(reason) = cluster.apply(Command::PreemptVms(command)) else { panic!("{words}") };
-        assert!(reason.to_string().ends_with(words), "{reason}");
+        assert!(reason.worded().ends_with(words), "{reason:?}");
     }
 }
 
@@ -121,7 +122,7 @@ fn the_victim_leaves_the_room_is_kept_and_the_records_say_for_whom() {
     assert_eq!(cluster.placed_on(vm), None);
     let vacate = cluster.record(victim).recovery.vacate.clone().expect("it is told to leave");
     let name = &cluster.record(vm).name;
-    assert_eq!(vacate.reason, format!("preempted by `{name}`: priority 0 gives way to 10"));
+    assert_eq!(vacate.reason.worded(), format!("preempted by `{name}`, whose priority 10 is higher than 0"));
     assert_eq!(decide(&cluster.state), [], "the node has not let it go yet");
     let what: Vec<String> = cluster.events_of(vm);
     assert!(what.contains(&"preempting".to_owned()), "{what:?}");
@@ -156,7 +157,7 @@ fn the_evicted_do_not_return_to_the_room_they_make_while_others_still_leave() {
     }
     let message =
         format!("reserved for `{}`: the VMs evicted for it have not left yet", cluster.record(vm).name);
-    assert_eq!(cluster.record(other).refusals[0].message, message);
+    assert_eq!(cluster.record(other).refusals[0].message.worded(), message);
     assert_eq!(decide(&cluster.state), [], "nobody is evicted twice");
     cluster.release(slow, ReleaseCause::Vacated);
     assert_eq!(cluster.placed_on(vm), Some(1));

@@ -10,6 +10,7 @@ use holm_model::vm::{Availability, DiskLoss, StopMode, VmStatus, WantPower};
 use holm_model::{GroupId, NodeId, Outcome, Reply, VmId};
 use holm_sched::rebalance::{Bounds, MOVES_AT_ONCE, Plan, due, rebalance, under_way};
 use holm_sched::{Policy, explain};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, MEDIUM};
 use crate::world::{Dice, world};
@@ -97,12 +98,12 @@ fn vms_that_cannot_move_are_listed_with_the_reason() {
     let cases = [
         (
             on(&mut cluster, 1, ONE, |_| {}),
-            "it runs and is pinned, and there is no live migration: stop it first",
+            "the VM is pinned and running, and Holm has no live migration. Stop it first",
         ),
-        (on(&mut cluster, 1, disk, |_| {}), "its local disk holds something (`disk_loss: refuse`)"),
+        (on(&mut cluster, 1, disk, |_| {}), "the VM would lose its local disk (`disk_loss: refuse`)"),
         (
             on(&mut cluster, 1, ONE, |vm| vm.node = Some(NodeId(1))),
-            "it was created for that node only; `holm vm set NAME --any-node` frees it",
+            "the VM is bound to its node. Release it with `holm vm set NAME --any-node`",
         ),
     ];
     let plan = plan(&cluster);
@@ -119,7 +120,7 @@ fn vms_that_cannot_move_are_listed_with_the_reason() {
             admitted: None,
         }));
         let Outcome::Placed { refused } = done.outcome else { panic!("{done:?}") };
-        assert!(refused[0].1.to_string().ends_with(why), "{refused:?}");
+        assert!(refused[0].1.worded().ends_with(why), "{refused:?}");
     }
 }
 
@@ -294,14 +295,14 @@ fn a_move_beside_too_many_names_one_under_way() {
         let moves = MoveVms { moves, stop: StopMode::Force, planned: Some(1), admitted: None };
         match cluster.apply(Command::MoveVms(moves)) {
             Reply::Done(done) => match done.outcome {
-                Outcome::Moved { refused, .. } => refused.first().map(|(_, reason)| reason.to_string()),
+                Outcome::Moved { refused, .. } => refused.first().map(|(_, reason)| reason.worded()),
                 other => panic!("{other:?}"),
             },
             other => panic!("{other:?}"),
         }
     };
     let refused = told(&mut cluster).expect("four are under way");
-    assert!(refused.contains("among them `"), "{refused}");
+    assert!(refused.contains("including that of `"), "{refused}");
     assert!(begun.iter().any(|moved| refused.contains(&cluster.record(moved.vm).name)), "{refused}");
     cluster.cordon(2, "test");
     assert_eq!(told(&mut cluster), None, "those that wait for node 2 are not waited for");
@@ -338,7 +339,7 @@ fn a_move_to_a_host_whose_room_is_taken_by_vms_on_their_way_is_refused() {
         let done = cluster.done(Command::MoveVms(MoveVms { moves, stop, planned: Some(3), admitted: None }));
         let Outcome::Moved { begun, refused, .. } = done.outcome else { panic!("{done:?}") };
         let begun: Vec<VmId> = begun.iter().map(|moved| moved.vm).collect();
-        (begun, refused.iter().map(|(vm, reason)| format!("{vm}: {reason}")).collect::<Vec<_>>())
+        (begun, refused.iter().map(|(vm, reason)| format!("{vm}: {}", reason.worded())).collect::<Vec<_>>())
     };
     let full = |vm: VmId| format!("{vm}: Capacity: VCPU: 1 wanted, 0 free of 8");
     assert_eq!(moved(&vms[..2]), (vec![vms[0]], vec![full(vms[1])]));

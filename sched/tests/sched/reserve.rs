@@ -10,6 +10,7 @@ use holm_model::{Command, NodeId, Timestamp, VmId};
 use holm_sched::controllers::Placement;
 use holm_sched::explain::Verdict;
 use holm_sched::{Controller, Facts, Policy, explain};
+use holm_wording::Worded;
 use proptest::prelude::*;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
@@ -89,9 +90,9 @@ fn devices_are_reserved_too_so_that_a_vm_that_wants_two_does_not_starve() {
     // One device is free, and the holder needs it.
     let small = of(&mut cluster, 1);
     assert_eq!(cluster.placed_on(small), None);
-    let (name, said) = (&cluster.record(holder).name, &cluster.record(small).refusals[0].message);
+    let (name, said) = (&cluster.record(holder).name, &cluster.record(small).refusals[0].message.worded());
     assert!(
-        said.starts_with(&format!("reserved for `{name}`: that VM has waited long, and would be short of ")),
+        said.starts_with(&format!("reserved for `{name}`, which has waited a long time and would lack ")),
         "{said}"
     );
     let plain = cluster.vm(SMALL_VM);
@@ -111,13 +112,13 @@ fn explain_names_the_vm_that_a_host_is_reserved_for_and_the_room_left_over() {
         let explanation = explain(&cluster.state, &Policy::of(&cluster.state.scheduler), cluster.record(vm));
         let mut hosts = explanation.hosts.into_iter();
         match hosts.find(|verdict| verdict.node.0 == host).expect("it is there").verdict {
-            Verdict::Refused { by, message, .. } => format!("{by}: {message}"),
+            Verdict::Refused { by, message, .. } => format!("{by}: {}", message.worded()),
             Verdict::Fits { .. } => "fits".to_owned(),
         }
     };
     let name = &cluster.record(big).name;
     let expected = format!(
-        "Reserved: reserved for `{name}`: that VM has waited long, and beside it VCPU: 3 wanted, 2 free of 8"
+        "Reserved: reserved for `{name}`, which has waited a long time. The rest is not enough: VCPU: 3 wanted, 2 free of 8"
     );
     assert_eq!(said(&cluster, third), expected);
     assert_eq!(cluster.record(third).refusals[host as usize - 1].by, "Reserved");

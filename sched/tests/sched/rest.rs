@@ -190,7 +190,7 @@ fn lose(cluster: &mut Cluster, dice: &mut Dice, vm: VmId, node: NodeId) {
     let command = match dice.roll(4) {
         0 => Some(Command::FenceNode(FenceNode { leadership, node })),
         1 => {
-            let (reason, stop) = ("test".to_owned(), StopMode::Force);
+            let (reason, stop) = ("test".into(), StopMode::Force);
             Some(Command::VacateVms(VacateVms { leadership, vms: vec![vm], reason, stop }))
         }
         2 => released(ReleaseCause::Vacated),

@@ -8,6 +8,7 @@ use holm_model::vm::{MAX_BUILD_HOSTS, VmStatus, WantPower};
 use holm_model::{Command, NodeId, Reply, Timestamp, VmId, invariant};
 use holm_sched::controllers::{Placement, RETRY_DOUBLINGS, RETRY_PAUSE_MS};
 use holm_sched::{Controller, Facts};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
 
@@ -84,9 +85,9 @@ fn a_broken_image_counts_against_three_nodes_only() {
     for round in 0..4 {
         assert_eq!(fail_a_round(&mut cluster, vm).len(), MAX_BUILD_HOSTS);
         let refusals = &cluster.record(vm).refusals;
-        assert!(refusals.iter().any(|refusal| refusal.message.starts_with("failed to build here")));
+        assert!(refusals.iter().any(|refusal| refusal.message.worded().starts_with("failed to build here")));
         let fault = cluster.record(vm).fault.as_ref().expect("it waits");
-        assert!(fault.message.contains("Excluded"), "{}", fault.message);
+        assert!(fault.message.worded().contains("Excluded"), "{:?}", fault.message);
         pause(&mut cluster, vm, round);
     }
     let blamed = cluster.state.nodes.values().filter(|node| node.failed_builds > 0).count();

@@ -9,6 +9,7 @@ use holm_model::scheduling::{Effect, Scheduling, Taint, Toleration};
 use holm_model::{NodeId, VmId};
 use holm_sched::request::BatchPlacements;
 use holm_sched::{Batch, Host, Policy, Request, weighers};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 
@@ -313,7 +314,10 @@ fn a_batch_spreads_over_equal_hosts_and_counts_its_own_claims() {
     assert_eq!(chosen[16], None, "the cluster is full");
     let refusals = batch.refusals(cluster.record(vms[16]));
     assert_eq!(refusals.len(), 4);
-    assert_eq!(refusals[0].message, "VCPU: 1 wanted, 0 free of 4; MEMORY_MB: 1040 wanted, 0 free of 4160");
+    assert_eq!(
+        refusals[0].message.worded(),
+        "VCPU: 1 wanted, 0 free of 4; MEMORY_MB: 1040 wanted, 0 free of 4160"
+    );
 }
 
 #[test]

@@ -13,6 +13,7 @@ use holm_sched::controllers::Placement;
 use holm_sched::explain::Verdict;
 use holm_sched::what_if::{StayReason, Voters, hindrances_of_any_loss};
 use holm_sched::{Controller, Facts, explain_request, what_if};
+use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 use crate::world::{Dice, world};
@@ -58,9 +59,9 @@ fn prediction_says_which_vms_fit_where_and_why_the_others_do_not() {
         assert_eq!(answer.hindrances, Vec::<String>::new());
         let [stuck] = answer.stuck.as_slice() else { panic!("{answer:?}") };
         assert_eq!((stuck.vm, stuck.from), (first, NodeId(1)));
-        let reasons: Vec<_> = stuck.refusals.iter().map(|r| (r.node.0, r.message.as_str())).collect();
+        let reasons: Vec<_> = stuck.refusals.iter().map(|r| (r.node.0, r.message.worded())).collect();
         let full = "VCPU: 1 wanted, 0 free of 2";
-        assert_eq!(reasons, [(1, words), (2, full), (3, full)]);
+        assert_eq!(reasons, [(1, words), (2, full), (3, full)].map(|(node, text)| (node, text.to_owned())));
     }
     assert_eq!(cluster.state, before, "asking changes nothing");
 }
@@ -294,7 +295,7 @@ fn a_dry_run_explains_a_vm_that_does_not_exist_and_leaves_nothing_behind() {
     let explanation =
         explain_request(&cluster.state, cluster.now, &actor(), &request).expect("it may be created");
     assert_eq!((explanation.best, explanation.placed_on), (Some(NodeId(1)), None));
-    let message = "VCPU: 4 wanted, 2 free of 2".to_owned();
+    let message = holm_model::codes::class_full(&"VCPU", &4, &2, &2);
     let refused = Verdict::Refused { by: "Capacity".into(), message, also: Vec::new() };
     assert_eq!(explanation.hosts[1].verdict, refused);
     assert_eq!(cluster.state, before);
@@ -312,5 +313,5 @@ fn a_dry_run_is_refused_as_the_creation_would_be() {
     let flavor = cluster.flavor_with(SMALL_VM, &[]);
     let request = cluster.request(flavor, |_| {});
     let reason = explain_request(&cluster.state, cluster.now, &actor(), &request).expect_err("quota is 0");
-    assert!(reason.to_string().contains("quota"), "{reason}");
+    assert!(reason.worded().contains("quota"), "{reason:?}");
 }

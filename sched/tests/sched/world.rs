@@ -17,6 +17,7 @@ use holm_model::vm::{Availability, DiskLoss, OnNoHost};
 use holm_model::{Command, GroupId, ImageId, Inventory, NodeId, Reply, ResourceClass, Timestamp, VmId};
 use holm_sched::controllers::Placement;
 use holm_sched::{Controller, Facts};
+use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, HostSize};
@@ -251,9 +252,9 @@ fn wish_for(cluster: &mut Cluster, dice: &mut Dice, change: impl FnOnce(&mut Cre
     });
     let reply = cluster.apply(Command::CreateVm(request));
     // Apart from quota, only a contradiction between the VM's requests and its group is refused.
-    let known = ["quota", "which stays on one host", "of which a host takes one"];
+    let known = ["quota", "must share one node", "must be on different nodes"];
     let expected = |reason: &str| known.iter().any(|words| reason.contains(words));
-    assert!(!matches!(&reply, Reply::Rejected(reason) if !expected(&reason.to_string())), "{reply:?}");
+    assert!(!matches!(&reply, Reply::Rejected(reason) if !expected(&reason.worded())), "{reply:?}");
 }
 
 fn steer(vm: &mut CreateVm, dice: &mut Dice, vms: &[VmId], hosts: u64) {

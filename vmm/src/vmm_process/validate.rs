@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use holm_model::limits;
+use holm_wording::Worded;
 
 use crate::hypervisor::{Nic, SharedVolume, StartSpec, VcpuAffinity};
 
@@ -33,7 +34,7 @@ pub fn validate(spec: &StartSpec) -> Result<(), String> {
         return Err("the run number is 0, but must be at least 1".to_owned());
     }
     if let Some(cmdline) = &spec.cmdline {
-        limits::cmdline("cmdline", cmdline).map_err(|reason| reason.to_string())?;
+        limits::cmdline("cmdline", cmdline).map_err(|reason| reason.worded())?;
     }
     validate_affinity(spec)?;
     validate_volumes(spec)?;

@@ -19,6 +19,8 @@ fn shapes_of_event_explanation_and_delete_are_stable() {
         what: "placed".to_owned(),
         message: "on n1".to_owned(),
         actor: "controller/placement".to_owned(),
+        message_code: None,
+        message_args: None,
     };
     let fits = HostVerdict {
         node: "n1".to_owned(),

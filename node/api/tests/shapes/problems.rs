@@ -18,6 +18,8 @@ fn shape_of_a_problem_is_stable() {
         detail: "the VM name `web` is taken".to_owned(),
         field: Some("name".to_owned()),
         request_id: id(5).to_string(),
+        message_code: None,
+        message_args: None,
         hint: None,
         quota: None,
     });
@@ -34,6 +36,8 @@ fn a_problem_about_a_quota_has_the_numbers() {
         detail: "the quota of project `default` would be exceeded".to_owned(),
         field: None,
         request_id: id(5).to_string(),
+        message_code: None,
+        message_args: None,
         hint: None,
         quota: Some(QuotaExceeded {
             project: "default".to_owned(),

@@ -10,6 +10,7 @@ use holm_node::cells::outcome::TaskOutcome;
 use holm_node::cells::tasks::key;
 use holm_node::cells::{shared_records, take_back, updates};
 use holm_sched::cells::CellTask;
+use holm_wording::Worded;
 
 use super::Bug;
 use super::cell::{IMAGE, SimCluster};
@@ -58,7 +59,7 @@ pub fn call(state: &State, cell: ClusterId, task: CellTask) -> Option<Call> {
             let request = request?;
             let asked =
                 TakeBack { key: key(vm, request), seen: request.seen, even_if_built: vm.delete_asked };
-            let why = vm.fault.as_ref().map_or_else(|| "no reason".to_owned(), |fault| (**fault).clone());
+            let why = vm.fault.as_ref().map_or_else(|| "no reason".to_owned(), |fault| fault.worded());
             Call::TakeBack { vm: id, asked, why }
         }
     })
@@ -95,10 +96,10 @@ pub fn perform(site: &mut SimCluster, now: u64, call: &Call, bug: Option<Bug>) -
                     TaskOutcome::Deleted
                 }
                 Reply::Duplicate(before) => match *before {
-                    Reply::Rejected(reason) => TaskOutcome::Refused(reason.to_string()),
+                    Reply::Rejected(reason) => TaskOutcome::Refused(reason.worded()),
                     _ => TaskOutcome::Done,
                 },
-                Reply::Rejected(reason) if !is_there => TaskOutcome::Refused(reason.to_string()),
+                Reply::Rejected(reason) if !is_there => TaskOutcome::Refused(reason.worded()),
                 _ => TaskOutcome::Done,
             }
         }

@@ -244,7 +244,7 @@ impl World {
         self.is_restored = true;
         self.figures.restores += 1;
         let mut state = self.backup.clone();
-        begin_generation(&mut state, Timestamp(self.now), "a backup", false, &BTreeSet::new());
+        begin_generation(&mut state, Timestamp(self.now), &"a backup".into(), false, &BTreeSet::new());
         // The top knows nothing any more of what it acknowledged since.
         let known: BTreeSet<VmId> = state.cells.vms().keys().copied().collect();
         self.requested.retain(|vm| known.contains(vm));

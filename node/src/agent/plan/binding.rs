@@ -104,7 +104,7 @@ fn report_bound(vm: &Vm, epoch: Epoch, asked: Revision, here: Option<&Instance>,
 /// Reports once that the run cannot be bound.
 fn noted(vm: &Vm, epoch: Epoch, instance: &Instance, next: Step) -> Step {
     let note = Some(TOO_OLD.to_owned());
-    let known = vm.fault.as_ref().is_some_and(|fault| fault.message == TOO_OLD);
+    let known = vm.fault.as_ref().is_some_and(|fault| fault.message.as_text() == Some(TOO_OLD));
     match next {
         Step::Report(report) => Step::Report(Report { note, ..report }),
         Step::Nothing if !known => match repeatable_state(vm, Some(instance)) {

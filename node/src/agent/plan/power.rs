@@ -115,7 +115,7 @@ pub fn off(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> S
 /// Reports the VM as paused, with the reason as its fault, unless the record already has both.
 fn report_frozen(on: PlanContext, vm: &Vm, epoch: Epoch, run: u64, reason: &str) -> Step {
     let (state, note) = (ObservedState::Paused, limits::clip(reason));
-    let has_reason = vm.fault.as_ref().is_some_and(|fault| fault.message == note);
+    let has_reason = vm.fault.as_ref().is_some_and(|fault| fault.message.as_text() == Some(note.as_str()));
     match report(on, vm, epoch, run, state.clone()) {
         Step::Nothing if has_reason => Step::Nothing,
         _ => Step::Report(Report { epoch, run, state, armed_for: None, note: Some(note) }),

@@ -163,7 +163,7 @@ const TOO_OLD: &str = "the VM was started by an earlier version of Holm, which d
     pinned until you stop it and start it again";
 
 fn noted() -> Vm {
-    let fault = Fault { message: TOO_OLD.to_owned(), node: Some(ME), at: Timestamp(0) };
+    let fault = Fault { message: TOO_OLD.into(), node: Some(ME), at: Timestamp(0) };
     Vm { fault: Some(fault), ..active() }
 }
 

@@ -10,11 +10,13 @@ use axum::http::HeaderMap;
 use axum::response::sse::{self, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures::{Stream, StreamExt, stream};
+use holm_api::message;
 use holm_api::{Code, Event, EventKind, EventsQuery, List};
 use holm_model::event::Since;
 use holm_model::reply::Kind;
 use holm_model::{Revision, State as Model, shared};
 use holm_raft::Published;
+use holm_wording::Worded;
 use tokio::sync::watch;
 
 use crate::app::Shared;
@@ -193,7 +195,9 @@ fn shown(event: &holm_model::Event) -> Event {
             }
             _ => event.what.clone(),
         },
-        message: event.message.clone(),
+        message: event.message.worded(),
+        message_code: message::code(&event.message),
+        message_args: message::arguments(&event.message),
         actor: event.actor.clone(),
     }
 }
@@ -213,7 +217,7 @@ mod tests {
             id: "1".to_owned(),
             name: "a".to_owned(),
             what: "created".to_owned(),
-            message: String::new(),
+            message: Default::default(),
             actor: "admin".to_owned(),
             project: None,
         };

@@ -10,6 +10,7 @@ use holm_model::generation::advice_for_unreported;
 use holm_model::node::Node;
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::vm::{Vm, VmStatus};
+use holm_wording::Worded;
 
 use super::policy;
 use crate::app::{App, Shared};
@@ -100,7 +101,10 @@ async fn cluster(app: &App, state: &Model) -> Result<Cluster> {
 
 fn recovery(state: &Model) -> ClusterRecovery {
     let unreported = state.nodes.values().filter(|node| state.awaits_report_of(node.id));
-    let shown = |node: &Node| UnreportedNode { node: node.name.clone(), advice: advice_for_unreported(node) };
+    let shown = |node: &Node| UnreportedNode {
+        node: node.name.clone(),
+        advice: advice_for_unreported(node).worded(),
+    };
     let is_blocked = |vm: &&Vm| {
         let node = vm.claim.as_ref().map(|claim| claim.node);
         let needs_node = match node {

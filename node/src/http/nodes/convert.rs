@@ -8,6 +8,7 @@ use holm_model::vm::{Availability, Vm};
 use holm_model::{self as model, NodeId, ResourceClass, State};
 use holm_raft::{Load, RaftStatus};
 use holm_sched::drain_outlook::{self, DrainAction, DrainOutlook, RemainingVm, may_run};
+use holm_wording::Worded;
 
 use crate::agent::load;
 use crate::ops::placement::convert::{host_reason, taint};
@@ -48,7 +49,7 @@ pub fn node(
         up: node.up,
         up_changed_at: timestamp(node.up_changed_at),
         enabled: node.enabled,
-        disabled_reason: node.disabled_reason.clone(),
+        disabled_reason: node.disabled_reason.as_ref().map(Worded::worded),
         version: report.map(|report| report.version.clone()),
         hypervisor: report.map(|report| hypervisor(&report.hypervisor)),
         inventory: node
@@ -80,7 +81,7 @@ pub fn node(
             .conditions()
             .map(|(name, condition)| {
                 let shown =
-                    api::Condition { since: timestamp(condition.since), message: condition.message.clone() };
+                    api::Condition { since: timestamp(condition.since), message: condition.message.worded() };
                 (name.to_owned(), shown)
             })
             .collect(),
@@ -99,7 +100,7 @@ pub fn node(
 
 fn orphans(report: Option<&model::node::NodeReport>) -> Vec<api::Orphan> {
     let orphans = report.into_iter().flat_map(|report| &report.orphans);
-    orphans.map(|(id, message)| api::Orphan { id: id.0, message: message.clone() }).collect()
+    orphans.map(|(id, message)| api::Orphan { id: id.0, message: message.worded() }).collect()
 }
 
 fn pci_devices(state: &State, node: &model::node::Node) -> BTreeMap<String, api::PciDevice> {

@@ -5,7 +5,7 @@ use axum::body::Body;
 use axum::http::{HeaderValue, Response, StatusCode, header};
 use axum::response::IntoResponse;
 use holm_api::problem::MEDIA_TYPE;
-use holm_api::{Code, Problem, header as holm};
+use holm_api::{Code, Problem, header as holm, message};
 use holm_model::limits;
 
 use crate::ops::Failure;
@@ -21,6 +21,8 @@ fn problem(failure: &Failure, request_id: &str) -> Problem {
         request_id: request_id.to_owned(),
         hint: failure.hint.clone(),
         quota: failure.quota.as_deref().cloned(),
+        message_code: failure.message.as_deref().and_then(message::code),
+        message_args: failure.message.as_deref().and_then(message::arguments),
     }
 }
 

@@ -5,6 +5,7 @@ use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use holm_api::{Code, header as holm};
 use holm_model::limits;
+use holm_wording::Worded;
 
 use crate::ops::{Caller, Failure, Project, Result};
 
@@ -32,7 +33,7 @@ fn named(headers: &HeaderMap) -> Result<Option<String>> {
     let Ok(name) = value.to_str() else { return bad(format!("`{HEADER}` is not text")) };
     match limits::name(HEADER, name) {
         Ok(()) => Ok(Some(name.to_owned())),
-        Err(reason) => bad(format!("{reason}. The header must contain the name of a project")),
+        Err(reason) => bad(format!("{}. The header must contain the name of a project", reason.worded())),
     }
 }
 

@@ -5,6 +5,7 @@ use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
 use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus, WantPower};
 use holm_model::{self as model, State};
 use holm_sched::controllers::overdue;
+use holm_wording::Worded;
 
 use super::restore::shown_restore;
 use crate::http::nodes::convert::hypervisor;
@@ -62,7 +63,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         power: vm.power.want,
         run: vm.power.run,
         fault: vm.fault.as_ref().map(|fault| api::vm::Fault {
-            message: fault.message.clone(),
+            message: fault.message.worded(),
             node: fault.node.map(|node| node_name(state, node)),
             at: timestamp(fault.at),
         }),
@@ -113,14 +114,14 @@ pub fn recovery(state: &State, vm: &Vm) -> api::vm::Recovery {
     let of = &vm.recovery;
     let leaving = |vacate: &holm_model::vm::Vacate| api::vm::PendingMove {
         since: timestamp(vacate.since),
-        reason: vacate.reason.clone(),
+        reason: vacate.reason.worded(),
     };
     api::vm::Recovery {
         task_since: of.task_since.filter(|_| vm.task_state.is_some()).map(timestamp),
         overdue: overdue::is_said(state, vm),
         task_deadline: overdue::deadline(state, vm).map(timestamp),
         failing_over: of.failing_over,
-        lost_host: of.lost_host.clone(),
+        lost_host: of.lost_host.as_ref().map(Worded::worded),
         restarts: of.restarts,
         next_restart_at: of.next_restart_at.map(timestamp),
         leaving: of.vacate.as_ref().map(leaving),
@@ -151,8 +152,10 @@ pub fn cell_move(state: &State, vm: &CellVm) -> Option<api::CellMove> {
             format!("copying the {what}: {} %", done_bytes.saturating_mul(100) / total_bytes)
         }
         MovePhase::Switching { .. } => "switching to the copy".to_owned(),
-        MovePhase::Abandoning { message } => format!("the VM stays in its cell: {message}"),
-        MovePhase::Ended => moving.refusals.last().map(|refusal| refusal.message.clone()).unwrap_or_default(),
+        MovePhase::Abandoning { message } => format!("the VM stays in its cell: {}", message.worded()),
+        MovePhase::Ended => {
+            moving.refusals.last().map(|refusal| refusal.message.worded()).unwrap_or_default()
+        }
     };
     let message = match away {
         Some(cell) => format!("{message} (waiting for cell {}, which is unreachable)", cell.name),
@@ -204,7 +207,7 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         },
         image: api::vm::ImageRef { id: Default::default(), name: (*vm.image).clone() },
         fault: vm.fault.as_ref().map(|fault| api::vm::Fault {
-            message: (**fault).clone(),
+            message: fault.worded(),
             node: None,
             at: at.clone(),
         }),

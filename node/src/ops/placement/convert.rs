@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use holm_api as api;
 use holm_model::{self as model, State, VmId};
+use holm_wording::Worded;
 
 use crate::ops::{Failure, Project, Result, node_name, timestamp};
 
@@ -13,7 +14,7 @@ pub fn host_reason(state: &State, reason: &model::vm::HostReason) -> api::vm::Ho
         node: node_name(state, reason.node),
         node_id: reason.node.0,
         by: reason.by.clone(),
-        message: reason.message.clone(),
+        message: reason.message.worded(),
     }
 }
 

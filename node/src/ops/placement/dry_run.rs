@@ -5,6 +5,7 @@ use holm_api::{Eviction, Explanation, PlannedPlacement};
 use holm_model::vm::OnNoHost;
 use holm_model::{Actor, Command, NodeId, Outcome, Proposal, Reply, State, VmId};
 use holm_sched::reasons::Reasons;
+use holm_wording::Worded;
 
 use super::explain::{explanation, none_fits};
 use super::{convert, refusals};
@@ -109,7 +110,7 @@ fn summary(explanation: &Explanation, on_no_host: OnNoHost) -> String {
 fn planned(state: &State, vm: VmId, outcome: &std::result::Result<NodeId, Reasons>) -> PlannedPlacement {
     let (node, why) = match outcome {
         Ok(node) => (Some(node_name(state, *node)), None),
-        Err(reasons) => (None, Some(reasons.message())),
+        Err(reasons) => (None, Some(reasons.message().worded())),
     };
     PlannedPlacement { vm: vm_name(state, vm), node, why }
 }

@@ -8,6 +8,7 @@ use holm_model::vm::{Vm, VmStatus};
 use holm_model::{NodeId, State as Model, feasible};
 use holm_sched::explain::{FurtherRefusal, Verdict as SchedulerVerdict};
 use holm_sched::{Policy, ignored};
+use holm_wording::Worded;
 
 use super::convert;
 use crate::ops::{Project, node_name};
@@ -72,8 +73,8 @@ fn verdict(vm: &Vm, node: NodeId, name: &str, outcome: &SchedulerVerdict) -> Hos
     match outcome {
         SchedulerVerdict::Refused { by, message, also } => {
             host.by = Some(by.clone());
-            host.message = Some(message.clone());
-            let further = |it: &FurtherRefusal| Refusal { by: it.by.clone(), message: it.message.clone() };
+            host.message = Some(message.worded());
+            let further = |it: &FurtherRefusal| Refusal { by: it.by.clone(), message: it.message.worded() };
             host.also = also.iter().map(further).collect();
             if !holds {
                 host.verdict = Verdict::Refuses;
@@ -108,7 +109,8 @@ fn summary(state: &Model, project: &Project, vm: &Vm, best: Option<NodeId>, host
                 format!("placed on {name}, which is down. The VM is waiting for that node")
             }
             _ if vm.status == VmStatus::Error => {
-                let why = vm.fault.as_ref().map_or("no reason was recorded", |fault| fault.message.as_str());
+                let why =
+                    vm.fault.as_ref().map_or("no reason was recorded".into(), |fault| fault.message.worded());
                 format!("placed on {name}, in ERROR: {why}. Start the VM to try again on that node")
             }
             _ => format!("placed on {name} at revision {}", claim.epoch),
@@ -120,7 +122,8 @@ fn summary(state: &Model, project: &Project, vm: &Vm, best: Option<NodeId>, host
     }
     match (vm.status, best) {
         (VmStatus::Error, _) => {
-            let why = vm.fault.as_ref().map_or("no reason was recorded", |fault| fault.message.as_str());
+            let why =
+                vm.fault.as_ref().map_or("no reason was recorded".into(), |fault| fault.message.worded());
             format!("not placed: {why}. Start the VM to try again ({fits} of {all} nodes fit now)")
         }
         (VmStatus::Shutoff, Some(best)) => {
@@ -131,7 +134,7 @@ fn summary(state: &Model, project: &Project, vm: &Vm, best: Option<NodeId>, host
             let why = vm
                 .fault
                 .as_ref()
-                .map_or("the scheduler has not made a decision yet", |fault| fault.message.as_str());
+                .map_or("the scheduler has not made a decision yet".into(), |fault| fault.message.worded());
             format!("waiting with its batch: {why}. The scheduler tries again whenever the cluster changes")
         }
         (_, Some(best)) => {
@@ -139,7 +142,8 @@ fn summary(state: &Model, project: &Project, vm: &Vm, best: Option<NodeId>, host
         }
         (VmStatus::Shutoff, None) => format!("off, and not placed on a node: {}", none_fits(hosts)),
         (_, None) => {
-            let lost = vm.recovery.lost_host.as_ref().map(|why| format!(". The VM lost its node: {why}"));
+            let lost =
+                vm.recovery.lost_host.as_ref().map(|why| format!(". The VM lost its node: {}", why.worded()));
             format!(
                 "waiting: {}{}. {}",
                 none_fits(hosts),
@@ -156,7 +160,7 @@ pub fn none_fits(hosts: &[HostVerdict]) -> String {
     for by in hosts.iter().filter_map(|host| host.by.clone()) {
         *counts.entry(by).or_default() += 1;
     }
-    feasible::no_node_fits(&counts)
+    feasible::no_node_fits(&counts).worded()
 }
 
 /// Describes what a VM that fits nowhere waits for.

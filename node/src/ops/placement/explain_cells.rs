@@ -4,6 +4,7 @@ use holm_api as api;
 use holm_model::cell_vm::CellVm;
 use holm_model::vm::VmStatus;
 use holm_model::{self as model, State};
+use holm_wording::Worded;
 
 use crate::ops::timestamp;
 
@@ -37,18 +38,18 @@ pub fn explain_cell_vm(state: &State, vm: &CellVm, now: model::Timestamp) -> api
                 cell: cell.name.clone(),
                 chosen,
                 by: refusal.as_ref().map(|refusal| refusal.by.to_owned()),
-                message: refusal.map(|refusal| refusal.message),
+                message: refusal.map(|refusal| refusal.message.worded()),
             }
         })
         .collect();
     let fits = cells.iter().filter(|cell| cell.by.is_none()).count();
     let summary = match (cells.iter().find(|cell| cell.chosen), &vm.fault) {
-        (Some(cell), Some(fault)) => format!("being handed over to cell {}: {}", cell.cell, **fault),
+        (Some(cell), Some(fault)) => format!("being handed over to cell {}: {}", cell.cell, fault.worded()),
         (Some(cell), None) => format!("being handed over to cell {}", cell.cell),
         (None, Some(fault)) if vm.status == VmStatus::Error => {
             format!(
                 "not placed in a cell: {}. Start the VM to try again ({fits} of {} cells fit now)",
-                **fault,
+                fault.worded(),
                 cells.len()
             )
         }

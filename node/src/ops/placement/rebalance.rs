@@ -11,6 +11,7 @@ use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode};
 use holm_model::{Command, NodeId, Reason, State as Model, VmId};
 use holm_sched::Policy;
 use holm_sched::rebalance::{Bounds, Move, Plan, under_way};
+use holm_wording::Worded;
 
 use crate::app::App;
 use crate::ops::admission::TRIES;
@@ -84,7 +85,7 @@ async fn begun(accepted: Accepted, bounds: Bounds) -> Result<Started> {
         let moves = begun.iter().map(|moved| shown_move(state, moved.vm, moved.from, moved.to, moved.gain));
         let refused = refused
             .iter()
-            .map(|(vm, reason)| RefusedMove { vm: vm_name(state, *vm), detail: reason.to_string() });
+            .map(|(vm, reason)| RefusedMove { vm: vm_name(state, *vm), detail: reason.worded() });
         let now = shown(state, &planned(state, bounds));
         // Some of these moves may still be under way too; the balance counts their VMs on the new node.
         let these: BTreeSet<VmId> = begun.iter().map(|moved| moved.vm).collect();

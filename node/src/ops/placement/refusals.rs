@@ -2,6 +2,7 @@
 
 use holm_api::{Code, RefusedVm};
 use holm_model::{Reason, VmId};
+use holm_wording::Worded;
 
 use crate::ops::Failure;
 use crate::ops::admission::refusal_of_rest;
@@ -19,7 +20,8 @@ pub fn none_created(refused: &[(VmId, Reason)], names: &[String]) -> Failure {
             None => reasons.push((reason, vec![name])),
         }
     }
-    let sentence = |(reason, names): &(&Reason, Vec<&str>)| format!("{}: {reason}", first_names(names));
+    let sentence =
+        |(reason, names): &(&Reason, Vec<&str>)| format!("{}: {}", first_names(names), reason.worded());
     let listed: Vec<String> = reasons.iter().take(REASONS_MAX).map(sentence).collect();
     let more = match reasons.len().saturating_sub(REASONS_MAX) {
         0 => String::new(),

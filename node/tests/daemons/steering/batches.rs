@@ -38,7 +38,7 @@ async fn with_room_for_six_of_ten_all_fail_or_wait_until_all_fit_and_go_in_one_e
     let daemons = room_for_six().await;
     let (n1, n2) = (&daemons[0], &daemons[1]);
     let batch = |name, on_no_host| vm(name, json!({"count": 10, "atomic": true, "on_no_host": on_no_host}));
-    let too_many = "6 of the 10 VMs of its batch fit, which is placed as a whole or not at all; for the next, no node fits it \
+    let too_many = "only 6 of the 10 VMs of its atomic batch fit. For the next VM, no node fits it \
                     (3 × Capacity)";
 
     let foreseen = n2.post("/v1/vms?dry_run=true", batch("fail", "fail")).await.expect(200).json;

@@ -40,10 +40,7 @@ async fn evicted_vms_are_named_by_the_dry_run_and_in_the_decision() {
     let at = |what: &str| said.iter().position(|event| event["what"] == what);
     assert!(at("preempting") < at("placed") && at("preempting").is_some(), "{said:?}");
     let message = said[at("preempting").unwrap_or_default()]["message"].clone();
-    assert_eq!(
-        message,
-        format!("n1 is kept for it, and these leave there, all of lesser priority: {victim}")
-    );
+    assert_eq!(message, format!("n1 is reserved for the VM. These VMs of lower priority leave it: {victim}"));
     let gone = daemon
         .until("the victim waits for another host", async |daemon| {
             let vm = daemon.get(&format!("/v1/vms/{victim}")).await.json;
@@ -52,7 +49,7 @@ async fn evicted_vms_are_named_by_the_dry_run_and_in_the_decision() {
         .await;
     let leaving = events_of(&daemon, victim).await.into_iter().find(|event| event["what"] == "leaving");
     let why = leaving.map(|event| event["message"].clone()).unwrap_or_default();
-    assert_eq!(why, "preempted by `high`: priority 0 gives way to 10", "{gone}");
+    assert_eq!(why, "preempted by `high`, whose priority 10 is higher than 0", "{gone}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,8 +9,10 @@ use crate::records::access::{
     AccessMode, AccessRole, AccessToken, Authority, FormerAuthority, JoinToken, Rotation,
 };
 use crate::records::node::Node;
+use crate::values::codes;
 use crate::values::id::NodeId;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::{Certificate, Digest, Secret};
 
@@ -24,7 +26,7 @@ fn check_der(field: &'static str, der: &[u8]) -> Result<(), Reason> {
     if (1..=DER_MAX).contains(&length) {
         return Ok(());
     }
-    Err(invalid(field, format!("is {length} bytes long, must be 1 to {DER_MAX}")))
+    Err(invalid(field, codes::der_length(&length, &DER_MAX)))
 }
 
 fn check_authority(certificate: &Certificate, key: &Secret) -> Result<(), Reason> {
@@ -36,27 +38,23 @@ impl Cx<'_> {
     pub(super) fn set_authority(&mut self, c: &SetAuthority) -> Result<Outcome, Reason> {
         if let Some(authority) = &self.state.access.authority {
             let fingerprint = authority.certificate.fingerprint();
-            return Err(wrong_state(format!(
-                "the cluster has a certificate authority already: {fingerprint}"
-            )));
+            return Err(wrong_state(codes::authority_exists(&fingerprint)));
         }
         check_authority(&c.certificate, &c.key)?;
         let fingerprint = c.certificate.fingerprint();
         self.state.access.authority =
             Some(Authority { certificate: c.certificate.clone(), key: c.key.clone(), former: None });
-        self.cluster_event("authority-made", format!("its certificate's SHA-256 is {fingerprint}"));
+        self.cluster_event("authority-made", codes::authority_fingerprint(&fingerprint));
         Ok(Outcome::Nothing)
     }
 
     pub(super) fn rotate_keys(&mut self) -> Result<Outcome, Reason> {
         if self.state.access.mode != AccessMode::Closed {
-            return Err(wrong_state(
-                "the cluster is not closed, and relies on no keys: `holm access close` closes it",
-            ));
+            return Err(wrong_state(codes::cluster_not_closed()));
         }
         let nodes = self.state.nodes.keys().copied().collect();
         self.state.access.rotation = Some(Rotation { needs_authority: true, nodes });
-        self.cluster_event("rotation-begun", String::new());
+        self.cluster_event("rotation-begun", Message::default());
         Ok(Outcome::Nothing)
     }
 
@@ -64,7 +62,7 @@ impl Cx<'_> {
         let is_due = self.state.access.rotation.as_ref().is_some_and(|rotation| rotation.needs_authority);
         let former = self.state.access.authority.as_ref().map(|former| &former.certificate);
         let former = former.filter(|former| is_due && former.fingerprint() == c.former).cloned();
-        let former = former.ok_or_else(|| wrong_state("this authority is not to be replaced"))?;
+        let former = former.ok_or_else(|| wrong_state(codes::authority_not_due()))?;
         check_authority(&c.certificate, &c.key)?;
         if let Some(voucher) = &c.voucher {
             check_der("voucher", voucher.der())?;
@@ -80,7 +78,7 @@ impl Cx<'_> {
         if let Some(rotation) = &mut self.state.access.rotation {
             rotation.needs_authority = false;
         }
-        self.cluster_event("authority-replaced", format!("its certificate's SHA-256 is {fingerprint}"));
+        self.cluster_event("authority-replaced", codes::authority_fingerprint(&fingerprint));
         self.end_finished_rotation();
         Ok(Outcome::Nothing)
     }
@@ -96,7 +94,7 @@ impl Cx<'_> {
     fn end_finished_rotation(&mut self) {
         let is_finished = |rotation: &mut Rotation| !rotation.needs_authority && rotation.nodes.is_empty();
         if self.state.access.rotation.take_if(is_finished).is_some() {
-            self.cluster_event("rotation-ended", String::new());
+            self.cluster_event("rotation-ended", Message::default());
         }
     }
 
@@ -116,7 +114,7 @@ impl Cx<'_> {
     /// Two hosts with the same key are a host and its copy.
     fn check_key_is_free(&self, key: Digest) -> Result<(), Reason> {
         match self.state.nodes.values().find(|node| node.key == Some(key)) {
-            Some(other) => Err(invalid("key", format!("is that of node `{}`", other.name))),
+            Some(other) => Err(invalid("key", codes::key_of_other_node(&other.name))),
             None => Ok(()),
         }
     }
@@ -136,29 +134,26 @@ impl Cx<'_> {
             let keyless = self.state.nodes.values().filter(|node| node.key.is_none());
             let keyless = some_names(keyless.map(|node| node.name.as_str()));
             if !keyless.is_empty() {
-                let message =
-                    format!("these nodes have no key yet, start `holmd` there: {}", keyless.join(", "));
+                let message = codes::nodes_without_key(&keyless);
                 return Err(wrong_state(message));
             }
             if self.state.access.authority.is_none() {
-                return Err(wrong_state("the cluster has no certificate authority yet"));
+                return Err(wrong_state(codes::no_authority()));
             }
         }
         let needs_authority = |rotation: &Rotation| rotation.needs_authority;
         if self.state.access.rotation.as_ref().is_some_and(needs_authority) && self.knows(5) {
-            return Err(wrong_state(
-                "the cluster is replacing its certificate authority, which would stay in force: try again in a moment",
-            ));
+            return Err(wrong_state(codes::authority_being_replaced()));
         }
         let before = self.state.access.mode.as_str();
         self.state.access.mode = c.mode;
         // An open cluster relies on no keys.
         self.state.access.rotation = None;
-        self.cluster_event("access-changed", format!("from {before} to {}", c.mode.as_str()));
+        self.cluster_event("access-changed", codes::access_changed(&before, &c.mode.as_str()));
         Ok(Outcome::Nothing)
     }
 
-    fn cluster_event(&mut self, what: &str, message: String) {
+    fn cluster_event(&mut self, what: &str, message: Message) {
         let cluster = self.state.cluster.as_ref();
         let (id, name) = cluster.map(|cluster| (cluster.id, cluster.name.clone())).unwrap_or_default();
         self.event(Kind::Cluster, id, &name, what, message);
@@ -166,29 +161,27 @@ impl Cx<'_> {
 
     pub(super) fn create_join_token(&mut self, c: &CreateJoinToken) -> Result<Outcome, Reason> {
         if self.state.access.authority.is_none() && !c.for_cells {
-            return Err(wrong_state(
-                "the cluster has no certificate authority yet, by which a joining node could tell it from another",
-            ));
+            return Err(wrong_state(codes::no_authority_for_token()));
         }
         if !(1..=limits::JOIN_TOKEN_TTL_MS_MAX).contains(&c.ttl_ms) {
             let most = limits::JOIN_TOKEN_TTL_MS_MAX / 1_000;
-            return Err(invalid("ttl_s", format!("must be 1 to {most}")));
+            return Err(invalid("ttl_s", codes::join_token_ttl(&most)));
         }
         if c.uses == 0 || c.uses as usize > limits::NODES_MAX {
-            return Err(invalid("uses", format!("is {}, must be 1 to {}", c.uses, limits::NODES_MAX)));
+            return Err(invalid("uses", codes::out_of_range(&c.uses, &1, &limits::NODES_MAX)));
         }
         let now = self.at;
         let is_live = |token: &JoinToken| token.expires_at > now;
         let live = self.state.access.join_tokens.values().filter(|token| is_live(token));
         if live.count() >= limits::TOKENS_MAX {
-            return Err(Reason::Limit { message: format!("at most {} join tokens", limits::TOKENS_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_join_tokens(&limits::TOKENS_MAX) });
         }
         if self.state.access.join_tokens.contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if let Some(replaces) = c.replaces {
             if c.uses != 1 {
-                return Err(invalid("uses", "must be 1, since one node takes the place of another"));
+                return Err(invalid("uses", codes::replacement_token_uses()));
             }
             let old = self.state.nodes.get(&replaces.node);
             let old = old.ok_or_else(|| not_found(Kind::Node, replaces.node))?;
@@ -233,19 +226,13 @@ impl Cx<'_> {
             return Ok(id);
         }
         if token.for_cells {
-            return Err(wrong_state(
-                "the token admits a cluster as a cell, not a node: make one with `holm node token create`",
-            ));
+            return Err(wrong_state(codes::token_is_for_cells()));
         }
         if token.expires_at <= self.at {
-            return Err(wrong_state(
-                "the join token has expired: make a new one with `holm node token create`",
-            ));
+            return Err(wrong_state(codes::join_token_expired()));
         }
         if token.uses_left == 0 {
-            return Err(wrong_state(
-                "the join token has admitted as many nodes as it may: make a new one with `holm node token create`",
-            ));
+            return Err(wrong_state(codes::join_token_used_up()));
         }
         self.check_key_is_free(c.key)?;
         let id = self.enter(&c.add, token.replaces)?;
@@ -259,20 +246,17 @@ impl Cx<'_> {
     pub(super) fn create_access_token(&mut self, c: &CreateAccessToken) -> Result<Outcome, Reason> {
         limits::name("name", &c.name)?;
         if c.name == ROOT {
-            return Err(invalid("name", format!("`{ROOT}` is whom root on a node acts as: choose another")));
+            return Err(invalid("name", codes::token_name_reserved(&ROOT)));
         }
         if let Some(project) = &c.project {
             self.check_project(project)?;
             if c.role == AccessRole::Administrator {
-                return Err(invalid(
-                    "project",
-                    "an administrator is one of the whole cluster: use the role `operator` for one project",
-                ));
+                return Err(invalid("project", codes::administrator_with_project()));
             }
         }
         if c.ttl_ms.is_some_and(|ttl| !(1..=limits::ACCESS_TOKEN_TTL_MS_MAX).contains(&ttl)) {
             let most = limits::ACCESS_TOKEN_TTL_MS_MAX / 1_000;
-            return Err(invalid("ttl_s", format!("must be 1 to {most}; without it, it does not expire")));
+            return Err(invalid("ttl_s", codes::access_token_ttl(&most)));
         }
         let tokens = &self.state.access.access_tokens;
         let before = tokens.get(&c.name);
@@ -282,12 +266,11 @@ impl Cx<'_> {
         // Secrets are random, certificates are not.
         let is_same = |token: &&AccessToken| token.secret == c.secret && token.name != c.name;
         if let Some(same) = tokens.values().find(is_same).filter(|_| self.knows(5)) {
-            let message = format!("is that of `{0}`: `holm access token delete {0}` first", same.name);
+            let message = codes::certificate_in_use(&same.name);
             return Err(invalid("certificate", message));
         }
         if before.is_none() && tokens.len() >= limits::TOKENS_MAX {
-            let message =
-                format!("at most {} access tokens: delete those that have expired", limits::TOKENS_MAX);
+            let message = codes::too_many_access_tokens(&limits::TOKENS_MAX);
             return Err(Reason::Limit { message });
         }
         let token = AccessToken {
@@ -300,8 +283,8 @@ impl Cx<'_> {
             revision: self.revision,
         };
         let message = match &c.project {
-            Some(project) => format!("{} of project {project}", c.role.as_str()),
-            None => c.role.as_str().to_owned(),
+            Some(project) => codes::role_in_project(&c.role.as_str(), &project),
+            None => c.role.as_str().into(),
         };
         // A certificate has the same digest in each token that is made for it.
         self.state.access.token_dates.remove(&c.secret);

@@ -9,17 +9,19 @@ use crate::command::{CreateAggregate, DeleteAggregate, UpdateAggregate};
 use crate::records::aggregate::{Aggregate, DEFAULT_ZONE};
 use crate::records::policy;
 use crate::records::vm::Vm;
+use crate::values::codes;
 use crate::values::id::NodeId;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
     pub(super) fn create_aggregate(&mut self, c: &CreateAggregate) -> Result<Outcome, Reason> {
         if self.state.aggregates.contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if self.state.aggregates.len() >= limits::CATALOG_MAX {
-            return Err(Reason::Limit { message: format!("at most {} aggregates", limits::CATALOG_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_aggregates(&limits::CATALOG_MAX) });
         }
         let aggregate = Aggregate {
             id: c.id,
@@ -48,13 +50,13 @@ impl Cx<'_> {
         }
         if let Some(node) = c.add_nodes.intersection(&c.remove_nodes).next() {
             let name = self.state.nodes.get(node).map_or("", |node| node.name.as_str());
-            return Err(invalid("remove_nodes", format!("node `{name}` is in `add_nodes` too")));
+            return Err(invalid("remove_nodes", codes::node_added_and_removed(&name)));
         }
         aggregate.nodes.extend(c.add_nodes.iter().copied());
         for node in &c.remove_nodes {
             if aggregate.nodes.remove(node).is_none() {
                 let name = self.state.nodes.get(node).map_or("", |node| node.name.as_str());
-                return Err(invalid("remove_nodes", format!("node `{name}` is not in it")));
+                return Err(invalid("remove_nodes", codes::node_not_in_aggregate(&name)));
             }
         }
         check_numbers(c.metadata.iter().filter_map(|(key, value)| Some((key, value.as_ref()?))))?;
@@ -130,8 +132,7 @@ impl Cx<'_> {
                 other.nodes.contains(id) && other.zone().is_some_and(|other_zone| other_zone != zone)
             });
             if let Some(other) = elsewhere {
-                let message =
-                    format!("node `{}` is in another zone by aggregate `{}`", node.name, other.name);
+                let message = codes::node_in_other_zone(&node.name, &other.name);
                 return Err(invalid("nodes", message));
             }
         }
@@ -178,12 +179,12 @@ impl Cx<'_> {
         let Some(mut node) = self.state.nodes.get(&id).cloned() else { return };
         node.inventory = self.state.inventory_of(id);
         node.recount_free_devices();
-        node.compare_inventory(self.at);
+        node.compare_inventory(self.at, self.rules);
         self.state.nodes.insert(id, node);
     }
 }
 
-fn zone_in_use(zone: &str, by: Vec<String>) -> Reason {
+fn zone_in_use(zone: &str, by: Vec<Message>) -> Reason {
     Reason::InUse { kind: Kind::Zone, name: zone.to_owned(), by }
 }
 

@@ -7,8 +7,10 @@ use crate::records::cell::Cell;
 use crate::records::cell_vm::{CellRequest, CellVm};
 use crate::records::vm::VmStatus;
 use crate::rules::quota::usage_of_size;
+use crate::values::codes;
 use crate::values::id::{ClusterId, JoinTokenId, Revision, VmId};
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::{Scoped, Shared};
 
@@ -18,10 +20,10 @@ impl Cx<'_> {
         let own = self.state.cluster.as_ref().map(|cluster| (cluster.id, cluster.name.clone()));
         let (own_id, own_name) = own.unwrap_or_default();
         if c.cell == own_id {
-            return Err(invalid("cell", "is this very cluster, which cannot join itself"));
+            return Err(invalid("cell", codes::cell_is_self()));
         }
         if let Some(top) = &self.state.top {
-            let message = format!("this cluster is itself a cell, of `{}`: join that", top.name);
+            let message = codes::top_is_a_cell(&top.name);
             return Err(wrong_state(message));
         }
         let is_same_name = |cell: &&Cell| cell.name == c.name && cell.id != c.cell;
@@ -30,15 +32,13 @@ impl Cx<'_> {
         }
         let before = self.state.cells.cells.get(&c.cell).cloned();
         if before.is_none() && self.state.cells.cells.len() >= limits::CELLS_MAX {
-            return Err(Reason::Limit { message: format!("at most {} cells", limits::CELLS_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_cells(&limits::CELLS_MAX) });
         }
         // A cell that repeats its request, since the answer was lost, uses the token once.
         let mut token = self.cell_token(c.token)?;
         if before.is_none() {
             if token.uses_left == 0 {
-                return Err(wrong_state(
-                    "the token has admitted as many cells as it may: make a new one with `holm cell token create`",
-                ));
+                return Err(wrong_state(codes::cell_token_used_up()));
             }
             token.uses_left -= 1;
             token.revision = self.revision;
@@ -74,7 +74,7 @@ impl Cx<'_> {
         let token = self.state.access.join_tokens.get(&id).filter(|token| token.for_cells);
         let token = token.cloned().ok_or_else(|| not_found(Kind::JoinToken, id))?;
         if token.expires_at <= self.at {
-            return Err(wrong_state("the token has expired: make a new one with `holm cell token create`"));
+            return Err(wrong_state(codes::cell_token_expired()));
         }
         Ok(token)
     }
@@ -87,7 +87,7 @@ impl Cx<'_> {
         let cell = self.cell(c.cell)?;
         check_expected(c.expected, cell.revision)?;
         if c.enabled && c.drain {
-            return Err(invalid("drain", "empties a cell, which must not get new VMs then"));
+            return Err(invalid("drain", codes::drain_of_enabled_cell()));
         }
         if (cell.enabled, cell.draining) != (c.enabled, c.drain) {
             let what = match (c.enabled, c.drain) {
@@ -110,35 +110,30 @@ impl Cx<'_> {
         };
         let moving: Vec<CellVm> = self.state.cells.pending().filter(is_moving).cloned().collect();
         if !moving.is_empty() && !c.confirm_cell_gone {
-            let names = some_names(moving.iter().map(CellVm::name)).join(", ");
-            let message = format!("VMs move to or from cell `{}`: {names}; wait for them", cell.name);
+            let names = some_names(moving.iter().map(CellVm::name));
+            let message = codes::cell_has_moves(&cell.name, &names);
             return Err(wrong_state(message));
         }
         let of_cell = self.state.cells.vms().values().filter(|vm| vm.cell == Some(c.cell));
         let (handed, built): (Vec<&CellVm>, Vec<_>) = of_cell.partition(|vm| !vm.is_built());
         if !handed.is_empty() && !c.confirm_cell_gone {
             let names = some_names(handed.iter().map(|vm| vm.name()));
-            return Err(wrong_state(format!(
-                "VMs are being handed over to cell `{}`: {}; wait until they are built, or delete them. If the cell is gone for \
-                 good, `--confirm-cell-gone` gives them to other cells",
-                cell.name,
-                names.join(", ")
-            )));
+            return Err(wrong_state(codes::cell_has_handovers(&cell.name, &names)));
         }
         let handed: Vec<CellVm> = handed.into_iter().cloned().collect();
         let built: Vec<VmId> = built.iter().map(|vm| vm.id).collect();
         for vm in handed {
-            self.hand_back(vm, "removed", "it was removed before it had built the VM");
+            self.hand_back(vm, "removed", &codes::cell_removed_before_build());
         }
         for vm in moving.into_iter().filter(|vm| vm.cell != Some(c.cell)) {
-            self.abandon_move(vm, "the other cell was removed");
+            self.abandon_move(vm, codes::target_cell_removed());
         }
         let count = built.len();
         built.into_iter().for_each(|id| self.forget_cell_vm(id));
         self.free_from_demand(c.cell);
         self.end_loans(c.cell);
         self.state.cells.cells.remove(&c.cell);
-        self.event(Kind::Cell, c.cell, &cell.name, "removed", format!("its VMs run on there: {count}"));
+        self.event(Kind::Cell, c.cell, &cell.name, "removed", codes::cell_removed(&count));
         Ok(Outcome::Cell(c.cell))
     }
 
@@ -194,7 +189,7 @@ impl Cx<'_> {
             return;
         }
         if !vm.is_built() && vm.status == VmStatus::Error {
-            let why = vm.fault.as_ref().map_or_else(String::new, |fault| (**fault).clone());
+            let why = vm.fault.as_ref().map_or_else(Message::default, |fault| (**fault).clone());
             return self.hand_back(vm, "cell", &why);
         }
         self.event(Kind::Vm, vm.id, vm.name(), "deleted", "");
@@ -236,7 +231,7 @@ impl Cx<'_> {
             size: report.size,
             flavor: same_or_new(of_before.map(|vm| &vm.flavor), &report.flavor),
             image: same_or_new(of_before.map(|vm| &vm.image), &report.image),
-            fault: report.fault.as_deref().map(|fault| Shared::new(limits::clip(fault))),
+            fault: report.fault.as_deref().map(|fault| Shared::new(limits::clip(fault).into())),
             reported: report.revision,
             // While it moves, it counts as a VM of the top, which has the say where it goes.
             on_site: report.on_site && of_before.is_none_or(|vm| vm.move_under_way().is_none()),
@@ -255,7 +250,7 @@ impl Cx<'_> {
         };
         // VMs that come with their cell are no news.
         if of_before.is_some_and(|vm| vm.status != report.status) {
-            let message = format!("in cell {}", self.cell_name(cell));
+            let message = codes::in_cell(&self.cell_name(cell));
             self.event(Kind::Vm, vm.id, &report.name, &report.status.as_str().to_lowercase(), message);
         }
         self.put_cell_vm(vm);
@@ -294,13 +289,12 @@ impl Cx<'_> {
         };
         if !self.state.cells.is_empty() {
             let names = some_names(self.state.cells.cells.values().map(|cell| cell.name.as_str()));
-            let message =
-                format!("this cluster has cells of its own: {}; let them leave first", names.join(", "));
+            let message = codes::cluster_has_cells(&names);
             return Err(wrong_state(message));
         }
         match &self.state.top {
             Some(before) if before.id != top.id => {
-                let message = format!("this cluster is a cell of `{}`: `holm cell leave` first", before.name);
+                let message = codes::already_a_cell(&before.name);
                 return Err(wrong_state(message));
             }
             Some(_) => {}
@@ -312,7 +306,7 @@ impl Cx<'_> {
     }
 
     /// Lets a VM that its cell did not build wait for another one, or ends it if it is to be deleted.
-    pub(super) fn hand_back(&mut self, mut vm: CellVm, by: &str, message: &str) {
+    pub(super) fn hand_back(&mut self, mut vm: CellVm, by: &str, message: &Message) {
         let (Some(cell), Some(request)) = (vm.cell.take(), vm.request.clone()) else { return };
         let name = self.cell_name(cell);
         if vm.delete_asked {
@@ -320,10 +314,11 @@ impl Cx<'_> {
             self.forget_cell_vm(vm.id);
             return;
         }
+        let message = self.stored(message.clip());
         let refusal = crate::records::cell_vm::CellRefusal {
             cell,
             by: by.to_owned(),
-            message: limits::clip(message),
+            message: message.clone(),
             at: self.at,
         };
         let others = request.refusals.iter().filter(|other| other.cell != cell).cloned();
@@ -334,7 +329,7 @@ impl Cx<'_> {
         (vm.hypervisor, vm.ports) = (None, Vec::new());
         (vm.node, vm.fault, vm.reported, vm.on_site) = (None, None, Revision::default(), false);
         (vm.request, vm.revision) = (Some(request.into()), self.revision);
-        self.event(Kind::Vm, vm.id, vm.name(), "cell-refused", format!("{name}: {}", limits::clip(message)));
+        self.event(Kind::Vm, vm.id, vm.name(), "cell-refused", codes::labelled(&name, &message));
         self.put_cell_vm(vm);
     }
 }

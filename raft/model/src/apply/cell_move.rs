@@ -4,7 +4,9 @@ use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
 use crate::command::{CellVmReport, MoveCellVm, MoveStep, ReportCellMove};
 use crate::records::cell_vm::{CellMove, CellRefusal, CellVm, MovePhase};
 use crate::records::vm::VmStatus;
+use crate::values::codes;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::Shared;
 
@@ -14,23 +16,23 @@ impl Cx<'_> {
         check_expected(c.expected, vm.revision)?;
         let cells = &self.state.cells.cells;
         let to = cells.get(&c.to).cloned().ok_or_else(|| not_found(Kind::Cell, c.to))?;
-        let refuse = |why: String| Err(wrong_state(format!("VM `{}` {why}", vm.name())));
+        let refuse = |message: Message| Err(wrong_state(message));
         let from = match vm.cell.and_then(|cell| cells.get(&cell)) {
             Some(from) if vm.is_built() => from,
-            _ => return refuse("is in no cell yet, and goes to one that has room".to_owned()),
+            _ => return refuse(codes::vm_in_no_cell(&vm.name())),
         };
         if from.id == to.id {
-            return refuse(format!("is in cell `{}` already", to.name));
+            return refuse(codes::vm_already_in_cell(&vm.name(), &to.name));
         }
         if let Some(moving) = vm.move_under_way() {
-            return refuse(format!("moves to cell `{}` already", self.cell_name(moving.to)));
+            return refuse(codes::vm_already_moving(&vm.name(), &self.cell_name(moving.to)));
         }
         if vm.delete_asked || vm.status == VmStatus::Deleting {
-            return refuse("is being deleted".to_owned());
+            return refuse(codes::vm_being_deleted(&vm.name()));
         }
         for cell in [from, &to] {
             if !cell.up {
-                return refuse(format!("cannot move: cell `{}` does not answer", cell.name));
+                return refuse(codes::move_cell_down(&vm.name(), &cell.name));
             }
         }
         let refusals = vm.moving.as_ref().map(|moving| moving.refusals.clone()).unwrap_or_default();
@@ -50,7 +52,7 @@ impl Cx<'_> {
         if let Some(why) = self.state.share_prevents_move(&vm, &from.name) {
             return Err(wrong_state(why));
         }
-        self.event(Kind::Vm, vm.id, vm.name(), "moving", format!("from cell {} to {}", from.name, to.name));
+        self.event(Kind::Vm, vm.id, vm.name(), "moving", codes::cell_move_began(&from.name, &to.name));
         (vm.moving, vm.on_site, vm.revision) = (Some(moving.into()), false, self.revision);
         self.put_cell_vm(vm);
         Ok(Outcome::Vm(c.vm))
@@ -60,8 +62,7 @@ impl Cx<'_> {
         self.check_leadership(c.leadership)?;
         let mut vm = self.cell_vm(c.vm)?;
         let moving = vm.move_under_way().filter(|moving| moving.began == c.began).cloned();
-        let mut moving =
-            moving.ok_or_else(|| wrong_state(format!("that move of VM `{}` is over", vm.name())))?;
+        let mut moving = moving.ok_or_else(|| wrong_state(codes::cell_move_over(&vm.name())))?;
         let to = self.cell_name(moving.to);
         let phase = match &c.step {
             MoveStep::Moved(report) => {
@@ -71,7 +72,7 @@ impl Cx<'_> {
             MoveStep::Prepared { was_on, changes } => {
                 // A repeated step must not replace the power state: the move may have stopped the VM since.
                 if !moving.is_preparing || !matches!(moving.phase, MovePhase::Copying { .. }) {
-                    return Err(wrong_state(format!("the move of VM `{}` is past this step", vm.name())));
+                    return Err(wrong_state(codes::cell_move_step_done(&vm.name())));
                 }
                 (moving.is_preparing, moving.was_on) = (false, *was_on);
                 moving.changes = changes.iter().map(|change| limits::clip(change)).collect();
@@ -89,8 +90,8 @@ impl Cx<'_> {
         }
         let mut refusals = moving.refusals.clone();
         if let (MovePhase::Ended, MovePhase::Abandoning { message }) = (&phase, &moving.phase) {
-            let message = limits::clip(message);
-            self.event(Kind::Vm, vm.id, vm.name(), "not-moved", format!("to cell {to}: {message}"));
+            let message = message.clip();
+            self.event(Kind::Vm, vm.id, vm.name(), "not-moved", codes::cell_move_failed(&to, &message));
             refusals.retain(|refusal: &CellRefusal| refusal.cell != moving.to);
             refusals.push(CellRefusal { cell: moving.to, by: "cell".to_owned(), message, at: self.at });
         }
@@ -108,9 +109,12 @@ impl Cx<'_> {
             (vm.hypervisor, vm.ports) = (report.hypervisor, report.ports.clone());
             (vm.flavor, vm.image) = (Shared::new(report.flavor.clone()), Shared::new(report.image.clone()));
         }
-        let changes: String = vm.move_changes.iter().map(|change| format!("; {change}")).collect();
-        let message = format!("to cell {}{changes}", self.cell_name(moving.to));
-        self.event(Kind::Vm, vm.id, vm.name(), "moved", limits::clip(&message));
+        let cell = self.cell_name(moving.to);
+        let message = match vm.move_changes.is_empty() {
+            true => codes::to_cell(&cell),
+            false => codes::moved_with_changes(&cell, &vm.move_changes),
+        };
+        self.event(Kind::Vm, vm.id, vm.name(), "moved", self.stored(message).clip());
         (vm.cell, vm.chosen_at, vm.moving) = (Some(moving.to), Some(self.at), None);
         (vm.status, vm.task_state, vm.fault) = (report.status, report.task_state, None);
         vm.node = report.node.clone().map(Shared::new);
@@ -120,9 +124,9 @@ impl Cx<'_> {
     }
 
     /// Has the VM go on in its cell, and what there is of a copy removed.
-    pub(super) fn abandon_move(&mut self, mut vm: CellVm, why: &str) {
+    pub(super) fn abandon_move(&mut self, mut vm: CellVm, why: Message) {
         let Some(moving) = vm.move_under_way().cloned() else { return };
-        let phase = MovePhase::Abandoning { message: why.to_owned() };
+        let phase = MovePhase::Abandoning { message: self.stored(why) };
         vm.moving = Some(CellMove { phase, ..moving }.into());
         vm.revision = self.revision;
         self.put_cell_vm(vm);
@@ -133,8 +137,7 @@ impl Cx<'_> {
         let under_way = |vm: &&CellVm| vm.move_under_way().is_some();
         let vms: Vec<CellVm> = self.state.cells.pending().filter(under_way).cloned().collect();
         for vm in vms {
-            let message =
-                "it moved to another cell when changes were lost: it is off in the one or in the other";
+            let message = codes::cell_move_lost();
             self.event(Kind::Vm, vm.id, vm.name(), "not-moved", message);
             self.put_cell_vm(CellVm { moving: None, revision: self.revision, ..vm });
         }

@@ -7,6 +7,7 @@ use crate::command::{
 use crate::records::cell_vm::{CellRequest, CellVm};
 use crate::records::vm::{TaskState, VmStatus};
 use crate::rules::quota::usage_of_size;
+use crate::values::codes;
 use crate::values::id::{Revision, VmId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -16,7 +17,7 @@ impl Cx<'_> {
     pub(super) fn create_cell_vms(&mut self, c: &CreateCellVms) -> Result<Outcome, Reason> {
         if c.vms.is_empty() || c.vms.len() > limits::BATCH_MAX {
             let most = limits::BATCH_MAX;
-            return Err(invalid("count", format!("is {}, must be 1 to {most}", c.vms.len())));
+            return Err(invalid("count", codes::out_of_range(&c.vms.len(), &1, &most)));
         }
         if let [one] = c.vms.as_slice() {
             self.create_cell_vm(one)?;
@@ -43,18 +44,15 @@ impl Cx<'_> {
             return Err(Reason::NameTaken { kind: Kind::Vm, name: c.name.clone() });
         }
         if self.state.vms.contains_key(&c.id) || self.state.cells.vms().contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if self.state.cells.vms().len() >= limits::CELL_VMS_MAX {
-            let message = format!("at most {} VMs in all cells", limits::CELL_VMS_MAX);
+            let message = codes::too_many_cell_vms(&limits::CELL_VMS_MAX);
             return Err(Reason::Limit { message });
         }
         if c.body.len() > limits::CELL_REQUEST_MAX {
             let most = limits::CELL_REQUEST_MAX;
-            return Err(invalid(
-                "body",
-                format!("is {} bytes long, at most {most} are allowed", c.body.len()),
-            ));
+            return Err(invalid("body", codes::too_long(&c.body.len(), &most)));
         }
         if let Some(cell) = c.demands.cell {
             self.state.cells.cells.get(&cell).ok_or_else(|| not_found(Kind::Cell, cell))?;
@@ -124,7 +122,7 @@ impl Cx<'_> {
 
     fn no_cell(&mut self, c: &NoCell) {
         let Some((mut vm, _)) = self.waiting_for_cell(c.vm) else { return };
-        let message = limits::clip(&c.message);
+        let message = c.message.clip();
         if c.give_up {
             (vm.status, vm.task_state, vm.updated_at) = (VmStatus::Error, None, self.at);
         }
@@ -160,8 +158,7 @@ impl Cx<'_> {
     pub(super) fn retry_cell_vm(&mut self, c: &RetryCellVm) -> Result<Outcome, Reason> {
         let mut vm = self.cell_vm(c.vm)?;
         let request = vm.request.clone().filter(|_| vm.cell.is_none());
-        let request =
-            request.ok_or_else(|| wrong_state(format!("VM `{}` does not wait for a cell", vm.name())))?;
+        let request = request.ok_or_else(|| wrong_state(codes::vm_not_waiting_for_cell(&vm.name())))?;
         let request = CellRequest { waiting_since: self.at, refusals: Vec::new(), ..(*request).clone() };
         (vm.status, vm.task_state, vm.updated_at) = (VmStatus::Build, Some(TaskState::Scheduling), self.at);
         (vm.fault, vm.request, vm.revision) = (None, Some(request.into()), self.revision);

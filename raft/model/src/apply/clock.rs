@@ -10,6 +10,7 @@ use crate::command::SetClock;
 use crate::records::node::Node;
 use crate::records::token_expiry::ClockStep;
 use crate::records::vm::Vm;
+use crate::values::codes;
 use crate::values::id::Timestamp;
 use crate::values::reply::{Kind, Outcome, Reason};
 
@@ -23,13 +24,7 @@ impl Cx<'_> {
             // The event records the new time, from which a node continues after a restart.
             self.at = now;
             if c.by_ms == 0 {
-                self.event(
-                    Kind::Cluster,
-                    "clock",
-                    "clock",
-                    "tokens-checked",
-                    "the expiry of tokens was checked",
-                );
+                self.event(Kind::Cluster, "clock", "clock", "tokens-checked", codes::token_expiry_checked());
                 return Ok(Outcome::Nothing);
             }
         } else {
@@ -62,7 +57,7 @@ impl Cx<'_> {
         if let Some(freeze) = self.state.freeze.as_mut().filter(|_| self.rules >= 3) {
             freeze.since = moved(freeze.since, c.by_ms);
         }
-        let message = format!("by {} s, as the clock of the leader is", c.by_ms / 1_000);
+        let message = codes::clock_moved(&(c.by_ms / 1_000));
         self.event(Kind::Cluster, "clock", "clock", "clock-moved", message);
         Ok(Outcome::Nothing)
     }

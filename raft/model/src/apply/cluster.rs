@@ -3,6 +3,7 @@
 use crate::apply::context::{Cx, invalid, wrong_state};
 use crate::command::{BeginLeadership, InitCluster, RaiseVersion};
 use crate::state::replicated::{Cluster, Leadership};
+use crate::values::codes;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::version_of;
@@ -10,7 +11,7 @@ use crate::values::version::version_of;
 impl Cx<'_> {
     pub(super) fn init_cluster(&mut self, c: &InitCluster) -> Result<Outcome, Reason> {
         if let Some(cluster) = &self.state.cluster {
-            return Err(wrong_state(format!("the cluster `{}` exists already", cluster.name)));
+            return Err(wrong_state(codes::cluster_exists(&cluster.name)));
         }
         limits::name("cluster", &c.name)?;
         let outcome = self.add_node(&c.first_node)?;
@@ -32,16 +33,16 @@ impl Cx<'_> {
         // Compared with the entry's rules, not with this binary's version: every replica must give the same answer.
         let known = version_of(self.rules);
         if c.to > known {
-            return Err(invalid("version", format!("{} is unknown: the highest is {known}", c.to)));
+            return Err(invalid("version", codes::unknown_version(&c.to, &known)));
         }
         let Some(cluster) = &mut self.state.cluster else {
-            return Err(wrong_state("there is no cluster yet"));
+            return Err(wrong_state(codes::no_cluster()));
         };
         let before = cluster.version;
         if c.to > before {
             cluster.version = c.to;
             let (id, name) = (cluster.id, cluster.name.clone());
-            self.event(Kind::Cluster, id, &name, "upgraded", format!("to cluster version {}", c.to));
+            self.event(Kind::Cluster, id, &name, "upgraded", codes::cluster_upgraded(&c.to));
             if before < 2 {
                 self.create_default_network();
             }
@@ -58,7 +59,7 @@ impl Cx<'_> {
             at: self.at,
         });
         let name = self.state.nodes.get(&c.node).map(|node| node.name.clone()).unwrap_or_default();
-        self.event(Kind::Node, c.node, &name, "leading", format!("term {}", c.term));
+        self.event(Kind::Node, c.node, &name, "leading", codes::leader_term(&c.term));
         Ok(Outcome::Nothing)
     }
 }

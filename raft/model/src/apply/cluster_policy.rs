@@ -8,6 +8,7 @@ use crate::records::cluster_policy::{
     AUTOSTART_WAIT_MS_MAX, FREEZE_MS_MAX, Freeze, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, MARGIN_MS_MAX,
     MARGIN_MS_MIN,
 };
+use crate::values::codes;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 
@@ -28,7 +29,7 @@ impl Cx<'_> {
             let Some(given) = given else { continue };
             if !allowed.contains(&given) {
                 let (least, most) = (allowed.start(), allowed.end());
-                return Err(invalid(field, format!("is {given}, must be {least} to {most}")));
+                return Err(invalid(field, codes::out_of_range(&given, &least, &most)));
             }
             *value = given;
         }
@@ -43,7 +44,7 @@ impl Cx<'_> {
     pub(super) fn settle_lease_ttl(&mut self, c: &SettleLeaseTtl) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
         if self.state.policy.revision != c.policy {
-            return Err(wrong_state("the policy has changed since"));
+            return Err(wrong_state(codes::policy_changed()));
         }
         self.state.policy.longest_ttl_ms = self.state.policy.lease_ttl_ms;
         Ok(Outcome::Nothing)
@@ -52,25 +53,24 @@ impl Cx<'_> {
     pub(super) fn set_freeze(&mut self, c: &SetFreeze) -> Result<Outcome, Reason> {
         let Some(for_ms) = c.for_ms else {
             let Some(freeze) = self.state.freeze.as_mut().filter(|freeze| !freeze.over) else {
-                return Err(wrong_state("the cluster is not frozen"));
+                return Err(wrong_state(codes::not_frozen()));
             };
             freeze.over = true;
-            self.event(Kind::Cluster, "freeze", "freeze", "ended", "called off; leases become short again");
+            self.event(Kind::Cluster, "freeze", "freeze", "ended", codes::freeze_cancelled());
             return Ok(Outcome::Nothing);
         };
         if for_ms == 0 || for_ms > FREEZE_MS_MAX {
-            return Err(invalid("for_ms", format!("is {for_ms}, must be 1 to {FREEZE_MS_MAX}")));
+            return Err(invalid("for_ms", codes::out_of_range(&for_ms, &1, &FREEZE_MS_MAX)));
         }
         if let Some(reason) = &c.reason {
             limits::text("reason", reason, limits::MESSAGE_MAX)?;
         }
         // Leases of the earlier freeze may be held until its end, so the longer of both freezes counts.
         let before = self.state.freeze.as_ref().map_or(0, |freeze| freeze.longest_ms.max(freeze.for_ms));
-        let message = format!(
-            "for {} s{}",
-            for_ms / 1000,
-            c.reason.as_ref().map_or(String::new(), |r| format!(": {r}"))
-        );
+        let message = match &c.reason {
+            Some(reason) => codes::labelled(&codes::freeze_length(&(for_ms / 1000)), reason),
+            None => codes::freeze_length(&(for_ms / 1000)),
+        };
         self.state.freeze = Some(Freeze {
             since: self.at,
             for_ms,
@@ -89,8 +89,8 @@ impl Cx<'_> {
             return Err(not_found(Kind::Node, c.node));
         }
         match self.state.freeze.as_mut().filter(|freeze| freeze.revision == c.freeze) {
-            None => Err(wrong_state("that freeze is over")),
-            Some(freeze) if !freeze.over => Err(wrong_state("that freeze was not called off")),
+            None => Err(wrong_state(codes::freeze_over())),
+            Some(freeze) if !freeze.over => Err(wrong_state(codes::freeze_not_cancelled())),
             Some(freeze) => {
                 freeze.short.insert(c.node);
                 Ok(Outcome::Nothing)
@@ -101,16 +101,10 @@ impl Cx<'_> {
     pub(super) fn end_freeze(&mut self, c: &EndFreeze) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
         if self.state.freeze.as_ref().is_none_or(|freeze| freeze.revision != c.freeze) {
-            return Err(wrong_state("that freeze is over"));
+            return Err(wrong_state(codes::freeze_over()));
         }
         self.state.freeze = None;
-        self.event(
-            Kind::Cluster,
-            "freeze",
-            "freeze",
-            "ended",
-            "every lease that was longer for it has ended",
-        );
+        self.event(Kind::Cluster, "freeze", "freeze", "ended", codes::freeze_leases_ended());
         Ok(Outcome::Nothing)
     }
 }

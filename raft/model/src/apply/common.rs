@@ -14,8 +14,10 @@ use crate::records::project::Project;
 use crate::rules::quota::VMS;
 use crate::state::replicated::State;
 use crate::state::table::Table;
+use crate::values::codes;
 use crate::values::id::{ClusterId, FlavorId};
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::resources::Resources;
 
@@ -53,20 +55,18 @@ impl Cx<'_> {
     /// What the top writes for its cells is changed there: refuses another change of `what` here.
     pub(super) fn check_own(
         &self,
-        what: &str,
+        what: &Message,
         is_common: impl FnOnce(&Common) -> bool,
     ) -> Result<(), Reason> {
         match &self.state.top {
-            Some(top) if is_common(&top.common) => {
-                Err(wrong_state(format!("{what} is kept at the top, `{}`: change it there", top.name)))
-            }
+            Some(top) if is_common(&top.common) => Err(wrong_state(codes::managed_by_top(&what, &top.name))),
             _ => Ok(()),
         }
     }
 
     pub(super) fn copy_common(&mut self, c: &CopyCommon) -> Result<Outcome, Reason> {
         let top = self.state.top.clone().filter(|top| top.id == c.top);
-        let top = top.ok_or_else(|| wrong_state("this cluster is no cell of that one"))?;
+        let top = top.ok_or_else(|| wrong_state(codes::not_a_cell_of_sender()))?;
         let before = &top.common;
         if c.as_of <= before.as_of {
             return Ok(Outcome::Nothing);
@@ -79,12 +79,11 @@ impl Cx<'_> {
             access_tokens: self.copy_access_tokens(&before.access_tokens, &c.access_tokens),
             lent: c.lent.clone(),
         };
-        let counts = format!(
-            "projects {}, flavors {}, key pairs {}, access tokens {}",
-            common.projects.len(),
-            common.flavors.len(),
-            common.keypairs.len(),
-            common.access_tokens.len()
+        let counts = codes::records_copied(
+            &common.projects.len(),
+            &common.flavors.len(),
+            &common.keypairs.len(),
+            &common.access_tokens.len(),
         );
         self.event(Kind::Cell, top.id, &top.name, "copied", counts);
         self.state.top = Some(Top { common: common.into(), ..top });
@@ -195,8 +194,7 @@ impl Cx<'_> {
             }
             let amount = amount.unwrap_or(0);
             if amount > 0 && !limits.0.contains_key(class) {
-                let message =
-                    format!("project `{}` has no limit of {class}, so there is nothing to lend", c.project);
+                let message = codes::loan_without_quota(&c.project, &class);
                 return Err(invalid("amounts", message));
             }
             match amount {
@@ -216,15 +214,12 @@ impl Cx<'_> {
                 c.amounts.get(class).is_some_and(|more| more.unwrap_or(0) > before.amount.get(class));
             if is_more && used.saturating_add(lent) > *limit {
                 self.put_loan(key, before);
-                let message = format!(
-                    "more than is left: project `{}` has {limit} {class}, of which {used} are in use; with this, cells could use {lent} more",
-                    c.project
-                );
+                let message = codes::loan_exceeds_quota(&c.project, &limit, &class, &used, &lent);
                 return Err(invalid("amounts", message));
             }
         }
         self.state.cells.common_changed = self.revision;
-        self.event(Kind::Quota, &c.project, &c.project, "lent", format!("to cell {cell}"));
+        self.event(Kind::Quota, &c.project, &c.project, "lent", codes::to_cell(&cell));
         Ok(Outcome::Nothing)
     }
 

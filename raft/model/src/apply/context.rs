@@ -4,7 +4,10 @@ use crate::command::Actor;
 use crate::records::vm::Vm;
 use crate::state::event::Event;
 use crate::state::replicated::State;
+use crate::values::codes;
 use crate::values::id::{Revision, Timestamp};
+use crate::values::legacy;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Reason};
 
 /// Context of one entry while it is applied.
@@ -27,16 +30,27 @@ impl Cx<'_> {
         self.rules >= rules
     }
 
+    /// `message` in the form in which this entry stores it. Every message that goes into a record must pass through here.
+    /// Events and refusals are converted without a call.
+    pub fn stored(&self, message: Message) -> Message {
+        legacy::stored(message, self.rules)
+    }
+
+    /// Records an event. `message` is a code from [`codes`], a text that came with the command, or `""`.
     pub fn event(
         &mut self,
         kind: Kind,
         id: impl ToString,
         name: &str,
         what: &str,
-        message: impl Into<String>,
+        message: impl Into<Message>,
     ) {
+        self.push_event(kind, id.to_string(), name, what, message.into());
+    }
+
+    fn push_event(&mut self, kind: Kind, id: String, name: &str, what: &str, message: Message) {
         let n = u32::try_from(self.events.len()).expect("an entry makes fewer than 2^32 events");
-        let id = id.to_string();
+        let message = self.stored(message);
         let project = self.knows(5).then(|| self.project_of(kind, &id)).flatten();
         self.events.push(Event {
             revision: self.revision,
@@ -46,7 +60,7 @@ impl Cx<'_> {
             id,
             name: name.to_owned(),
             what: what.to_owned(),
-            message: message.into(),
+            message,
             actor: self.actor.name.clone(),
             project,
         });
@@ -67,7 +81,7 @@ impl Cx<'_> {
     }
 
     /// Names of VMs that use what the actor wants to delete, as [`some_names`].
-    pub fn some_users<'a>(&self, users: impl Iterator<Item = &'a Vm>) -> Vec<String> {
+    pub fn some_users<'a>(&self, users: impl Iterator<Item = &'a Vm>) -> Vec<Message> {
         let names: Vec<_> = users.map(|vm| self.vm_name_for(&self.actor.project, vm)).collect();
         some_names(names.iter().map(String::as_str))
     }
@@ -95,21 +109,25 @@ pub fn not_found(kind: Kind, id: impl ToString) -> Reason {
     Reason::NotFound { kind, id: id.to_string() }
 }
 
-pub fn invalid(field: &str, message: impl Into<String>) -> Reason {
+pub fn invalid(field: &str, message: impl Into<Message>) -> Reason {
     Reason::Invalid { field: field.to_owned(), message: message.into() }
 }
 
-pub fn wrong_state(message: impl Into<String>) -> Reason {
+pub fn wrong_state(message: impl Into<Message>) -> Reason {
     Reason::WrongState { message: message.into() }
 }
 
 /// At most ten names, then the number of further names: a refusal that lists users stays short.
-pub fn some_names<'a>(names: impl Iterator<Item = &'a str>) -> Vec<String> {
-    let mut names = names.map(str::to_owned);
-    let mut shown: Vec<_> = names.by_ref().take(10).collect();
-    let more = names.count();
+pub fn some_names<'a>(names: impl Iterator<Item = &'a str>) -> Vec<Message> {
+    first_ten(&mut names.map(Message::from))
+}
+
+/// As [`some_names`], for items that are more than a name.
+pub fn first_ten(items: &mut dyn Iterator<Item = Message>) -> Vec<Message> {
+    let mut shown: Vec<_> = (&mut *items).take(10).collect();
+    let more = items.count();
     if more > 0 {
-        shown.push(format!("and {more} more"));
+        shown.push(codes::more(&more));
     }
     shown
 }

@@ -4,6 +4,7 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state}
 use crate::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance, StopForDrain, VacateVms};
 use crate::records::node::{Drain, Maintenance, Node};
 use crate::records::vm::{StopMode, TaskState, Vacate, Vm, VmStatus, WantPower};
+use crate::values::codes;
 use crate::values::id::{NodeId, VmId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -18,11 +19,11 @@ impl Cx<'_> {
                 self.begin_drain(&mut node, request);
             }
             None if node.drain.is_none() => {
-                return Err(wrong_state(format!("node `{}` is not being drained", node.name)));
+                return Err(wrong_state(codes::node_not_draining(&node.name)));
             }
             None => {
                 node.drain = None;
-                self.event(Kind::Node, c.node, &node.name, "drain-cancelled", "it stays cordoned");
+                self.event(Kind::Node, c.node, &node.name, "drain-cancelled", codes::stays_cordoned());
             }
         }
         node.revision = self.revision;
@@ -38,7 +39,7 @@ impl Cx<'_> {
         });
         if node.enabled {
             node.enabled = false;
-            node.disabled_reason = Some("draining".to_owned());
+            node.disabled_reason = Some(self.stored(codes::draining()));
         }
         self.event(Kind::Node, node.id, &node.name, "draining", "");
     }
@@ -51,10 +52,10 @@ impl Cx<'_> {
         }
         if !c.on {
             if c.drain.is_some() || c.reason.is_some() {
-                return Err(invalid("reason", "and `drain` go with `on: true` only"));
+                return Err(invalid("reason", codes::maintenance_off_with_options()));
             }
             if node.maintenance.take().is_none() {
-                return Err(wrong_state(format!("node `{}` is not in maintenance", node.name)));
+                return Err(wrong_state(codes::node_not_in_maintenance(&node.name)));
             }
             node.revision = self.revision;
             self.event(Kind::Node, c.node, &node.name, "maintenance-ended", "");
@@ -69,10 +70,10 @@ impl Cx<'_> {
         let since = node.maintenance.as_ref().map_or(self.at, |maintenance| maintenance.since);
         node.maintenance = Some(Maintenance { since, reason: c.reason.clone() });
         node.enabled = false;
-        node.disabled_reason = Some(match &c.reason {
-            Some(reason) => format!("in maintenance: {reason}"),
-            None => "in maintenance".to_owned(),
-        });
+        node.disabled_reason = Some(self.stored(match &c.reason {
+            Some(reason) => codes::maintenance_for(reason),
+            None => codes::maintenance(),
+        }));
         node.revision = self.revision;
         self.event(Kind::Node, c.node, &node.name, "maintenance-began", c.reason.clone().unwrap_or_default());
         self.state.nodes.insert(c.node, node);
@@ -95,7 +96,7 @@ impl Cx<'_> {
                 vm.power.run += 1;
                 vm.task_state = Some(TaskState::PoweringOn);
                 vm.fault = None;
-                self.event(Kind::Vm, vm.id, &vm.name, "starting", "its node is open again");
+                self.event(Kind::Vm, vm.id, &vm.name, "starting", codes::node_uncordoned());
             }
             self.put_vm(vm);
         }
@@ -117,7 +118,7 @@ impl Cx<'_> {
             vm.task_state = Some(TaskState::PoweringOff);
             vm.recovery.stopped_for = Some(node);
             vm.recovery.next_restart_at = None;
-            self.event(Kind::Vm, vm.id, &vm.name, "stopping", "its node is being drained");
+            self.event(Kind::Vm, vm.id, &vm.name, "stopping", codes::node_draining());
             self.put_vm(vm);
         }
         Ok(Outcome::Nothing)
@@ -125,7 +126,9 @@ impl Cx<'_> {
 
     pub(super) fn vacate_vms(&mut self, c: &VacateVms) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
-        limits::text("reason", &c.reason, limits::MESSAGE_MAX)?;
+        if let Some(text) = c.reason.as_text() {
+            limits::text("reason", text, limits::MESSAGE_MAX)?;
+        }
         let mut refused: Vec<(VmId, Reason)> = Vec::new();
         for id in &c.vms {
             if let Err(reason) = self.vacate_vm(*id, c) {
@@ -138,13 +141,10 @@ impl Cx<'_> {
     fn vacate_vm(&mut self, id: VmId, c: &VacateVms) -> Result<(), Reason> {
         let mut vm = self.state.vms.get(&id).cloned().ok_or_else(|| not_found(Kind::Vm, id))?;
         if vm.claim.is_none() || vm.status == VmStatus::Deleting || vm.recovery.vacate.is_some() {
-            return Err(wrong_state(format!("VM `{}` has no host to leave, or leaves it already", vm.name)));
+            return Err(wrong_state(codes::vm_cannot_leave(&vm.name)));
         }
         if !vm.spec.is_movable() {
-            return Err(wrong_state(format!(
-                "VM `{}` has a local disk that holds something (`disk_loss: refuse`)",
-                vm.name
-            )));
+            return Err(wrong_state(codes::vm_disk_prevents_leaving(&vm.name)));
         }
         vm.recovery.vacate =
             Some(Vacate { since: self.at, reason: c.reason.clone(), stop: c.stop, to: None });
@@ -158,7 +158,7 @@ impl Cx<'_> {
     /// Handles a VM that has left its node: the VM goes back to the queue, or stays off without a node.
     pub(super) fn vacated(&mut self, mut vm: Vm, vacate: Option<Vacate>) {
         vm.recovery.move_to = vacate.as_ref().and_then(|vacate| vacate.to);
-        let reason = vacate.map_or(String::new(), |vacate| vacate.reason);
+        let reason = vacate.map(|vacate| vacate.reason).unwrap_or_default();
         self.event(Kind::Vm, vm.id, &vm.name, "left", reason.clone());
         if vm.power.want == WantPower::On {
             self.wait_for_another(&mut vm, &reason);
@@ -174,7 +174,7 @@ impl Cx<'_> {
 fn check_request(request: &DrainRequest) -> Result<(), Reason> {
     if request.stop_timeout_s > limits::STOP_TIMEOUT_S_MAX {
         let (is, most) = (request.stop_timeout_s, limits::STOP_TIMEOUT_S_MAX);
-        return Err(invalid("stop_timeout_s", format!("is {is}, must be at most {most}")));
+        return Err(invalid("stop_timeout_s", codes::too_large(&is, &most)));
     }
     Ok(())
 }

@@ -6,7 +6,9 @@ use crate::command::{EvacuateVm, FenceNode, UnfenceNode};
 use crate::records::node::{Fence, Node};
 use crate::records::vm::{Fault, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::feasible::may_be_fenced;
+use crate::values::codes;
 use crate::values::id::VmId;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
@@ -19,13 +21,7 @@ impl Cx<'_> {
         node.up = false;
         node.up_changed_at = self.at;
         node.revision = self.revision;
-        self.event(
-            Kind::Node,
-            c.node,
-            &node.name,
-            "fenced",
-            "its leases have ended; its failover VMs go elsewhere",
-        );
+        self.event(Kind::Node, c.node, &node.name, "fenced", codes::node_fenced());
         self.state.nodes.insert(c.node, node);
         let lost = self.state.vms_on(c.node).filter(|vm| vm.fails_over());
         for id in lost.map(|vm| vm.id).collect::<Vec<_>>() {
@@ -42,11 +38,11 @@ impl Cx<'_> {
             self.forget_vm(&vm);
             return;
         }
-        let message = format!("its node `{}` did not answer and was fenced", node.name);
-        vm.fault = Some(Fault { message: message.clone(), node: Some(node.id), at: self.at });
+        let message = codes::vm_node_fenced(&node.name);
+        vm.fault = Some(Fault { message: self.stored(message.clone()), node: Some(node.id), at: self.at });
         self.wait_for_another(&mut vm, &message);
-        let disk = if vm.spec.size.disk_gib > 0 { "; its disk is written anew from its image" } else { "" };
-        self.event(Kind::Vm, id, &vm.name, "failing-over", format!("{message}{disk}"));
+        let message = if vm.spec.size.disk_gib > 0 { codes::disk_recreated(&message) } else { message };
+        self.event(Kind::Vm, id, &vm.name, "failing-over", message);
         self.put_vm(vm);
     }
 
@@ -82,10 +78,10 @@ impl Cx<'_> {
     }
 
     /// Puts a VM that lost its host back into the queue, without a time-out: perhaps nobody is there to ask again.
-    pub(super) fn wait_for_another(&mut self, vm: &mut Vm, why: &str) {
+    pub(super) fn wait_for_another(&mut self, vm: &mut Vm, why: &Message) {
         self.reschedule(vm);
         vm.recovery.failing_over = true;
-        vm.recovery.lost_host = Some(why.to_owned());
+        vm.recovery.lost_host = Some(self.stored(why.clone()));
     }
 
     /// Frees the claim of a failover VM that was off when its node was fenced.
@@ -103,7 +99,7 @@ impl Cx<'_> {
         }
         let lost = node.fence.take().map_or(0, |fence| fence.lost.len());
         node.revision = self.revision;
-        let message = format!("it had lost {lost} VMs, found {} of them and runs none", c.found);
+        let message = codes::node_unfenced(&lost, &c.found);
         self.event(Kind::Node, c.node, &node.name, "unfenced", message);
         self.state.nodes.insert(c.node, node);
         Ok(Outcome::Node(c.node))
@@ -113,17 +109,14 @@ impl Cx<'_> {
         let mut vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
         if !c.confirm_node_off {
-            return Err(invalid(
-                "confirm_node_off",
-                "must be true: state that the machine is switched off, or the VM could run twice",
-            ));
+            return Err(invalid("confirm_node_off", codes::confirm_node_off()));
         }
         let Some(claim) = vm.claim.clone() else {
-            return Err(wrong_state(format!("VM `{}` is on no node", vm.name)));
+            return Err(wrong_state(codes::vm_not_placed(&vm.name)));
         };
         let node = self.state.nodes.get(&claim.node).cloned().expect("a claim is on a node that exists");
         if node.up {
-            return Err(wrong_state(format!("node `{}` is up; drain it instead", node.name)));
+            return Err(wrong_state(codes::evacuated_node_is_up(&node.name)));
         }
         if vm.power.want == WantPower::On {
             self.check_runs_nowhere(&vm, Some(claim.node))?;
@@ -134,8 +127,8 @@ impl Cx<'_> {
             self.forget_vm(&vm);
             return Ok(Outcome::Vm(c.vm));
         }
-        let message = format!("evacuated from `{}`, which was stated to be off", node.name);
-        vm.fault = Some(Fault { message: message.clone(), node: Some(node.id), at: self.at });
+        let message = codes::evacuated(&node.name);
+        vm.fault = Some(Fault { message: self.stored(message.clone()), node: Some(node.id), at: self.at });
         if vm.spec.node == Some(node.id) {
             vm.spec.node = None;
         }

@@ -6,20 +6,21 @@ use crate::records::device_request::Wanted;
 use crate::records::flavor::Flavor;
 use crate::rules::extra_specs;
 use crate::rules::feasible::RESOURCES;
+use crate::values::codes;
 use crate::values::limits::{self, AMOUNT_MAX};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::resources::ResourceClass;
 
 /// Checks extra specs that Holm interprets; an operator's own keys are compared by the filters.
 fn check_extra_spec(key: &str, value: &str) -> Result<(), Reason> {
-    let wrong = |message: String| Err(invalid("extra_specs", format!("{key}={value}: {message}")));
+    let wrong = |problem| Err(extra_specs::invalid(key, value, &problem));
     if let Some(class) = key.strip_prefix(RESOURCES) {
         let class = ResourceClass::from(class.to_owned());
         limits::resource_class("extra_specs", &class)?;
         return match value.parse::<u64>() {
-            Ok(0) if class == ResourceClass::MemoryMb => wrong("a guest has memory".to_owned()),
+            Ok(0) if class == ResourceClass::MemoryMb => wrong(codes::memory_is_zero()),
             Ok(amount) if amount <= AMOUNT_MAX => Ok(()),
-            _ => wrong(format!("must be a whole number up to {AMOUNT_MAX}")),
+            _ => wrong(codes::invalid_amount(&AMOUNT_MAX)),
         };
     }
     limits::trait_demand("extra_specs", key, value)
@@ -28,8 +29,7 @@ fn check_extra_spec(key: &str, value: &str) -> Result<(), Reason> {
 /// Refuses extra specs that would have no effect, or that cannot be read.
 fn check_what_is_asked(c: &CreateFlavor) -> Result<(), Reason> {
     if let Some((key, value)) = c.extra_specs.iter().find(|(key, _)| is_of_a_group(key)) {
-        let help = "request groups are not supported; `resources:CLASS=N` and `trait:NAME=required` are";
-        return Err(invalid("extra_specs", format!("{key}={value}: {help}")));
+        return Err(extra_specs::invalid(key, value, &codes::request_groups()));
     }
     Wanted::of_flavor(&c.extra_specs, c.size.vcpus)
         .map(|_| ())
@@ -54,10 +54,10 @@ impl Cx<'_> {
             return Err(Reason::NameTaken { kind: Kind::Flavor, name: c.name.clone() });
         }
         if self.state.flavors.contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if self.state.flavors.len() >= limits::CATALOG_MAX {
-            return Err(Reason::Limit { message: format!("at most {} flavors", limits::CATALOG_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_flavors(&limits::CATALOG_MAX) });
         }
         self.state.put_flavor(Flavor {
             id: c.id,
@@ -75,7 +75,7 @@ impl Cx<'_> {
         let flavor = self.state.flavors.get(&c.id).ok_or_else(|| not_found(Kind::Flavor, c.id))?;
         check_expected(c.expected, flavor.revision)?;
         let name = flavor.name.clone();
-        self.check_own(&format!("flavor `{name}`"), |common| common.flavors.contains(&name))?;
+        self.check_own(&codes::flavor_named(&name), |common| common.flavors.contains(&name))?;
         self.state.remove_flavor(c.id);
         self.event(Kind::Flavor, c.id, &name, "deleted", "");
         Ok(Outcome::Flavor(c.id))

@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use crate::apply::apply;
 use crate::apply::context::{Cx, some_names, wrong_state};
 use crate::command::{Actor, AddNode, Command, Entry, Proposal, RaiseVersion};
-use crate::records::node::ORPHAN_RUNS;
+use crate::records::node::orphan_runs;
 use crate::records::token_expiry::ClockStep;
 use crate::records::vm::{Availability, Fault, Vm, VmStatus};
 use crate::state::generation::Generation;
 use crate::state::replicated::State;
+use crate::values::codes;
 use crate::values::id::{NodeId, Revision, Timestamp};
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Reason};
 use crate::values::secret::Digest;
 use crate::values::version::rules_of;
@@ -20,12 +22,12 @@ const KNOWS_GENERATIONS: u32 = 4;
 /// More nodes than lost entries can have admitted.
 const LOST_NODES: u64 = 1_000;
 
-/// Begins the next generation of a cluster from what `state` holds. `source` says in words where that came from;
+/// Begins the next generation of a cluster from what `state` holds. `source` describes where that came from;
 /// `is_complete`: no acknowledged entry is missing in it; `off`: nodes whose machines were stated to be off.
 pub fn begin_generation(
     state: &mut State,
     at: Timestamp,
-    source: &str,
+    source: &Message,
     is_complete: bool,
     off: &BTreeSet<NodeId>,
 ) {
@@ -71,7 +73,7 @@ pub fn begin_generation(
 pub fn restore(
     state: &mut State,
     at: Timestamp,
-    source: &str,
+    source: &Message,
     node: &AddNode,
     key: Option<Digest>,
 ) -> Result<NodeId, Reason> {
@@ -148,14 +150,10 @@ impl Cx<'_> {
         }
         let runs_on = |node: &&crate::records::node::Node| {
             let orphan = node.report.as_ref().and_then(|report| report.orphans.get(&vm.id));
-            node.up && orphan.is_some_and(|words| words.ends_with(ORPHAN_RUNS))
+            node.up && orphan.is_some_and(orphan_runs)
         };
         if let Some(node) = self.state.nodes.values().find(runs_on) {
-            return Err(wrong_state(format!(
-                "VM `{}` runs on node `{}` already, placed there by a change that this cluster has lost: see `holm node orphans`. \
-                 Shut it down there first",
-                vm.name, node.name
-            )));
+            return Err(wrong_state(codes::vm_runs_as_orphan_v4(&vm.name, &node.name)));
         }
         let lost = self.state.generations.iter().filter(|lost| vm.created_at <= lost.at);
         let unseen = lost.flat_map(|lost| &lost.unseen).filter(|node| Some(**node) != off);
@@ -163,12 +161,7 @@ impl Cx<'_> {
         if names.is_empty() {
             return Ok(());
         }
-        Err(wrong_state(format!(
-            "changes were lost when the cluster was recovered, and VM `{}` may run on a node that has not reported since: {}. Start \
-             those machines or, for each that is off for good, type `holm node remove NODE --confirm-node-off`",
-            vm.name,
-            names.join(", ")
-        )))
+        Err(wrong_state(codes::vm_may_run_elsewhere_v4(&vm.name, &names)))
     }
 
     /// Lost entries may have given a VM to a cell, which built it, and it may have been deleted since: a request of before waits for
@@ -176,12 +169,11 @@ impl Cx<'_> {
     fn distrust_cells(&mut self) {
         let requested: Vec<_> = self.state.cells.pending().filter(|vm| !vm.is_built()).cloned().collect();
         for mut vm in requested {
-            let message = "it waited for a cell when changes of the cluster were lost, and a cell may have built it since. If none of \
-                           them lists it, start it";
+            let message = codes::cell_request_uncertain();
             (vm.cell, vm.chosen_at, vm.reported) = (None, None, Revision::default());
             vm.created_at = vm.created_at.min(self.at);
             (vm.status, vm.task_state, vm.updated_at) = (VmStatus::Error, None, self.at);
-            (vm.fault, vm.revision) = (Some(message.to_owned().into()), self.revision);
+            (vm.fault, vm.revision) = (Some(self.stored(message.clone()).into()), self.revision);
             self.event(Kind::Vm, vm.id, vm.name(), "error", message);
             self.put_cell_vm(vm);
         }
@@ -195,10 +187,10 @@ impl Cx<'_> {
         }
     }
 
-    fn tell(&mut self, number: u32, source: &str, kept: Revision) {
+    fn tell(&mut self, number: u32, source: &Message, kept: Revision) {
         let Some(cluster) = &self.state.cluster else { return };
         let (id, name) = (cluster.id, cluster.name.clone());
-        let message = format!("generation {number}, from {source} at revision {kept}");
+        let message = codes::generation_began(&number, &source, &kept);
         self.event(Kind::Cluster, id, &name, "recovered", message);
     }
 
@@ -215,12 +207,10 @@ impl Cx<'_> {
     fn hold_waiting_vms(&mut self) {
         for id in std::mem::take(&mut self.state.waiting) {
             let Some(mut vm) = self.state.vms.get(&id).cloned() else { continue };
-            let message = "it waited for a host when changes of the cluster were lost, and may run on one: see `holm node \
-                           orphans`. If it runs nowhere, start it"
-                .to_owned();
+            let message = codes::placement_uncertain();
             (vm.status, vm.task_state, vm.waiting_since, vm.reserved) = (VmStatus::Error, None, None, None);
             vm.recovery.failing_over = false;
-            vm.fault = Some(Fault { message: message.clone(), node: None, at: self.at });
+            vm.fault = Some(Fault { message: self.stored(message.clone()), node: None, at: self.at });
             self.event(Kind::Vm, id, &vm.name, "error", message);
             self.put_vm(vm);
         }
@@ -254,7 +244,7 @@ mod tests {
     fn epochs_of_lost_entries_are_distinguished_from_epochs_of_kept_entries() {
         let mut state = cluster();
         let kept = state.revision;
-        begin_generation(&mut state, Timestamp(2), "node `a`", false, &BTreeSet::new());
+        begin_generation(&mut state, Timestamp(2), &"node `a`".into(), false, &BTreeSet::new());
         assert_eq!((state.generation(), state.revision), (2, Revision(1_000_000_000_000)));
         let epoch = |revision| Epoch(Revision(revision));
         assert!(!state.is_lost(Epoch(kept)) && state.is_uncertain(Epoch(kept)));
@@ -268,8 +258,8 @@ mod tests {
     fn nothing_is_uncertain_after_a_loss_of_no_acknowledged_entry() {
         let mut state = cluster();
         let kept = state.revision;
-        begin_generation(&mut state, Timestamp(2), "node `a`", true, &BTreeSet::new());
-        begin_generation(&mut state, Timestamp(3), "node `a`", true, &BTreeSet::new());
+        begin_generation(&mut state, Timestamp(2), &"node `a`".into(), true, &BTreeSet::new());
+        begin_generation(&mut state, Timestamp(3), &"node `a`".into(), true, &BTreeSet::new());
         assert_eq!((state.generation(), state.revision), (3, Revision(2_000_000_000_000)));
         assert!(!state.is_uncertain(Epoch(kept)));
     }
@@ -281,9 +271,9 @@ mod tests {
             peer_addr: format!("a:{port}"),
             api_addr: format!("b:{port}"),
         };
-        let again = restore(&mut state.clone(), Timestamp(2), "a backup", &add("a", 9), None);
+        let again = restore(&mut state.clone(), Timestamp(2), &"a backup".into(), &add("a", 9), None);
         assert!(matches!(again, Err(Reason::NameTaken { .. })), "{again:?}");
-        let node = restore(&mut state, Timestamp(2), "a backup", &add("new", 1), None).unwrap();
+        let node = restore(&mut state, Timestamp(2), &"a backup".into(), &add("new", 1), None).unwrap();
         assert_eq!(node, NodeId(1_002), "ids that lost entries gave out are not used again");
         assert_eq!(
             state.nodes.get(&NodeId(1)).unwrap().peer_addr,

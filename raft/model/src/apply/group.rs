@@ -3,6 +3,7 @@
 use crate::apply::context::{Cx, check_expected, invalid, not_found, some_names};
 use crate::command::{CreateGroup, DeleteGroup, UpdateGroup};
 use crate::records::group::{GroupPolicy, ServerGroup};
+use crate::values::codes;
 use crate::values::id::GroupId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -10,10 +11,10 @@ use crate::values::reply::{Kind, Outcome, Reason};
 impl Cx<'_> {
     pub(super) fn create_group(&mut self, c: &CreateGroup) -> Result<Outcome, Reason> {
         if self.state.groups.contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if self.state.groups.len() >= limits::CATALOG_MAX {
-            return Err(Reason::Limit { message: format!("at most {} server groups", limits::CATALOG_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_groups(&limits::CATALOG_MAX) });
         }
         self.check_project(&self.actor.project)?;
         let group = ServerGroup {
@@ -81,11 +82,11 @@ impl Cx<'_> {
         limits::name("name", &group.name)?;
         match (group.policy, group.max_server_per_host) {
             (GroupPolicy::AntiAffinity, Some(0)) => {
-                return Err(invalid("max_server_per_host", "must be at least 1"));
+                return Err(invalid("max_server_per_host", codes::not_positive()));
             }
             (GroupPolicy::AntiAffinity, _) | (_, None) => {}
             (_, Some(_)) => {
-                return Err(invalid("max_server_per_host", "goes with the policy `anti-affinity` only"));
+                return Err(invalid("max_server_per_host", codes::host_limit_needs_anti_affinity()));
             }
         }
         let taken =

@@ -4,6 +4,7 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found};
 use crate::command::{CreateKeypair, DeleteKeypair};
 use crate::records::guest::{GuestSeed, Keypair};
 use crate::records::image::{Image, ImageKind};
+use crate::values::codes;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 
@@ -18,7 +19,7 @@ impl Cx<'_> {
             return Err(Reason::NameTaken { kind: Kind::Keypair, name: c.name.clone() });
         }
         if self.state.keypairs.len() >= limits::CATALOG_MAX {
-            return Err(Reason::Limit { message: format!("at most {} key pairs", limits::CATALOG_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_keypairs(&limits::CATALOG_MAX) });
         }
         let keypair = Keypair {
             project: project.clone(),
@@ -38,9 +39,7 @@ impl Cx<'_> {
             return Ok(());
         }
         let most = limits::SEEDS_BYTES_MAX >> 20;
-        let message = format!(
-            "user data and SSH keys of all VMs, {most} MiB: let guests fetch theirs (`#include URL`)"
-        );
+        let message = codes::too_much_user_data(&most);
         Err(Reason::Limit { message })
     }
 
@@ -48,7 +47,7 @@ impl Cx<'_> {
         let key = (self.actor.project.clone(), c.name.clone());
         let keypair = self.state.keypairs.get(&key).ok_or_else(|| not_found(Kind::Keypair, &c.name))?;
         check_expected(c.expected, keypair.revision)?;
-        self.check_own(&format!("key pair `{}`", c.name), |common| common.keypairs.contains(&key))?;
+        self.check_own(&codes::keypair_named(&c.name), |common| common.keypairs.contains(&key))?;
         self.state.keypairs.remove(&key);
         self.event(Kind::Keypair, &c.name, &c.name, "deleted", "");
         Ok(Outcome::Keypair(c.name.clone()))
@@ -62,12 +61,11 @@ pub(super) fn check_seed(seed: &GuestSeed, image: &Image) -> Result<(), Reason> 
     let Some(user_data) = &seed.user_data else { return Ok(()) };
     if user_data.len() > limits::USER_DATA_MAX {
         let (is, most) = (user_data.len(), limits::USER_DATA_MAX);
-        let message = format!("is {is} bytes long, at most {most} are allowed: let it fetch the rest");
+        let message = codes::user_data_too_long(&is, &most);
         return Err(invalid("user_data", message));
     }
     if image.kind == ImageKind::Kernel {
-        let message =
-            format!("image `{}` is a kernel without a disk, where no cloud-init reads it", image.name);
+        let message = codes::user_data_without_disk(&image.name);
         return Err(invalid("user_data", message));
     }
     Ok(())

@@ -2,18 +2,20 @@
 
 use imbl::OrdSet;
 
-use crate::apply::context::{Cx, check_expected, invalid, not_found, some_names};
+use crate::apply::context::{Cx, check_expected, first_ten, invalid, not_found};
 use crate::command::{CreateImage, DeleteImage, ReportImage};
 use crate::records::image::{Image, ImageDisk, ImageKind};
 use crate::rules::extra_specs;
+use crate::values::codes;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
     pub(super) fn create_image(&mut self, c: &CreateImage) -> Result<Outcome, Reason> {
         limits::name("name", &c.name)?;
         if c.size_bytes == 0 {
-            return Err(invalid("size_bytes", "the image is empty"));
+            return Err(invalid("size_bytes", codes::image_empty()));
         }
         check_sha256("sha256", &c.sha256)?;
         limits::map("properties", &c.properties)?;
@@ -32,10 +34,10 @@ impl Cx<'_> {
             return Err(Reason::NameTaken { kind: Kind::Image, name: c.name.clone() });
         }
         if self.state.images.contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if self.state.images.len() >= limits::CATALOG_MAX {
-            return Err(Reason::Limit { message: format!("at most {} images", limits::CATALOG_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_images(&limits::CATALOG_MAX) });
         }
         self.state.images.insert(
             c.id,
@@ -71,7 +73,7 @@ impl Cx<'_> {
         if changed {
             image.revision = self.revision;
             let what = if c.held { "replicated" } else { "dropped" };
-            self.event(Kind::Image, c.image, &image.name, what, format!("on node {}", c.node));
+            self.event(Kind::Image, c.image, &image.name, what, codes::image_holder(&c.node));
             self.state.images.insert(c.image, image);
         }
         Ok(Outcome::Image(c.image))
@@ -83,9 +85,9 @@ impl Cx<'_> {
         let name = image.name.clone();
         let policy = self.state.scheduler.isolates_image(c.id, &name);
         let users = self.state.users_of_image(c.id).map(|vm| self.vm_name_for(&self.actor.project, vm));
-        let users: Vec<_> = users.collect();
-        let policy = policy.then_some("the scheduler's policy (isolated images)");
-        let by = some_names(policy.into_iter().chain(users.iter().map(String::as_str)));
+        let by = first_ten(
+            &mut policy.then(codes::user_isolated_images).into_iter().chain(users.map(Message::Text)),
+        );
         if !by.is_empty() {
             return Err(Reason::InUse { kind: Kind::Image, name, by });
         }
@@ -100,18 +102,18 @@ fn check_sha256(field: &str, sha256: &str) -> Result<(), Reason> {
     if sha256.len() == 64 && sha256.bytes().all(hex) {
         return Ok(());
     }
-    Err(invalid(field, "must be 64 lower-case hex digits"))
+    Err(invalid(field, codes::invalid_sha256()))
 }
 
 fn check_disk(kind: ImageKind, disk: &ImageDisk) -> Result<(), Reason> {
     if kind == ImageKind::Kernel {
-        return Err(invalid("disk", "a kernel holds none"));
+        return Err(invalid("disk", codes::kernel_with_disk()));
     }
     check_sha256("disk.sha256", &disk.sha256)?;
     limits::text("disk.format", &disk.format, limits::NAME_MAX)?;
     limits::text("disk.packed", disk.packed.as_deref().unwrap_or_default(), limits::NAME_MAX)?;
     if disk.size_bytes == 0 || disk.size_bytes > limits::DISK_GIB_MAX << 30 {
-        let message = format!("is {} bytes, must be 1 to {} GiB", disk.size_bytes, limits::DISK_GIB_MAX);
+        let message = codes::image_disk_size(&disk.size_bytes, &limits::DISK_GIB_MAX);
         return Err(invalid("disk.size_bytes", message));
     }
     Ok(())

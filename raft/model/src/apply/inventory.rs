@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use crate::apply::context::{Cx, invalid};
 use crate::records::node::Node;
+use crate::values::codes;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::Reason;
 use crate::values::resources::{InventoryOverride, PCPU, ResourceClass};
 
@@ -53,9 +55,8 @@ impl Cx<'_> {
             return Err(invalid(
                 "inventory",
                 match class.name() {
-                    PCPU => "PCPU: the node sets no CPUs apart (`dedicated` under `[cpu]` in its holmd.toml)"
-                        .to_owned(),
-                    class => format!("{class}: the node has none: say how many there are, with `total`"),
+                    PCPU => codes::no_dedicated_cpus(),
+                    class => codes::class_needs_total(&class),
                 },
             ));
         }
@@ -71,19 +72,19 @@ fn check_override(class: &ResourceClass, change: Option<&InventoryOverride>) -> 
         limits::resource_class("inventory", class)?;
     }
     let Some(change) = change else { return Ok(()) };
-    let wrong = |message: &str| Err(invalid("inventory", format!("{class}: {message}")));
+    let wrong = |message: Message| Err(invalid("inventory", codes::invalid_inventory(class, &message)));
     let (least, greatest) = (change.min_unit.unwrap_or(1), change.max_unit.unwrap_or(u64::MAX));
     if change.step_size == Some(0) || least == 0 || greatest == 0 {
-        return wrong("min_unit, max_unit and step_size must be at least 1");
+        return wrong(codes::unit_is_zero());
     }
     if least > greatest {
-        return wrong("min_unit is greater than max_unit");
+        return wrong(codes::units_reversed());
     }
     if change.allocation_ratio_thousandths.is_some_and(|ratio| ratio == 0 || ratio > 1_000_000) {
-        return wrong("allocation_ratio must be above 0 and at most 1000");
+        return wrong(codes::ratio_out_of_range());
     }
     if is_pcpu && change.allocation_ratio_thousandths.is_some_and(|ratio| ratio != 1000) {
-        return wrong("allocation_ratio must be 1: a dedicated CPU is one VM's");
+        return wrong(codes::pcpu_overcommitted());
     }
     Ok(())
 }
@@ -94,8 +95,7 @@ fn check_parts(changes: &Changes) -> Result<(), Reason> {
         class.name() == PCPU && change.as_ref().is_some_and(|change| change.total.is_some())
     };
     if changes.iter().any(|(class, change)| says_total(class, change)) {
-        let message = "PCPU: total is how many CPUs the host sets apart (`dedicated` under `[cpu]` in its \
-                       holmd.toml); `reserved` keeps some of them back";
+        let message = codes::pcpu_total();
         return Err(invalid("inventory", message));
     }
     Ok(())

@@ -7,6 +7,7 @@ use crate::command::{AddMember, AddNode, Admission, RecordVoters};
 use crate::records::access::{AccessMode, Replacement};
 use crate::records::node::Node;
 use crate::records::policy::SchedulerPolicy;
+use crate::values::codes;
 use crate::values::id::{AggregateId, NodeId};
 use crate::values::reply::{Kind, Outcome, Reason};
 
@@ -27,9 +28,7 @@ impl Cx<'_> {
 
     pub(super) fn check_is_open(&self) -> Result<(), Reason> {
         if self.state.access.mode == AccessMode::Closed {
-            return Err(wrong_state(
-                "the cluster admits nodes by a token only: `holm node token create` on a member makes one for `holmd join`",
-            ));
+            return Err(wrong_state(codes::join_needs_token()));
         }
         Ok(())
     }
@@ -44,10 +43,7 @@ impl Cx<'_> {
             return Ok(self.insert_node(c));
         };
         if old.name != c.name {
-            let message = format!(
-                "is `{}`, but this node takes the place of `{1}`: join with `--name {1}`",
-                c.name, old.name
-            );
+            let message = codes::replacement_name(&c.name, &old.name);
             return Err(invalid("name", message));
         }
         self.check_replacement(&old, confirm_node_off)?;
@@ -62,21 +58,17 @@ impl Cx<'_> {
         self.take_out(&old);
         let id = self.insert_node(c);
         self.inherit(id, &old, &aggregates);
-        self.event(Kind::Node, id, &c.name, "replaced", format!("it takes the place of node {}", old.id));
+        self.event(Kind::Node, id, &c.name, "replaced", codes::node_replaced(&old.id));
         Ok(id)
     }
 
     /// Refuses to replace a node that is up, or holds VMs and is not stated to be off.
     pub(super) fn check_replacement(&self, old: &Node, confirm_node_off: bool) -> Result<(), Reason> {
         if old.up {
-            return Err(wrong_state(format!(
-                "node `{0}` is up, and only a machine that is off for good is replaced: switch it off, or take it out with \
-                 `holm node drain {0}` and `holm node remove {0}`",
-                old.name
-            )));
+            return Err(wrong_state(codes::replaced_node_is_up(&old.name)));
         }
         if !self.state.nodes.values().any(|other| other.id != old.id && other.up) {
-            return Err(wrong_state("no other node is up; one that is must stay"));
+            return Err(wrong_state(codes::no_other_node_up()));
         }
         let by = some_names(self.state.vms_on(old.id).map(|vm| vm.name.as_str()));
         if !by.is_empty() && !confirm_node_off {
@@ -124,12 +116,12 @@ impl Cx<'_> {
             // A removed node has an event of its own.
             let Some(node) = self.state.nodes.get(id) else { continue };
             let (name, is_up) = (node.name.clone(), node.up);
-            let why = if is_up { "the cluster has enough voters" } else { "it does not answer" };
-            self.event(Kind::Node, id, &name, "demoted", format!("votes no longer: {why}"));
+            let why = if is_up { codes::demoted_surplus() } else { codes::demoted_down() };
+            self.event(Kind::Node, id, &name, "demoted", why);
         }
         for id in c.voters.difference(&before) {
             let Some(name) = self.state.nodes.get(id).map(|node| node.name.clone()) else { continue };
-            self.event(Kind::Node, id, &name, "promoted", format!("votes, as one of {}", c.voters.len()));
+            self.event(Kind::Node, id, &name, "promoted", codes::promoted(&c.voters.len()));
         }
         Ok(Outcome::Nothing)
     }

@@ -7,6 +7,7 @@ use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::command::{MoveVms, Relocation};
 use crate::records::vm::{StopMode, TaskState, Vacate, Vm};
 use crate::rules::feasible::{can_arrive, capacity, claim_of, feasible};
+use crate::values::codes;
 use crate::values::id::{GroupId, NodeId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Moved, Outcome, Reason};
@@ -39,10 +40,7 @@ impl Heading {
 impl Cx<'_> {
     pub(super) fn move_vms(&mut self, c: &MoveVms) -> Result<Outcome, Reason> {
         if c.moves.is_empty() || c.moves.len() > limits::BATCH_MAX {
-            return Err(invalid(
-                "moves",
-                format!("are {}, must be 1 to {}", c.moves.len(), limits::BATCH_MAX),
-            ));
+            return Err(invalid("moves", codes::batch_size(&c.moves.len(), &limits::BATCH_MAX)));
         }
         self.admit(c.admitted)?;
         let mut heading = c.planned.map(|_| self.heading());
@@ -85,20 +83,19 @@ impl Cx<'_> {
     ) -> Result<Moved, Reason> {
         let mut vm = self.vm(c.vm)?;
         let to = self.state.nodes.get(&c.to).ok_or_else(|| not_found(Kind::Node, c.to))?;
-        vm.may_move().map_err(|why| wrong_state(format!("VM `{}` cannot be moved: {why}", vm.name)))?;
+        vm.may_move().map_err(|why| wrong_state(codes::vm_cannot_move(&vm.name, &why)))?;
         let stands = vm.claim.as_ref().filter(|claim| claim.epoch == c.epoch && claim.node != c.to);
         let Some(from) = stands.map(|claim| claim.node) else {
-            return Err(wrong_state(format!("VM `{}` is not where it was any longer", vm.name)));
+            return Err(wrong_state(codes::move_outdated(&vm.name)));
         };
         if let Some(heading) = heading {
             if heading.moving >= limits::MOVES_AT_ONCE
                 || vm.spec.scheduling.group.is_some_and(|group| heading.groups.contains(&group))
             {
-                let mut why = format!("VM `{}` is to move once those under way have arrived", vm.name);
-                if heading.moving > 0 {
-                    why.push_str(&format!(", among them `{}`", heading.one));
-                }
-                return Err(wrong_state(why));
+                return Err(wrong_state(match heading.moving {
+                    0 => codes::move_must_wait(&vm.name),
+                    _ => codes::move_must_wait_for(&vm.name, &heading.one),
+                }));
             }
             let mut taken = to.allocated.clone();
             taken.add(heading.claims.entry(c.to).or_default());
@@ -109,8 +106,9 @@ impl Cx<'_> {
             heading.add(&vm, c.to);
             heading.count(&vm);
         }
-        let reason = format!("rebalance: moves to {}", to.name);
-        vm.recovery.vacate = Some(Vacate { since: self.at, reason: reason.clone(), stop, to: Some(c.to) });
+        let reason = codes::rebalance_to(&to.name);
+        vm.recovery.vacate =
+            Some(Vacate { since: self.at, reason: self.stored(reason.clone()), stop, to: Some(c.to) });
         vm.recovery.next_restart_at = None;
         vm.task_state = Some(TaskState::Moving);
         self.event(Kind::Vm, vm.id, &vm.name, "leaving", reason);

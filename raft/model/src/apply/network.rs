@@ -8,6 +8,7 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found};
 use crate::command::{CreateNetwork, DeleteNetwork};
 use crate::records::network::{Addresses, Bridge, DEFAULT_NETWORK, DEFAULT_SUBNET, Network, NetworkKind};
 use crate::records::project::DEFAULT;
+use crate::values::codes;
 use crate::values::id::NetworkId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -45,11 +46,11 @@ impl Cx<'_> {
             return Err(Reason::NameTaken { kind: Kind::Network, name: c.name.clone() });
         }
         if self.state.networks.contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         let taken = |number: &u16| self.state.networks.values().any(|network| network.number == *number);
         let Some(number) = (1..=limits::NETWORKS_MAX).find(|number| !taken(number)) else {
-            return Err(Reason::Limit { message: format!("at most {} networks", limits::NETWORKS_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_networks(&limits::NETWORKS_MAX) });
         };
         let network = Network {
             id: c.id,
@@ -93,10 +94,7 @@ impl Cx<'_> {
             _ => None,
         });
         match overlapping {
-            Some((taken, name)) => Err(invalid(
-                "subnet",
-                format!("{subnet} overlaps {taken} of network `{name}`: choose another, as 10.87.0.0/16"),
-            )),
+            Some((taken, name)) => Err(invalid("subnet", codes::subnet_overlaps(&subnet, &taken, &name))),
             None => Ok(()),
         }
     }
@@ -106,23 +104,18 @@ impl Cx<'_> {
         let Bridge { device, vlan, addresses, .. } = bridge;
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '@');
         if device.is_empty() || device.len() > DEVICE_MAX || !device.chars().all(allowed) {
-            let message = format!(
-                "{device:?} is no network device: write its name as `ip link` shows it, at most {DEVICE_MAX} characters"
-            );
+            let message = codes::invalid_device(&device, &DEVICE_MAX);
             return Err(invalid("device", message));
         }
         if vlan.is_some_and(|vlan| !(1..=4094).contains(&vlan)) {
-            return Err(invalid("vlan", "must be 1 to 4094"));
+            return Err(invalid("vlan", codes::invalid_vlan()));
         }
         if let Some(addresses) = addresses {
             check_addresses(addresses)?;
         }
         let same = |kind: &NetworkKind| matches!(kind, NetworkKind::Bridge(other) if other.device == *device && other.vlan == *vlan);
         match self.state.networks.values().find(|other| same(&other.kind)) {
-            Some(other) => Err(invalid(
-                "device",
-                format!("`{device}` is that of network `{}` already; use that network", other.name),
-            )),
+            Some(other) => Err(invalid("device", codes::device_of_other_network(&device, &other.name))),
             None => Ok(()),
         }
     }
@@ -131,14 +124,14 @@ impl Cx<'_> {
 fn check_subnet(subnet: Ipv4Net) -> Result<(), Reason> {
     if subnet.addr() != subnet.network() {
         let meant = subnet.trunc();
-        return Err(invalid("subnet", format!("{subnet} is an address in a subnet: write {meant}")));
+        return Err(invalid("subnet", codes::subnet_has_host_bits(&subnet, &meant)));
     }
     if !PREFIXES.contains(&subnet.prefix_len()) {
-        let message = format!("{subnet}: its prefix must be /{} to /{}", PREFIXES.start(), PREFIXES.end());
+        let message = codes::subnet_prefix(&subnet, &PREFIXES.start(), &PREFIXES.end());
         return Err(invalid("subnet", message));
     }
     if !is_usable(subnet.network()) || !is_usable(subnet.broadcast()) {
-        return Err(invalid("subnet", format!("{subnet} holds addresses that no machine may have")));
+        return Err(invalid("subnet", codes::subnet_reserved(&subnet)));
     }
     Ok(())
 }
@@ -154,13 +147,10 @@ fn check_addresses(addresses: &Addresses) -> Result<(), Reason> {
     check_subnet(*subnet)?;
     let is_host = |ip: &Ipv4Addr| subnet.contains(ip) && *ip != subnet.network() && *ip != subnet.broadcast();
     if let Some(gateway) = gateway.filter(|gateway| !is_host(gateway)) {
-        return Err(invalid("gateway", format!("{gateway} is no machine's address in {subnet}")));
+        return Err(invalid("gateway", codes::gateway_outside_subnet(&gateway, &subnet)));
     }
     if !is_host(first) || !is_host(last) || first > last {
-        return Err(invalid(
-            "range",
-            format!("{first}-{last} is no range of machines' addresses in {subnet}"),
-        ));
+        return Err(invalid("range", codes::invalid_range(&first, &last, &subnet)));
     }
     Ok(())
 }

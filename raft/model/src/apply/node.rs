@@ -10,8 +10,10 @@ use crate::records::condition;
 use crate::records::node::{Node, PAST_BOOTS};
 use crate::records::scheduling::Taint;
 use crate::records::vm::{Fault, Vm, VmStatus};
+use crate::values::codes;
 use crate::values::id::{NodeId, Revision};
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::resources::Resources;
 
@@ -40,12 +42,12 @@ impl Cx<'_> {
                 [("peer_addr", &c.peer_addr, &other.peer_addr), ("api_addr", &c.api_addr, &other.api_addr)]
             {
                 if ours == theirs {
-                    return Err(invalid(field, format!("is {ours}, the address of node `{}`", other.name)));
+                    return Err(invalid(field, codes::address_of_other_node(&ours, &other.name)));
                 }
             }
         }
         if self.state.nodes.len() >= limits::NODES_MAX && leaving.is_none() {
-            return Err(Reason::Limit { message: format!("at most {} nodes", limits::NODES_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_nodes(&limits::NODES_MAX) });
         }
         Ok(())
     }
@@ -97,7 +99,7 @@ impl Cx<'_> {
         check_address("peer_addr", &c.peer_addr)?;
         check_address("api_addr", &c.api_addr)?;
         if c.report.conditions.len() > REPORT_PARTS_MAX || c.report.inventory.len() > REPORT_PARTS_MAX {
-            return Err(invalid("report", format!("has more than {REPORT_PARTS_MAX} parts")));
+            return Err(invalid("report", codes::report_too_large(&REPORT_PARTS_MAX)));
         }
         let mut node = self.state.nodes.get(&c.node).cloned().ok_or_else(|| not_found(Kind::Node, c.node))?;
         let other_boot = node.report.as_ref().is_some_and(|before| before.boot_id != c.report.boot_id);
@@ -140,9 +142,9 @@ impl Cx<'_> {
     /// Records that two hosts have one identity: a host reports whose boot had ended by the report of another host.
     fn other_host(&mut self, mut node: Node) -> Outcome {
         if !node.findings.contains_key(condition::IDENTITY_CLONED) {
-            self.event(Kind::Node, node.id, &node.name, "identity-cloned", "two hosts report as this node");
+            self.event(Kind::Node, node.id, &node.name, "identity-cloned", codes::two_hosts_report());
         }
-        node.identity_cloned(self.at);
+        node.identity_cloned(self.at, self.rules);
         node.revision = self.revision;
         let id = node.id;
         self.state.nodes.insert(id, node);
@@ -201,7 +203,7 @@ impl Cx<'_> {
         self.check_leadership(c.leadership)?;
         let mut node = self.state.nodes.get(&c.node).cloned().ok_or_else(|| not_found(Kind::Node, c.node))?;
         if c.up && node.report.is_none() {
-            return Err(wrong_state(format!("node `{}` has not reported yet", node.name)));
+            return Err(wrong_state(codes::node_never_reported(&node.name)));
         }
         if node.up != c.up {
             node.up = c.up;
@@ -229,14 +231,14 @@ impl Cx<'_> {
         if let Some(reason) = &c.reason {
             limits::text("reason", reason, limits::MESSAGE_MAX)?;
             if c.enabled {
-                return Err(invalid("reason", "goes with `enabled: false` only"));
+                return Err(invalid("reason", codes::reason_without_cordon()));
             }
         }
         if c.enabled && node.maintenance.is_some() {
-            return Err(wrong_state(format!("node `{}` is in maintenance: end that", node.name)));
+            return Err(wrong_state(codes::uncordon_in_maintenance(&node.name)));
         }
         node.enabled = c.enabled;
-        node.disabled_reason.clone_from(&c.reason);
+        node.disabled_reason = c.reason.clone().map(Message::Text);
         node.revision = self.revision;
         let what = if c.enabled { "uncordoned" } else { "cordoned" };
         self.event(Kind::Node, c.node, &node.name, what, c.reason.clone().unwrap_or_default());
@@ -250,13 +252,13 @@ impl Cx<'_> {
     pub(super) fn remove_node(&mut self, c: &RemoveNode) -> Result<Outcome, Reason> {
         let node = self.state.nodes.get(&c.node).cloned().ok_or_else(|| not_found(Kind::Node, c.node))?;
         if self.state.nodes.len() == 1 {
-            return Err(wrong_state("the last node cannot be removed"));
+            return Err(wrong_state(codes::last_node()));
         }
         if !self.state.nodes.values().any(|other| other.id != c.node && other.up) {
-            return Err(wrong_state("no other node is up; one that is must stay"));
+            return Err(wrong_state(codes::no_other_node_up()));
         }
         if self.state.scheduler.isolates_node(c.node, &node.name) {
-            let by = vec!["the scheduler's policy (isolated nodes)".to_owned()];
+            let by = vec![codes::user_isolated_nodes()];
             return Err(Reason::InUse { kind: Kind::Node, name: node.name, by });
         }
         let by = some_names(self.state.vms_on(c.node).map(|vm| vm.name.as_str()));
@@ -264,10 +266,7 @@ impl Cx<'_> {
             return Err(Reason::InUse { kind: Kind::Node, name: node.name, by });
         }
         if !by.is_empty() && node.up {
-            return Err(wrong_state(format!(
-                "node `{}` is up and holds VMs; delete them, or switch it off first",
-                node.name
-            )));
+            return Err(wrong_state(codes::node_up_with_vms(&node.name)));
         }
         self.take_out(&node);
         Ok(Outcome::Node(c.node))
@@ -319,11 +318,11 @@ impl Cx<'_> {
         vm.status = VmStatus::Error;
         vm.task_state = None;
         vm.fault = Some(Fault {
-            message: format!("its node `{}` was removed while it was there; its disks are lost", node.name),
+            message: self.stored(codes::disks_lost_with_node(&node.name)),
             node: Some(node.id),
             at: self.at,
         });
-        self.event(Kind::Vm, id, &vm.name.clone(), "error", "its node was removed");
+        self.event(Kind::Vm, id, &vm.name.clone(), "error", codes::node_removed());
         self.put_vm(vm);
     }
 }
@@ -332,7 +331,7 @@ impl Cx<'_> {
 fn check_one_taint_each(taints: &BTreeSet<Taint>) -> Result<(), Reason> {
     let mut seen = BTreeSet::new();
     match taints.iter().find(|taint| !seen.insert((&taint.key, taint.effect))) {
-        Some(twice) => Err(invalid("taints", format!("has `{}` twice with one effect", twice.key))),
+        Some(twice) => Err(invalid("taints", codes::taint_twice(&twice.key))),
         None => Ok(()),
     }
 }
@@ -341,6 +340,6 @@ fn check_address(field: &str, address: &str) -> Result<(), Reason> {
     limits::text(field, address, ADDRESS_MAX)?;
     match address.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0) => Ok(()),
-        _ => Err(invalid(field, format!("is {address:?}, must be HOST:PORT"))),
+        _ => Err(invalid(field, codes::invalid_address(&address))),
     }
 }

@@ -10,8 +10,10 @@ use crate::records::vm::{
     Claim, Decision, Fault, HostReason, RUNNERS_UP_MAX, Reservation, TaskState, Vm, VmStatus,
 };
 use crate::rules::feasible::{claim_of, devices_for, feasible, has_tries_left, no_batch_fits, no_node_fits};
+use crate::values::codes;
 use crate::values::id::{Epoch, VmId};
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
@@ -44,7 +46,7 @@ impl Cx<'_> {
         let mut vm =
             self.state.vms.get(&placement.vm).cloned().ok_or_else(|| not_found(Kind::Vm, placement.vm))?;
         if vm.claim.is_some() || !self.state.waiting.contains(&vm.id) {
-            return Err(wrong_state(format!("VM `{}` is not waiting for a host", vm.name)));
+            return Err(wrong_state(codes::vm_not_waiting(&vm.name)));
         }
         let mut node = self
             .state
@@ -81,7 +83,7 @@ impl Cx<'_> {
         let mut on_node = self.state.vms_by_node.get(&node.id).cloned().unwrap_or_default();
         on_node.insert(vm.id);
         self.state.vms_by_node.insert(node.id, on_node);
-        self.event(Kind::Vm, vm.id, &vm.name, "placed", format!("on {} at epoch {epoch}", node.name));
+        self.event(Kind::Vm, vm.id, &vm.name, "placed", codes::placed(&node.name, &epoch));
         self.state.nodes.insert(node.id, node);
         self.put_vm(vm);
         Ok(())
@@ -105,7 +107,7 @@ impl Cx<'_> {
         let told = self.told(c);
         if told.is_empty() {
             let vm = self.state.vms.get(&c.vm).ok_or_else(|| not_found(Kind::Vm, c.vm))?;
-            return Err(wrong_state(format!("VM `{}` is not waiting for a host", vm.name)));
+            return Err(wrong_state(codes::vm_not_waiting(&vm.name)));
         }
         for vm in told {
             self.no_host_for(vm, c)?;
@@ -133,7 +135,7 @@ impl Cx<'_> {
             .refusals
             .iter()
             .take(limits::NODES_MAX)
-            .map(|refusal| HostReason { message: limits::clip(&refusal.message), ..refusal.clone() })
+            .map(|refusal| HostReason { message: refusal.message.clip(), ..refusal.clone() })
             .collect();
         self.reserve(&mut vm, c)?;
         if let Some(choice) = &c.choice {
@@ -154,7 +156,7 @@ impl Cx<'_> {
         } else {
             self.event(Kind::Vm, vm.id, &vm.name, "waiting", message.clone());
         }
-        vm.fault = Some(Fault { message, node: None, at: self.at });
+        vm.fault = Some(Fault { message: self.stored(message), node: None, at: self.at });
         if c.retry && vm.recovery.failing_over {
             let message = Self::begin_build_round(&mut vm);
             self.event(Kind::Vm, vm.id, &vm.name, "trying-again", message);
@@ -165,17 +167,17 @@ impl Cx<'_> {
 
     /// Begins the next round of builds and says where. After a round with too many failures the VM is tried on other
     /// nodes; after a round that ended for want of other nodes, on all. A round without a failure is not counted.
-    fn begin_build_round(vm: &mut Vm) -> &'static str {
+    fn begin_build_round(vm: &mut Vm) -> Message {
         if vm.failed_this_round() > 0 {
             vm.recovery.build_rounds = vm.recovery.build_rounds.saturating_add(1);
         }
         if vm.has_spent_its_round() {
             vm.recovery.tried_before = u32::try_from(vm.excluded.len()).unwrap_or(u32::MAX);
-            return "on other nodes than those where it failed to build";
+            return codes::retry_on_other_nodes();
         }
         vm.excluded.clear();
         vm.recovery.tried_before = 0;
-        "on the nodes where it failed to build"
+        codes::retry_on_same_nodes()
     }
 
     /// Keeps the host that the command reserves, or ends the VM's reservation. A reservation of the same host keeps its
@@ -187,8 +189,7 @@ impl Cx<'_> {
         };
         let node = self.state.nodes.get(&id).ok_or_else(|| not_found(Kind::Node, id))?;
         if vm.reserved.as_ref().is_none_or(|reserved| reserved.node != id) {
-            let message =
-                format!("{} is kept for it: it has waited long, and fits there once room is made", node.name);
+            let message = codes::node_reserved(&node.name);
             self.event(Kind::Vm, vm.id, &vm.name, "reserved", message);
             vm.reserved = Some(Reservation { node: id, since: self.revision, evicted: BTreeSet::new() });
         }

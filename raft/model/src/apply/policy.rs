@@ -8,6 +8,7 @@ use crate::records::policy::{
     BUILD_TIMEOUT_S_MAX, FILTERS, MULTIPLIER_MAX, REQUIRED, SchedulerPolicy, WEIGHERS,
 };
 use crate::rules::quota::VMS;
+use crate::values::codes;
 use crate::values::id::{ImageId, NodeId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -29,12 +30,12 @@ impl Cx<'_> {
     fn check_isolated(&self, policy: &SchedulerPolicy) -> Result<(), Reason> {
         for item in &policy.isolated_images {
             if item.parse().is_ok_and(|id: ImageId| !self.state.images.contains_key(&id)) {
-                return Err(invalid("isolated_images", format!("there is no image `{item}`")));
+                return Err(invalid("isolated_images", codes::unknown_image(&item)));
             }
         }
         for item in &policy.isolated_nodes {
             if item.parse().is_ok_and(|id: NodeId| !self.state.nodes.contains_key(&id)) {
-                return Err(invalid("isolated_nodes", format!("there is no node `{item}`")));
+                return Err(invalid("isolated_nodes", codes::unknown_node(&item)));
             }
         }
         Ok(())
@@ -75,10 +76,7 @@ impl Cx<'_> {
             }
             let lent = self.state.cells.lent_and_unused(project, class);
             if used.saturating_add(*wanted).saturating_add(lent) > limit {
-                let message = format!(
-                    "{limit} {class} for project `{project}`: {used} are in use and {lent} lent to cells, which leaves less than {wanted}; \
-                     `holm quota lend` takes them back"
-                );
+                let message = codes::quota_is_lent(&limit, &class, &project, &used, &lent, &wanted);
                 return Err(Reason::Limit { message });
             }
         }
@@ -97,10 +95,7 @@ impl Cx<'_> {
             let used = of(self.state.usage.get(project)).saturating_sub(handed_over);
             if used.saturating_add(*wanted) > lent {
                 let (name, cell) = (&top.name, &top.cell);
-                let message = format!(
-                    "project `{project}` may use {lent} {class} for VMs that are created here, and uses {used}: its quota is kept at the top \
-                     `{name}`. Create the VM there, or lend this cluster more of it there: `holm quota lend {cell} {class}=…`"
-                );
+                let message = codes::loan_exhausted(&project, &lent, &class, &used, &name, &cell);
                 return Err(Reason::Limit { message });
             }
         }
@@ -139,32 +134,23 @@ fn check_policy(policy: &SchedulerPolicy) -> Result<(), Reason> {
     for name in &policy.filters {
         if !FILTERS.iter().any(|(known, _)| known == name) {
             let known: Vec<_> = FILTERS.iter().map(|(name, _)| *name).collect();
-            return Err(invalid(
-                "filters",
-                format!("there is no filter {name:?}; there are {}", known.join(", ")),
-            ));
+            return Err(invalid("filters", codes::unknown_filter(&name, &known)));
         }
         if !seen.insert(name) {
-            return Err(invalid("filters", format!("{name} is named twice")));
+            return Err(invalid("filters", codes::filter_twice(&name)));
         }
     }
     if let Some(missing) = REQUIRED.iter().find(|name| !policy.filters.iter().any(|filter| filter == *name)) {
-        return Err(invalid(
-            "filters",
-            format!("{missing} cannot be switched off: every placement is checked by it"),
-        ));
+        return Err(invalid("filters", codes::filter_required(&missing)));
     }
     for (name, multiplier) in &policy.weighers {
         if !WEIGHERS.iter().any(|(known, _)| known == name) {
             let known: Vec<_> = WEIGHERS.iter().map(|(name, _)| *name).collect();
-            return Err(invalid(
-                "weighers",
-                format!("there is no weigher {name:?}; there are {}", known.join(", ")),
-            ));
+            return Err(invalid("weighers", codes::unknown_weigher(&name, &known)));
         }
         if multiplier.unsigned_abs() > MULTIPLIER_MAX.unsigned_abs() {
             let most = MULTIPLIER_MAX / 1000;
-            return Err(invalid("weighers", format!("{name}: the multiplier must be within ±{most}")));
+            return Err(invalid("weighers", codes::multiplier_too_large(&name, &most)));
         }
     }
     for (field, list) in
@@ -175,14 +161,11 @@ fn check_policy(policy: &SchedulerPolicy) -> Result<(), Reason> {
     }
     let most = policy.build_timeout_s;
     if !(1..=BUILD_TIMEOUT_S_MAX).contains(&most) {
-        let message = format!("is {most}, must be 1 to {BUILD_TIMEOUT_S_MAX} seconds");
+        let message = codes::build_timeout(&most, &BUILD_TIMEOUT_S_MAX);
         return Err(invalid("build_timeout_s", message));
     }
     if policy.reserve_after_s > most {
-        let message = format!(
-            "is {}, must be at most {most}, the build_timeout_s, after which a VM waits no longer; 0 keeps no host",
-            policy.reserve_after_s
-        );
+        let message = codes::reserve_after_timeout(&policy.reserve_after_s, &most);
         return Err(invalid("reserve_after_s", message));
     }
     for (field, number) in [
@@ -190,7 +173,7 @@ fn check_policy(policy: &SchedulerPolicy) -> Result<(), Reason> {
         ("max_io_ops_per_host", policy.max_io_ops_per_host),
     ] {
         if number == 0 {
-            return Err(invalid(field, "must be at least 1"));
+            return Err(invalid(field, codes::not_positive()));
         }
     }
     Ok(())

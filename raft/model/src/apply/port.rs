@@ -8,6 +8,7 @@ use crate::command::{NewPort, SetVmPorts};
 use crate::records::network::{Network, NetworkKind};
 use crate::records::port::{Mac, Port, Publish};
 use crate::records::vm::{VmStatus, WantPower};
+use crate::values::codes;
 use crate::values::id::VmId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -20,7 +21,7 @@ impl Cx<'_> {
         let vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
         if vm.status == VmStatus::Deleting {
-            return Err(wrong_state(format!("VM `{}` is being deleted", vm.name)));
+            return Err(wrong_state(codes::vm_being_deleted(&vm.name)));
         }
         let ports = self.new_ports(vm.id, &vm.project, &c.ports)?;
         // Nodes follow the record at once, and would cut off a running guest that goes on with its old address.
@@ -28,7 +29,7 @@ impl Cx<'_> {
         if !is_off
             && !self.state.ports_of(vm.id).iter().map(Port::interface).eq(ports.iter().map(Port::interface))
         {
-            let message = format!("VM `{}` is on: stop it first, then change its networks", vm.name);
+            let message = codes::networks_of_running_vm(&vm.name);
             return Err(wrong_state(message));
         }
         self.give_ports(vm.id, ports);
@@ -54,7 +55,7 @@ impl Cx<'_> {
     pub(super) fn new_ports(&self, vm: VmId, project: &str, wanted: &[NewPort]) -> Result<Vec<Port>, Reason> {
         if wanted.len() > limits::VM_PORTS_MAX {
             let (are, most) = (wanted.len(), limits::VM_PORTS_MAX);
-            return Err(invalid("networks", format!("has {are} entries, at most {most} are allowed")));
+            return Err(invalid("networks", codes::too_many_entries(&are, &most)));
         }
         let mut ports: Vec<Port> = Vec::new();
         for port in wanted {
@@ -62,7 +63,7 @@ impl Cx<'_> {
             let network = network.filter(|network| network.is_usable_by(project));
             let network = network.ok_or_else(|| not_found(Kind::Network, port.network))?;
             if ports.iter().any(|other| other.network == network.id) {
-                return Err(invalid("networks", format!("names `{}` twice", network.name)));
+                return Err(invalid("networks", codes::listed_twice(&network.name)));
             }
             let before = self.state.ports_of(vm).iter().find(|before| before.network == network.id);
             self.check_publish(vm, network, &port.publish, &ports)?;
@@ -90,13 +91,13 @@ impl Cx<'_> {
 
     fn check_mac(&self, vm: VmId, mac: Mac, others: &[Port]) -> Result<Mac, Reason> {
         if !mac.is_unicast() {
-            return Err(invalid("mac", format!("{mac} is no single machine's: its first byte must be even")));
+            return Err(invalid("mac", codes::mac_not_unicast(&mac.to_string())));
         }
         if others.iter().any(|port| port.mac == mac) {
-            return Err(invalid("mac", format!("{mac} is given twice")));
+            return Err(invalid("mac", codes::mac_twice(&mac.to_string())));
         }
         match self.owner(vm, self.state.port_index.by_mac.get(&mac)) {
-            Some(name) => Err(invalid("mac", format!("{mac} is VM `{name}`'s"))),
+            Some(name) => Err(invalid("mac", codes::mac_in_use(&mac.to_string(), &name))),
             None => Ok(mac),
         }
     }
@@ -113,35 +114,29 @@ impl Cx<'_> {
             !self.state.port_index.by_mac.contains_key(mac) && others.iter().all(|port| port.mac != *mac)
         };
         let mac = candidates.into_iter().find(is_free);
-        mac.ok_or_else(|| Reason::Limit { message: "every MAC address is given out".to_owned() })
+        mac.ok_or_else(|| Reason::Limit { message: codes::no_free_mac() })
     }
 
     fn check_ip(&self, vm: VmId, network: &Network, ip: Ipv4Addr) -> Result<Ipv4Addr, Reason> {
         let name = &network.name;
         let Some(subnet) = network.subnet() else {
-            let message = format!(
-                "the site's own DHCP gives the addresses on network `{name}`; leave it out, or reserve {ip} there"
-            );
+            let message = codes::ip_on_unmanaged_network(&name, &ip);
             return Err(invalid("ip", message));
         };
         if !subnet.contains(&ip) || ip == subnet.network() || ip == subnet.broadcast() {
-            return Err(invalid(
-                "ip",
-                format!("{ip} is no machine's address in {subnet} of network `{name}`"),
-            ));
+            return Err(invalid("ip", codes::ip_outside_subnet(&ip, &subnet, &name)));
         }
         if let (NetworkKind::Bridge(_), Some((first, last))) = (&network.kind, network.range())
             && !(first..=last).contains(&ip)
         {
-            let message =
-                format!("{ip} may be another machine's: VMs on network `{name}` have {first}-{last}");
+            let message = codes::ip_outside_range(&ip, &name, &first, &last);
             return Err(invalid("ip", message));
         }
         if network.gateway() == Some(ip) {
-            return Err(invalid("ip", format!("{ip} is the gateway of network `{name}`")));
+            return Err(invalid("ip", codes::ip_is_gateway(&ip, &name)));
         }
         match self.owner(vm, self.state.port_index.by_ip.get(&(network.id, ip))) {
-            Some(owner) => Err(invalid("ip", format!("{ip} is VM `{owner}`'s"))),
+            Some(owner) => Err(invalid("ip", codes::ip_in_use(&ip, &owner))),
             None => Ok(ip),
         }
     }
@@ -157,9 +152,7 @@ impl Cx<'_> {
             Some(*ip) != gateway && !self.state.port_index.by_ip.contains_key(&(network.id, *ip))
         };
         let ip = (from..=last).chain(first..from).map(Ipv4Addr::from).find(is_free);
-        ip.map(Some).ok_or_else(|| Reason::Limit {
-            message: format!("every address of network `{}` is given out", network.name),
-        })
+        ip.map(Some).ok_or_else(|| Reason::Limit { message: codes::no_free_ip(&network.name) })
     }
 
     fn check_publish(
@@ -173,23 +166,20 @@ impl Cx<'_> {
             return Ok(());
         }
         if !matches!(network.kind, NetworkKind::Nat { .. }) {
-            let message = format!(
-                "VMs on network `{}` are on the site's LAN and are reached by their own addresses; leave it out",
-                network.name
-            );
+            let message = codes::publish_on_bridge(&network.name);
             return Err(invalid("publish", message));
         }
         limits::count("publish", publish.len())?;
         let mut seen: BTreeSet<_> = others.iter().flat_map(|port| &port.publish).map(Publish::key).collect();
         for one in publish {
             if one.node_port == 0 || one.guest_port == 0 {
-                return Err(invalid("publish", format!("{one}: a port is 1 to 65535")));
+                return Err(invalid("publish", codes::invalid_port(&one.to_string())));
             }
             if !seen.insert(one.key()) {
-                return Err(invalid("publish", format!("names port {} of the nodes twice", one.node_port)));
+                return Err(invalid("publish", codes::port_twice(&one.node_port)));
             }
             if let Some(owner) = self.owner(vm, self.state.port_index.published.get(&one.key())) {
-                let message = format!("port {} of the nodes leads to VM `{owner}` already", one.node_port);
+                let message = codes::port_in_use(&one.node_port, &owner);
                 return Err(invalid("publish", message));
             }
         }

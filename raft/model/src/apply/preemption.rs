@@ -8,6 +8,7 @@ use crate::apply::context::{Cx, invalid, not_found, some_names, wrong_state};
 use crate::command::PreemptVms;
 use crate::records::vm::{Reservation, TaskState, Vacate, Vm};
 use crate::rules::feasible::may_evict;
+use crate::values::codes;
 use crate::values::id::{NodeId, VmId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -16,37 +17,34 @@ impl Cx<'_> {
     pub(super) fn preempt_vms(&mut self, c: &PreemptVms) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
         if !self.state.scheduler.preemption {
-            return Err(wrong_state("preemption is off"));
+            return Err(wrong_state(codes::preemption_disabled()));
         }
         let mut vm = self.state.vms.get(&c.vm).cloned().ok_or_else(|| not_found(Kind::Vm, c.vm))?;
         if !self.state.waiting.contains(&c.vm) {
-            return Err(wrong_state(format!("VM `{}` is not waiting for a host", vm.name)));
+            return Err(wrong_state(codes::vm_not_waiting(&vm.name)));
         }
         let node = self.state.nodes.get(&c.node).ok_or_else(|| not_found(Kind::Node, c.node))?;
         let node = node.name.clone();
         if c.victims.is_empty() || c.victims.len() > limits::BATCH_MAX {
-            return Err(invalid(
-                "victims",
-                format!("are {}, must be 1 to {}", c.victims.len(), limits::BATCH_MAX),
-            ));
+            return Err(invalid("victims", codes::batch_size(&c.victims.len(), &limits::BATCH_MAX)));
         }
         let victims =
             c.victims.iter().map(|id| self.victim(*id, &vm, c.node)).collect::<Result<Vec<Vm>, _>>()?;
 
         let names: Vec<String> = victims.iter().map(|victim| self.vm_name_for(&vm.project, victim)).collect();
-        let names = some_names(names.iter().map(String::as_str)).join(", ");
-        let message =
-            format!("{node} is kept for it, and these leave there, all of lesser priority: {names}");
+        let names = some_names(names.iter().map(String::as_str));
+        let message = codes::preempting(&node, &names);
         self.event(Kind::Vm, vm.id, &vm.name, "preempting", message);
         let priority = vm.spec.scheduling.priority;
         for mut victim in victims {
-            let reason = format!(
-                "preempted by `{}`: priority {} gives way to {priority}",
-                self.vm_name_for(&victim.project, &vm),
-                victim.spec.scheduling.priority
+            let reason = codes::preempted(
+                &self.vm_name_for(&victim.project, &vm),
+                &victim.spec.scheduling.priority,
+                &priority,
             );
             self.event(Kind::Vm, victim.id, &victim.name, "leaving", reason.clone());
-            victim.recovery.vacate = Some(Vacate { since: self.at, reason, stop: c.stop, to: None });
+            victim.recovery.vacate =
+                Some(Vacate { since: self.at, reason: self.stored(reason), stop: c.stop, to: None });
             victim.recovery.next_restart_at = None;
             victim.task_state = Some(TaskState::Moving);
             self.put_vm(victim);
@@ -66,12 +64,9 @@ impl Cx<'_> {
     fn victim(&self, id: VmId, vm: &Vm, node: NodeId) -> Result<Vm, Reason> {
         let victim = self.state.vms.get(&id).cloned().ok_or_else(|| not_found(Kind::Vm, id))?;
         if victim.claim.as_ref().is_none_or(|claim| claim.node != node) || victim.recovery.vacate.is_some() {
-            return Err(wrong_state(format!(
-                "VM `{}` is not on that node, or leaves it already",
-                victim.name
-            )));
+            return Err(wrong_state(codes::victim_not_there(&victim.name)));
         }
-        may_evict(vm, &victim).map_err(|why| wrong_state(format!("VM `{}`: {why}", victim.name)))?;
+        may_evict(vm, &victim).map_err(|why| wrong_state(codes::victim_protected(&victim.name, &why)))?;
         Ok(victim)
     }
 

@@ -1,10 +1,12 @@
 //! Projects.
 
-use crate::apply::context::{Cx, check_expected, invalid, not_found, some_names};
+use crate::apply::context::{Cx, check_expected, first_ten, invalid, not_found};
 use crate::command::{CreateProject, DeleteProject, UpdateProject};
 use crate::records::project::{DEFAULT, Project};
+use crate::values::codes;
 use crate::values::id::ProjectId;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
@@ -15,10 +17,10 @@ impl Cx<'_> {
             return Err(Reason::NameTaken { kind: Kind::Project, name: c.name.clone() });
         }
         if self.state.find_project(&c.id.to_string()).is_some() {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if self.state.projects.len() >= limits::CATALOG_MAX {
-            return Err(Reason::Limit { message: format!("at most {} projects", limits::CATALOG_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_projects(&limits::CATALOG_MAX) });
         }
         self.put_project(
             "created",
@@ -46,7 +48,7 @@ impl Cx<'_> {
         check_expected(c.expected, project.revision)?;
         let name = project.name;
         if name == DEFAULT {
-            return Err(invalid("project", "`default` is the project of all that names none; it stays"));
+            return Err(invalid("project", codes::default_project_stays()));
         }
         self.check_own_project(&name)?;
         let by = self.users_of_project(&name);
@@ -75,24 +77,23 @@ impl Cx<'_> {
     }
 
     fn check_own_project(&self, name: &str) -> Result<(), Reason> {
-        self.check_own(&format!("project `{name}`"), |common| common.projects.contains(name))
+        self.check_own(&codes::project_named(&name), |common| common.projects.contains(name))
     }
 
-    pub(super) fn users_of_project(&self, name: &str) -> Vec<String> {
-        let vms = self.state.vms_of(name).map(|vm| format!("VM {}", vm.name));
-        let vms = vms.chain(self.state.cells.vms_of(name).map(|vm| format!("VM {}", vm.name())));
-        let groups = self.state.groups_of(name).map(|group| format!("server group {}", group.name));
-        let images = self.state.images_of(name).map(|image| format!("image {}", image.name));
-        let volumes = self.state.volumes_of(name).map(|volume| format!("volume {}", volume.name));
-        let networks = self.state.networks_of(name).map(|network| format!("network {}", network.name));
-        let keypairs = self.state.keypairs_of(name).map(|keypair| format!("key pair {}", keypair.name));
+    pub(super) fn users_of_project(&self, name: &str) -> Vec<Message> {
+        let vms = self.state.vms_of(name).map(|vm| codes::user_vm(&vm.name));
+        let vms = vms.chain(self.state.cells.vms_of(name).map(|vm| codes::user_vm(&vm.name())));
+        let groups = self.state.groups_of(name).map(|group| codes::user_group(&group.name));
+        let images = self.state.images_of(name).map(|image| codes::user_image(&image.name));
+        let volumes = self.state.volumes_of(name).map(|volume| codes::user_volume(&volume.name));
+        let networks = self.state.networks_of(name).map(|network| codes::user_network(&network.name));
+        let keypairs = self.state.keypairs_of(name).map(|keypair| codes::user_keypair(&keypair.name));
         let tokens = self.state.access.access_tokens.values();
         let tokens = tokens.filter(|token| token.project.as_deref() == Some(name));
-        let tokens = tokens.map(|token| format!("access token {}", token.name));
-        let quota = self.state.quotas.contains_key(name).then(|| "its quota".to_owned());
+        let tokens = tokens.map(|token| codes::user_access_token(&token.name));
+        let quota = self.state.quotas.contains_key(name).then(codes::user_quota);
         let records =
             vms.chain(groups).chain(images).chain(volumes).chain(networks).chain(keypairs).chain(tokens);
-        let users: Vec<String> = records.chain(quota).collect();
-        some_names(users.iter().map(String::as_str))
+        first_ten(&mut records.chain(quota))
     }
 }

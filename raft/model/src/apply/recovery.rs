@@ -8,7 +8,9 @@ use crate::records::vm::{
     Availability, DiskLoss, Fault, RESTART_PAUSE_MAX_MS, RESTART_PAUSE_MS, RESTART_WINDOW_MS, RESTARTS_MAX,
     RestartPolicy, START_DELAY_S_MAX, TaskState, Vm, VmSpec, VmStatus, WantPower,
 };
+use crate::values::codes;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
@@ -16,41 +18,25 @@ impl Cx<'_> {
         let policies = &spec.policies;
         if policies.start_delay_s > START_DELAY_S_MAX {
             let is = policies.start_delay_s;
-            return Err(invalid("start_delay_s", format!("is {is}, must be at most {START_DELAY_S_MAX}")));
+            return Err(invalid("start_delay_s", codes::too_large(&is, &START_DELAY_S_MAX)));
         }
         if policies.start_order.unsigned_abs() > limits::PRIORITY_MAX.unsigned_abs() {
-            return Err(invalid("start_order", format!("must be within ±{}", limits::PRIORITY_MAX)));
+            return Err(invalid("start_order", codes::magnitude_too_large(&limits::PRIORITY_MAX)));
         }
         if spec.availability == Availability::Pinned {
             return Ok(());
         }
         if self.state.nodes.len() < FAILOVER_NODES_MIN {
             let are = self.state.nodes.len();
-            return Err(invalid(
-                "availability",
-                format!(
-                    "`failover` needs at least {FAILOVER_NODES_MIN} nodes, so that a majority outlives any one of \
-                     them; there are {are}"
-                ),
-            ));
+            return Err(invalid("availability", codes::failover_needs_nodes(&FAILOVER_NODES_MIN, &are)));
         }
         if !spec.is_movable() {
-            return Err(invalid(
-                "disk_loss",
-                "`availability: failover` with a local disk needs `disk_loss: recreate`: on another node the disk \
-                 is written anew from the image, and what the guest wrote is lost",
-            ));
+            return Err(invalid("disk_loss", codes::failover_needs_disk_loss()));
         }
         if spec.node.is_some() {
             let node = spec.node.and_then(|node| self.state.nodes.get(&node));
-            let node = node.map_or("one node", |node| node.name.as_str());
-            return Err(invalid(
-                "node",
-                format!(
-                    "a VM that was created for {node} cannot fail over; leave `node` out, or free the VM from it with \
-                     `any_node` (`holm vm set NAME --any-node`)"
-                ),
-            ));
+            let node = node.map_or_else(codes::one_node, |node| node.name.as_str().into());
+            return Err(invalid("node", codes::failover_with_fixed_node(&node)));
         }
         self.check_volume_locks(spec)
     }
@@ -59,10 +45,7 @@ impl Cx<'_> {
         let mut vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
         if vm.recovery.vacate.is_some() && c.disk_loss == Some(DiskLoss::Refuse) {
-            return Err(invalid(
-                "disk_loss",
-                "the VM is leaving its node and its disk with it; set it when it has",
-            ));
+            return Err(invalid("disk_loss", codes::disk_loss_while_leaving()));
         }
         let is_freed = c.any_node && vm.spec.node.take().is_some();
         let before = vm.spec.availability;
@@ -94,7 +77,7 @@ impl Cx<'_> {
     }
 
     /// Schedules the restart of a VM whose run ended unexpectedly, if its restart policy asks for one.
-    pub(super) fn restart_by_policy(&mut self, vm: &mut Vm, status: VmStatus, reason: &str) -> Restart {
+    pub(super) fn restart_by_policy(&mut self, vm: &mut Vm, status: VmStatus, reason: &Message) -> Restart {
         let wanted = match vm.spec.policies.restart_policy {
             RestartPolicy::Always => true,
             RestartPolicy::OnFailure => status == VmStatus::Error,
@@ -112,9 +95,7 @@ impl Cx<'_> {
         }
         if recovery.restarts >= RESTARTS_MAX {
             let minutes = RESTART_WINDOW_MS / 60_000;
-            return Restart::CrashLoop(format!(
-                "crash loop: restarted {RESTARTS_MAX} times within {minutes} minutes; the last end: {reason}"
-            ));
+            return Restart::CrashLoop(codes::crash_loop(&RESTARTS_MAX, &minutes, &reason));
         }
         let pause = (RESTART_PAUSE_MS << recovery.restarts).min(RESTART_PAUSE_MAX_MS);
         recovery.restarts += 1;
@@ -131,12 +112,12 @@ impl Cx<'_> {
             && vm.power.run == c.run
             && vm.power.want == WantPower::On;
         if !due {
-            return Err(wrong_state(format!("VM `{}` is not to be restarted", vm.name)));
+            return Err(wrong_state(codes::restart_not_due(&vm.name)));
         }
         vm.power.run += 1;
         vm.task_state = Some(TaskState::PoweringOn);
         vm.recovery.next_restart_at = None;
-        let message = format!("restart {} of {RESTARTS_MAX} by its policy", vm.recovery.restarts);
+        let message = codes::restarted_by_policy(&vm.recovery.restarts, &RESTARTS_MAX);
         self.event(Kind::Vm, vm.id, &vm.name, "restarting", message);
         self.put_vm(vm);
         Ok(Outcome::Vm(c.vm))
@@ -146,13 +127,14 @@ impl Cx<'_> {
         self.check_leadership(c.leadership)?;
         let mut vm = self.state.vms.get(&c.vm).cloned().ok_or_else(|| not_found(Kind::Vm, c.vm))?;
         if vm.task_state != Some(c.task_state) || vm.power.run != c.run || vm.claim.is_none() {
-            return Err(wrong_state(format!("VM `{}` has moved on", vm.name)));
+            return Err(wrong_state(codes::task_changed(&vm.name)));
         }
         let node = vm.claim.as_ref().map(|claim| claim.node);
-        let name =
-            node.and_then(|node| self.state.nodes.get(&node)).map_or("its node", |node| node.name.as_str());
-        let message = format!("{name} has not finished in time ({}); it goes on trying", step(c.task_state));
-        vm.fault = Some(Fault { message: message.clone(), node, at: self.at });
+        let name = node
+            .and_then(|node| self.state.nodes.get(&node))
+            .map_or_else(codes::its_node, |node| node.name.as_str().into());
+        let message = codes::task_overdue(&name, &c.task_state.as_str());
+        vm.fault = Some(Fault { message: self.stored(message.clone()), node, at: self.at });
         // Only the node can end a run, and only the node finishes a build or gives it back.
         let stays = matches!(vm.status, VmStatus::Deleting | VmStatus::Build)
             || vm.recovery.vacate.is_some()
@@ -170,52 +152,28 @@ impl Cx<'_> {
         let mut vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
         if vm.status == VmStatus::Deleting {
-            return Err(wrong_state(format!(
-                "VM `{}` is being deleted, which its node finishes; if that machine is off for good, evacuate the VM",
-                vm.name
-            )));
+            return Err(wrong_state(codes::reset_while_deleting(&vm.name)));
         }
         if vm.claim.is_none() && vm.status == VmStatus::Build {
-            return Err(wrong_state(format!(
-                "VM `{}` waits for a host; delete it if it is not wanted",
-                vm.name
-            )));
+            return Err(wrong_state(codes::reset_while_waiting(&vm.name)));
         }
         if vm.status == VmStatus::Build {
-            return Err(wrong_state(format!(
-                "VM `{}` is being built, which its node finishes or gives back; delete it, or evacuate it if that \
-                 machine is off",
-                vm.name
-            )));
+            return Err(wrong_state(codes::reset_while_building(&vm.name)));
         }
         if vm.task_state.is_none() && vm.status != VmStatus::Error {
-            return Err(wrong_state(format!("VM `{}` is in no transitional state", vm.name)));
+            return Err(wrong_state(codes::reset_not_needed(&vm.name)));
         }
         if vm.recovery.vacate.is_some() {
-            return Err(wrong_state(format!("VM `{}` is leaving its node, which cannot be undone", vm.name)));
+            return Err(wrong_state(codes::reset_while_leaving(&vm.name)));
         }
         vm.status = VmStatus::Error;
         vm.task_state = None;
         vm.recovery.next_restart_at = None;
         // Forget the last report, so that the node's next one counts even if it says the same.
         vm.observed = None;
-        self.event(Kind::Vm, vm.id, &vm.name, "reset", "its node's next report tells how it is");
+        self.event(Kind::Vm, vm.id, &vm.name, "reset", codes::state_reset());
         self.put_vm(vm);
         Ok(Outcome::Vm(c.vm))
-    }
-}
-
-/// The name of the step as users see it.
-fn step(task_state: TaskState) -> &'static str {
-    match task_state {
-        TaskState::Scheduling => "scheduling",
-        TaskState::Spawning => "spawning",
-        TaskState::PoweringOn => "powering-on",
-        TaskState::PoweringOff => "powering-off",
-        TaskState::Rebooting => "rebooting",
-        TaskState::Deleting => "deleting",
-        TaskState::Restarting => "restarting",
-        TaskState::Moving => "moving",
     }
 }
 
@@ -224,5 +182,5 @@ pub(super) enum Restart {
     No,
     /// Restart after this pause, in milliseconds.
     Yes(u64),
-    CrashLoop(String),
+    CrashLoop(Message),
 }

@@ -6,6 +6,7 @@ use crate::command::{ReleaseCause, Released};
 use crate::records::vm::{Fault, HostReason, MAX_BUILD_HOSTS, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::quota::usage_of;
 use crate::state::host_names;
+use crate::values::codes;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 
@@ -18,7 +19,7 @@ impl Cx<'_> {
         }
         match &c.cause {
             ReleaseCause::Deleted if vm.status != VmStatus::Deleting => {
-                Err(wrong_state(format!("VM `{}` is not being deleted", vm.name)))
+                Err(wrong_state(codes::vm_not_being_deleted(&vm.name)))
             }
             _ if vm.status == VmStatus::Deleting => {
                 self.end_claim(&mut vm);
@@ -27,7 +28,7 @@ impl Cx<'_> {
             }
             ReleaseCause::Deleted => Ok(Outcome::Nothing),
             ReleaseCause::Vacated if vm.recovery.vacate.is_none() => {
-                Err(wrong_state(format!("VM `{}` was not to leave its node", vm.name)))
+                Err(wrong_state(codes::vm_not_leaving(&vm.name)))
             }
             ReleaseCause::Vacated => {
                 let vacate = vm.recovery.vacate.take();
@@ -37,7 +38,7 @@ impl Cx<'_> {
             }
             // The VM has run, so its disk may hold data, which a failed start must not destroy.
             ReleaseCause::BuildFailed { .. } if vm.status != VmStatus::Build => {
-                Err(wrong_state(format!("VM `{}` was built before, it can only be deleted", vm.name)))
+                Err(wrong_state(codes::vm_already_built(&vm.name)))
             }
             ReleaseCause::BuildFailed { reason } => {
                 self.end_claim(&mut vm);
@@ -52,14 +53,14 @@ impl Cx<'_> {
     /// round after a pause. Only failures of the first round count against a node: a VM that fails on so many nodes is
     /// itself at fault.
     fn build_failed(&mut self, mut vm: Vm, c: &Released, reason: &str) {
-        let message = format!("building it failed: {reason}");
+        let message = codes::build_failed(&reason);
         let blamed = vm.recovery.build_rounds == 0;
         if let Some(mut node) = self.state.nodes.get(&c.node).cloned().filter(|_| blamed) {
             node.failed_builds = node.failed_builds.saturating_add(1);
             self.state.nodes.insert(c.node, node);
         }
-        vm.excluded.push(HostReason { node: c.node, by: "build".to_owned(), message: reason.to_owned() });
-        vm.fault = Some(Fault { message: message.clone(), node: Some(c.node), at: self.at });
+        vm.excluded.push(HostReason { node: c.node, by: "build".to_owned(), message: reason.into() });
+        vm.fault = Some(Fault { message: self.stored(message.clone()), node: Some(c.node), at: self.at });
         vm.observed = None;
         let hosts = MAX_BUILD_HOSTS.min(self.state.nodes.len());
         let exhausted = vm.excluded.len() >= hosts || vm.spec.node == Some(c.node);
@@ -89,7 +90,7 @@ impl Cx<'_> {
         }
         let mut node = self.state.nodes.get(&claim.node).cloned().expect("a claim is on a node that exists");
         node.end_claim(&claim.resources, &claim.parts);
-        node.compare_inventory(self.at);
+        node.compare_inventory(self.at, self.rules);
         self.state.nodes.insert(node.id, node);
         let mut on_node =
             self.state.vms_by_node.get(&claim.node).cloned().expect("a claim is listed under its node");

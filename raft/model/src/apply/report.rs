@@ -5,7 +5,9 @@ use crate::apply::context::{Cx, not_found};
 use crate::apply::recovery::Restart;
 use crate::command::{ReportVms, VmReport};
 use crate::records::vm::{Availability, Fault, Observed, ObservedState, TaskState, Vm, VmStatus, WantPower};
+use crate::values::codes;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
@@ -53,7 +55,7 @@ impl Cx<'_> {
         if vm.status != VmStatus::Deleting && report.run == vm.power.run {
             self.follow(&mut vm, c, state);
             if let Some(note) = &report.note {
-                let message = limits::clip(note);
+                let message = limits::clip(note).into();
                 vm.fault = Some(Fault { message, node: Some(c.node), at: self.at });
             }
         }
@@ -66,7 +68,8 @@ impl Cx<'_> {
         if vm.recovery.vacate.is_some() || vm.task_state == Some(TaskState::Restarting) && !is_up(&state) {
             return;
         }
-        let fault = |message: String| Some(Fault { message, node: Some(c.node), at: self.at });
+        let fault =
+            |message: Message| Some(Fault { message: self.stored(message), node: Some(c.node), at: self.at });
         let before = (vm.status, vm.task_state);
         let (what, message) = match (state, vm.power.want) {
             (ObservedState::Progress { .. }, WantPower::On) => {
@@ -85,18 +88,18 @@ impl Cx<'_> {
                 (vm.recovery.failing_over, vm.recovery.lost_host) = (false, None);
                 vm.recovery.next_restart_at = None;
                 settle(vm, VmStatus::Active);
-                ("active", String::new())
+                ("active", Message::default())
             }
             (ObservedState::Paused, WantPower::On) => {
                 vm.fault = None;
                 settle(vm, VmStatus::Paused);
-                ("paused", String::new())
+                ("paused", Message::default())
             }
             // The VM still runs while it is being stopped.
             (ObservedState::Running | ObservedState::Paused, WantPower::Off) => return,
             // Somebody ended the run on the host itself.
             (ObservedState::Stopped, WantPower::On) => {
-                let message = "it was stopped on its host".to_owned();
+                let message = codes::stopped_on_host();
                 vm.power.want = WantPower::Off;
                 vm.fault = fault(message.clone());
                 settle(vm, VmStatus::Shutoff);
@@ -107,7 +110,7 @@ impl Cx<'_> {
                 if vm.status != VmStatus::Error || vm.task_state.is_some() {
                     settle(vm, VmStatus::Shutoff);
                 }
-                ("shutoff", String::new())
+                ("shutoff", Message::default())
             }
             (ObservedState::GuestOff | ObservedState::Failed { .. }, WantPower::Off)
                 if vm.task_state != Some(TaskState::PoweringOff) =>
@@ -116,19 +119,19 @@ impl Cx<'_> {
             }
             (ObservedState::GuestOff | ObservedState::Failed { .. }, WantPower::Off) => {
                 settle(vm, VmStatus::Shutoff);
-                ("shutoff", String::new())
+                ("shutoff", Message::default())
             }
             (ObservedState::GuestOff, WantPower::On) => {
-                let message = "the guest powered itself off".to_owned();
+                let message = codes::guest_powered_off();
                 vm.fault = fault(message.clone());
                 self.run_ended(vm, VmStatus::Shutoff, message)
             }
             (ObservedState::Failed { reason }, WantPower::On) => {
-                vm.fault = fault(reason.clone());
-                self.run_ended(vm, VmStatus::Error, reason)
+                vm.fault = fault(reason.as_str().into());
+                self.run_ended(vm, VmStatus::Error, reason.into())
             }
             (ObservedState::Unknown { reason }, _) => {
-                vm.fault = fault(reason);
+                vm.fault = fault(reason.into());
                 return;
             }
         };
@@ -140,10 +143,10 @@ impl Cx<'_> {
 
 impl Cx<'_> {
     /// Handles a run that ended unexpectedly: the restart policy begins another, or the VM stays off.
-    fn run_ended(&mut self, vm: &mut Vm, status: VmStatus, message: String) -> (&'static str, String) {
+    fn run_ended(&mut self, vm: &mut Vm, status: VmStatus, message: Message) -> (&'static str, Message) {
         let what = if status == VmStatus::Error { "error" } else { "shutoff" };
         match self.restart_by_policy(vm, status, &message) {
-            Restart::Yes(pause_ms) => (what, format!("{message}; it is restarted in {} s", pause_ms / 1000)),
+            Restart::Yes(pause_ms) => (what, codes::restart_scheduled(&message, &(pause_ms / 1000))),
             Restart::No => {
                 vm.power.want = WantPower::Off;
                 settle(vm, status);
@@ -152,7 +155,7 @@ impl Cx<'_> {
             Restart::CrashLoop(message) => {
                 vm.power.want = WantPower::Off;
                 if let Some(fault) = &mut vm.fault {
-                    fault.message.clone_from(&message);
+                    fault.message = self.stored(message.clone());
                 }
                 settle(vm, VmStatus::Error);
                 ("error", message)

@@ -5,8 +5,10 @@ use crate::command::{CreateVm, CreateVms, NewGuest};
 use crate::records::group::GroupPolicy;
 use crate::records::scheduling::{Operator, Requirement, Scheduling, Toleration, parse_network};
 use crate::records::vm::Vm;
+use crate::values::codes;
 use crate::values::id::VmId;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
@@ -26,7 +28,7 @@ impl Cx<'_> {
             let known = zone == crate::records::aggregate::DEFAULT_ZONE
                 || self.state.aggregates.values().any(|aggregate| aggregate.zone() == Some(zone));
             if !known {
-                return Err(invalid("availability_zone", format!("there is no zone {zone:?}")));
+                return Err(invalid("availability_zone", codes::unknown_zone(&zone)));
             }
         }
         limits::count("node_selector", node_selector.len())?;
@@ -47,14 +49,14 @@ impl Cx<'_> {
         }
         if let Some(both) = different_host.intersection(same_host).next() {
             let name = self.state.vms.get(both).map_or("", |vm| vm.name.as_str());
-            return Err(invalid("same_host", format!("VM `{name}` is in `different_host` too")));
+            return Err(invalid("same_host", codes::same_and_different_host(&name)));
         }
         self.check_group_against(scheduling)?;
         if near.as_ref().is_some_and(|near| parse_network(near).is_none()) {
-            return Err(invalid("near", "must be a network such as 10.1.0.0/16"));
+            return Err(invalid("near", codes::invalid_near()));
         }
         if priority.unsigned_abs() > limits::PRIORITY_MAX.unsigned_abs() {
-            return Err(invalid("priority", format!("must be within ±{}", limits::PRIORITY_MAX)));
+            return Err(invalid("priority", codes::magnitude_too_large(&limits::PRIORITY_MAX)));
         }
         Ok(())
     }
@@ -71,15 +73,14 @@ impl Cx<'_> {
             GroupPolicy::Affinity => match apart.iter().find(member) {
                 Some(vm) => Err(invalid(
                     "different_host",
-                    format!("VM `{}` is in the group `{}`, which stays on one host", name(vm), group.name),
+                    codes::different_host_in_affinity_group(&name(vm), &group.name),
                 )),
                 None => Ok(()),
             },
             GroupPolicy::AntiAffinity if one_a_host => match beside.first() {
-                Some(vm) if beside.iter().all(|id| member(&id)) => Err(invalid(
-                    "same_host",
-                    format!("VM `{}` is in the group `{}`, of which a host takes one", name(vm), group.name),
-                )),
+                Some(vm) if beside.iter().all(|id| member(&id)) => {
+                    Err(invalid("same_host", codes::same_host_in_anti_affinity_group(&name(vm), &group.name)))
+                }
                 _ => Ok(()),
             },
             _ => Ok(()),
@@ -107,7 +108,7 @@ impl Cx<'_> {
     pub(super) fn create_vms(&mut self, c: &CreateVms) -> Result<Outcome, Reason> {
         if c.items.is_empty() || c.items.len() > limits::BATCH_MAX {
             let most = limits::BATCH_MAX;
-            return Err(invalid("count", format!("is {}, must be 1 to {most}", c.items.len())));
+            return Err(invalid("count", codes::out_of_range(&c.items.len(), &1, &most)));
         }
         // In a batch that is not atomic, N+1 may not hold for VMs after the first: these are refused one by one.
         let judged = if c.atomic { c.items.len() } else { 1 };
@@ -124,7 +125,8 @@ impl Cx<'_> {
             });
             match self.create_vm(with_seed.as_ref().unwrap_or(item)) {
                 Ok(_) => created.push(item.id),
-                Err(reason) => refused.push((item.id, reason)),
+                // The reasons are compared below, in the form in which they are stored.
+                Err(reason) => refused.push((item.id, reason.stored(self.rules))),
             }
             if c.atomic && !refused.is_empty() {
                 break;
@@ -166,15 +168,16 @@ fn check_requirement(requirement: &Requirement) -> Result<(), Reason> {
     limits::key(FIELD, key)?;
     limits::count(FIELD, values.len())?;
     values.iter().try_for_each(|value| limits::text(FIELD, value, limits::KEY_BYTES_MAX))?;
-    let wrong = |message: &str| Err(invalid(FIELD, format!("{key}: {operator:?} {message}")));
+    let wrong =
+        |rule: Message| Err(invalid(FIELD, codes::invalid_requirement(key, &format!("{operator:?}"), &rule)));
     match operator {
-        Operator::In | Operator::NotIn if values.is_empty() => wrong("takes at least one value"),
+        Operator::In | Operator::NotIn if values.is_empty() => wrong(codes::needs_values()),
         Operator::In | Operator::NotIn => Ok(()),
-        Operator::Exists | Operator::DoesNotExist if !values.is_empty() => wrong("takes no value"),
+        Operator::Exists | Operator::DoesNotExist if !values.is_empty() => wrong(codes::needs_no_value()),
         Operator::Exists | Operator::DoesNotExist => Ok(()),
         Operator::Gt | Operator::Lt => match values.as_slice() {
             [one] if one.parse::<i64>().is_ok() => Ok(()),
-            _ => wrong("takes one whole number"),
+            _ => wrong(codes::needs_one_number()),
         },
     }
 }
@@ -184,7 +187,7 @@ fn check_toleration(toleration: &Toleration) -> Result<(), Reason> {
         limits::key("tolerations", key)?;
     }
     match (&toleration.key, &toleration.value) {
-        (None, Some(_)) => Err(invalid("tolerations", "a value needs a key")),
+        (None, Some(_)) => Err(invalid("tolerations", codes::toleration_without_key())),
         (_, Some(value)) => limits::text("tolerations", value, limits::KEY_BYTES_MAX),
         _ => Ok(()),
     }

@@ -13,6 +13,7 @@ use crate::records::vm::{
 };
 use crate::rules::quota::usage_of;
 use crate::state::host_names;
+use crate::values::codes;
 use crate::values::id::{FlavorId, Revision};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -30,10 +31,10 @@ impl Cx<'_> {
             return Err(Reason::NameTaken { kind: Kind::Vm, name: c.name.clone() });
         }
         if self.state.vms.contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if self.state.vms.len() >= limits::VMS_MAX {
-            return Err(Reason::Limit { message: format!("at most {} VMs", limits::VMS_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_vms(&limits::VMS_MAX) });
         }
         // Entries under earlier rules have no guest data, even if a later binary reads some in them.
         let guest = if self.knows(3) { c.guest.clone() } else { NewGuest::default() };
@@ -103,18 +104,18 @@ impl Cx<'_> {
         let image = self.image(c.image)?;
         if let Some(kernel) = c.kernel {
             if image.kind == ImageKind::Kernel {
-                return Err(invalid("kernel", "the image is itself a kernel; leave `kernel` out"));
+                return Err(invalid("kernel", codes::kernel_for_kernel_image()));
             }
             let kernel = self.image(kernel)?;
             if kernel.kind != ImageKind::Kernel {
-                return Err(invalid("kernel", format!("image `{}` is not a kernel", kernel.name)));
+                return Err(invalid("kernel", codes::image_not_a_kernel(&kernel.name)));
             }
         }
         self.check_disk(c, size, image)?;
         if let Some(cmdline) = &c.cmdline {
             limits::text("cmdline", cmdline, limits::CMDLINE_MAX)?;
             if image.kind != ImageKind::Kernel && c.kernel.is_none() {
-                return Err(invalid("cmdline", "goes with a kernel; this VM boots by firmware"));
+                return Err(invalid("cmdline", codes::cmdline_without_kernel()));
             }
         }
         if let Some(node) = c.node {
@@ -150,14 +151,14 @@ impl Cx<'_> {
         }
         let (name, least) = (&image.name, needed.div_ceil(1 << 30));
         if self.knows(3) && c.size.is_some() {
-            let message = format!("is {disk_gib}, and image `{name}` needs {least} ({needed} bytes)");
+            let message = codes::disk_smaller_than_image(&disk_gib, &name, &least, &needed);
             return Err(invalid("disk_gib", message));
         }
-        // A refusal is kept under its idempotency key, so entries under earlier rules give the same words on every
-        // replica.
-        let message = format!("its disk of {disk_gib} GiB is smaller than image `{name}` ({needed} bytes)");
-        let advice = if self.knows(3) { format!(": use one of {least} GiB or more") } else { String::new() };
-        Err(invalid("flavor", message + &advice))
+        let message = match self.knows(3) {
+            true => codes::flavor_smaller_than_image(&disk_gib, name, &needed, &least),
+            false => codes::flavor_smaller_than_image_v1(&disk_gib, name, &needed),
+        };
+        Err(invalid("flavor", message))
     }
 
     /// The VM's flavor, if it has one, and its sizes: the sizes given for the VM, or the flavor's.
@@ -193,13 +194,10 @@ impl Cx<'_> {
         if let StopMode::Graceful { timeout_s } = c.stop
             && timeout_s > limits::STOP_TIMEOUT_S_MAX
         {
-            return Err(invalid(
-                "timeout_s",
-                format!("is {timeout_s}, must be at most {}", limits::STOP_TIMEOUT_S_MAX),
-            ));
+            return Err(invalid("timeout_s", codes::too_large(&timeout_s, &limits::STOP_TIMEOUT_S_MAX)));
         }
         if vm.status == VmStatus::Deleting {
-            return Err(wrong_state(format!("VM `{}` is being deleted", vm.name)));
+            return Err(wrong_state(codes::vm_being_deleted(&vm.name)));
         }
         if c.want == WantPower::On {
             self.check_has_restored_data(&vm)?;
@@ -208,7 +206,7 @@ impl Cx<'_> {
             (WantPower::On, false) => self.power_on(&mut vm, c.admitted)?,
             (WantPower::On, true) => power_cycle(&mut vm, c.stop)?,
             (WantPower::Off, false) => power_off(&mut vm, c.stop)?,
-            (WantPower::Off, true) => return Err(invalid("reboot", "goes with `want: on` only")),
+            (WantPower::Off, true) => return Err(invalid("reboot", codes::reboot_with_power_off())),
         };
         self.event(Kind::Vm, vm.id, &vm.name, what, "");
         self.put_vm(vm);
@@ -217,7 +215,7 @@ impl Cx<'_> {
 
     fn power_on(&mut self, vm: &mut Vm, judged: Option<Revision>) -> Result<&'static str, Reason> {
         if vm.recovery.vacate.is_some() {
-            return Err(wrong_state(format!("VM `{}` is leaving its node; start it when it has", vm.name)));
+            return Err(wrong_state(codes::start_while_leaving(&vm.name)));
         }
         if vm.claim.is_none() && vm.status == VmStatus::Build {
             if vm.power.want == WantPower::Off && self.knows(5) {
@@ -228,7 +226,7 @@ impl Cx<'_> {
             return self.try_again(vm);
         }
         if vm.claim.is_some() && vm.power.want == WantPower::On {
-            return Err(wrong_state(format!("VM `{}` is on, or being started, already", vm.name)));
+            return Err(wrong_state(codes::vm_already_on(&vm.name)));
         }
         if vm.claim.is_none() {
             self.check_runs_nowhere(vm, None)?;
@@ -256,7 +254,7 @@ impl Cx<'_> {
     /// Lets a VM that waits for a host try the nodes again where it failed to build.
     fn try_again(&mut self, vm: &mut Vm) -> Result<&'static str, Reason> {
         if vm.excluded.is_empty() {
-            return Err(wrong_state(format!("VM `{}` is being built already", vm.name)));
+            return Err(wrong_state(codes::vm_already_building(&vm.name)));
         }
         vm.forget_failed_builds();
         vm.waiting_since = Some(self.at);
@@ -289,7 +287,7 @@ impl Cx<'_> {
 
 fn power_cycle(vm: &mut Vm, stop: StopMode) -> Result<&'static str, Reason> {
     if vm.power.want != WantPower::On || !matches!(vm.status, VmStatus::Active | VmStatus::Paused) {
-        return Err(wrong_state(format!("VM `{}` is not running; start it instead", vm.name)));
+        return Err(wrong_state(codes::reboot_of_stopped_vm(&vm.name)));
     }
     vm.power.run += 1;
     vm.power.stop = stop;
@@ -299,20 +297,14 @@ fn power_cycle(vm: &mut Vm, stop: StopMode) -> Result<&'static str, Reason> {
 
 fn power_off(vm: &mut Vm, stop: StopMode) -> Result<&'static str, Reason> {
     if vm.claim.is_none() {
-        return Err(wrong_state(format!(
-            "VM `{}` is on no node yet; delete it if it is not wanted",
-            vm.name
-        )));
+        return Err(wrong_state(codes::stop_of_unplaced_vm(&vm.name)));
     }
     let stopping = vm.power.want == WantPower::Off;
     if stopping && vm.task_state != Some(TaskState::PoweringOff) {
-        return Err(wrong_state(format!("VM `{}` is off already", vm.name)));
+        return Err(wrong_state(codes::vm_already_off(&vm.name)));
     }
     if stopping && stop == vm.power.stop {
-        return Err(wrong_state(format!(
-            "VM `{}` is being stopped already; --force ends it at once",
-            vm.name
-        )));
+        return Err(wrong_state(codes::vm_already_stopping(&vm.name)));
     }
     vm.power.want = WantPower::Off;
     vm.power.stop = stop;

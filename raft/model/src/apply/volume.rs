@@ -6,6 +6,7 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found, some_names};
 use crate::command::{CreateVolume, DeleteVolume};
 use crate::records::vm::{Availability, VmSpec};
 use crate::records::volume::{Volume, VolumeLock};
+use crate::values::codes;
 use crate::values::id::VolumeId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -16,13 +17,10 @@ impl Cx<'_> {
         limits::volume_path("path", &c.path)?;
         self.check_project(&self.actor.project)?;
         if c.read_only && c.lock != VolumeLock::None {
-            return Err(invalid("lock", "a read-only volume has no writer to lock out; leave `lock` out"));
+            return Err(invalid("lock", codes::lock_on_read_only_volume()));
         }
         if c.lock == VolumeLock::PersistentReservation && !c.path.starts_with("/dev/") {
-            return Err(invalid(
-                "path",
-                "`lock: persistent-reservation` needs a disk; give its path below /dev, as /dev/disk/by-id/…",
-            ));
+            return Err(invalid("path", codes::reservation_needs_device()));
         }
         let volumes = || self.state.volumes.values();
         if volumes().any(|other| other.project == self.actor.project && other.name == c.name) {
@@ -31,17 +29,17 @@ impl Cx<'_> {
         // VMs of two volumes with one path would not know of each other's writes.
         if let Some(other) = volumes().find(|other| other.path == c.path) {
             let told = if other.project == self.actor.project {
-                format!("is volume `{}` already; use that one", other.name)
+                codes::path_of_other_volume(&other.name)
             } else {
-                format!("is a volume of project `{}` already, and a volume is one project's", other.project)
+                codes::path_of_other_project(&other.project)
             };
             return Err(invalid("path", told));
         }
         if self.state.volumes.contains_key(&c.id) {
-            return Err(invalid("id", "is taken"));
+            return Err(invalid("id", codes::id_taken()));
         }
         if self.state.volumes.len() >= limits::CATALOG_MAX {
-            return Err(Reason::Limit { message: format!("at most {} volumes", limits::CATALOG_MAX) });
+            return Err(Reason::Limit { message: codes::too_many_volumes(&limits::CATALOG_MAX) });
         }
         let volume = Volume {
             id: c.id,
@@ -80,13 +78,13 @@ impl Cx<'_> {
     pub(super) fn check_volumes(&self, volumes: &[VolumeId]) -> Result<(), Reason> {
         if volumes.len() > limits::VM_VOLUMES_MAX {
             let (are, most) = (volumes.len(), limits::VM_VOLUMES_MAX);
-            return Err(invalid("volumes", format!("has {are} entries, at most {most} are allowed")));
+            return Err(invalid("volumes", codes::too_many_entries(&are, &most)));
         }
         let mut seen = BTreeSet::new();
         for id in volumes {
             let volume = self.own_volume(*id)?;
             if !seen.insert(id) {
-                return Err(invalid("volumes", format!("names `{}` twice", volume.name)));
+                return Err(invalid("volumes", codes::listed_twice(&volume.name)));
             }
             // The newest VM is looked at first: finding no writer takes a walk over all VMs, but a writer of the same
             // batch is near.
@@ -96,7 +94,7 @@ impl Cx<'_> {
                 return Err(Reason::InUse {
                     kind: Kind::Volume,
                     name: volume.name.clone(),
-                    by: vec![other.name.clone()],
+                    by: vec![other.name.as_str().into()],
                 });
             }
         }
@@ -110,14 +108,7 @@ impl Cx<'_> {
         }
         let mut volumes = spec.volumes.iter().filter_map(|id| self.state.volumes.get(id));
         match volumes.find(|volume| volume.is_unguarded()) {
-            Some(volume) => Err(invalid(
-                "volumes",
-                format!(
-                    "`availability: failover` needs volumes whose storage keeps the old writer out, and `{}` has \
-                     `lock: none`: create it with `lock: persistent-reservation`, or keep the VM pinned",
-                    volume.name
-                ),
-            )),
+            Some(volume) => Err(invalid("volumes", codes::failover_needs_volume_lock(&volume.name))),
             None => Ok(()),
         }
     }

@@ -13,6 +13,7 @@ use crate::records::node::HypervisorKind;
 use crate::records::project::Project;
 use crate::records::vm::{TaskState, VmStatus};
 use crate::values::id::{ClusterId, JoinTokenId, Revision, Timestamp, VmId};
+use crate::values::message::Message;
 use crate::values::resources::{ResourceClass, Resources, Size};
 use crate::values::secret::Digest;
 
@@ -94,7 +95,7 @@ pub struct ChosenCell {
 pub struct NoCell {
     pub vm: VmId,
     /// What each rule refused, in words.
-    pub message: String,
+    pub message: Message,
     /// Whether the VM goes to ERROR.
     pub give_up: bool,
 }
@@ -177,7 +178,7 @@ pub struct RefuseCellVm {
     pub leadership: Revision,
     pub vm: VmId,
     pub cell: ClusterId,
-    pub message: String,
+    pub message: Message,
 }
 
 /// Deletes a VM that no cell has, or has it deleted in its cell as soon as that is reached.

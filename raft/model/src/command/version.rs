@@ -2,7 +2,9 @@
 //! knows only that version would stop at an unknown command, and silently skip an unknown field.
 
 use crate::command::{CellVmReport, Command, CreateVm, MoveStep};
+use crate::records::cell_vm::MovePhase;
 use crate::records::network::NetworkKind;
+use crate::values::message::Message;
 
 impl Command {
     /// The lowest cluster version that knows everything in this command. Each later addition has its own line: a
@@ -15,6 +17,7 @@ impl Command {
                 6
             }
             Self::SetAgreedClock(_) => 6,
+            _ if self.has_coded_message() => 6,
             Self::ReportCell(report) if report.vms.iter().any(CellVmReport::has_details) => 6,
             Self::ReportCellMove(report) if report.step.needs_version_6() => 6,
             Self::BeginRestore(_) | Self::FinishRestore(_) | Self::CloseRestore(_) => 6,
@@ -109,6 +112,21 @@ impl Command {
             | Self::CreateVolume(_)
             | Self::DeleteVolume(_)
             | Self::ShortenLease(_) => 1,
+        }
+    }
+
+    /// Whether the command carries a code where binaries before version 6 expect a text.
+    fn has_coded_message(&self) -> bool {
+        match self {
+            Self::NoHost(c) => c.refusals.iter().any(|refusal| refusal.message.is_coded()),
+            Self::VacateVms(c) => c.reason.is_coded(),
+            Self::ReportNode(c) => c.report.orphans.values().any(Message::is_coded),
+            Self::ChooseCells(c) => c.refused.iter().any(|refused| refused.message.is_coded()),
+            Self::RefuseCellVm(c) => c.message.is_coded(),
+            Self::ReportCellMove(c) => {
+                matches!(&c.step, MoveStep::Phase(MovePhase::Abandoning { message }) if message.is_coded())
+            }
+            _ => false,
         }
     }
 }

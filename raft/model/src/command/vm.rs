@@ -12,6 +12,7 @@ use crate::records::vm::{
     VmPolicies, WantPower,
 };
 use crate::values::id::{BootId, Epoch, FlavorId, ImageId, NodeId, Revision, VmId, VolumeId};
+use crate::values::message::Message;
 
 /// Creates a VM: its record is committed first, and the VM is placed afterwards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -234,7 +235,7 @@ pub struct VacateVms {
     /// Revision of the sender's `BeginLeadership`.
     pub leadership: Revision,
     pub vms: Vec<VmId>,
-    pub reason: String,
+    pub reason: Message,
     pub stop: StopMode,
 }
 

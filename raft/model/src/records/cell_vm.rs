@@ -19,6 +19,7 @@ use std::net::Ipv4Addr;
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::{ClusterId, NetworkId, Revision, Timestamp, VmId};
+use crate::values::message::Message;
 use crate::values::resources::Size;
 use crate::values::secret::Digest;
 use crate::values::shared::{Scoped, Shared};
@@ -55,7 +56,7 @@ pub struct CellVm {
     pub image: Shared<String>,
     /// Why the status is what it is, if the cell says more than the status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fault: Option<Shared<String>>,
+    pub fault: Option<Shared<Message>>,
     /// Revision of the VM's record in its cell; 0 before the cell has reported the VM.
     pub reported: Revision,
     /// Whether the VM was created in its cell, where it uses what the top has lent of its project's quota.
@@ -185,7 +186,7 @@ pub enum MovePhase {
     },
     /// The copy, or what there is of it, is removed.
     Abandoning {
-        message: String,
+        message: Message,
     },
     Ended,
 }
@@ -196,7 +197,7 @@ pub struct CellRefusal {
     pub cell: ClusterId,
     /// The rule that refused, or `cell` if the cell itself did.
     pub by: String,
-    pub message: String,
+    pub message: Message,
     pub at: Timestamp,
 }
 

@@ -2,8 +2,11 @@
 //! visible only to the cluster, and apply keeps those. Every condition makes the scheduler prefer other nodes;
 //! conditions in [`REFUSING`] keep new VMs away. No condition ever touches a running VM.
 
-use crate::records::node::{Condition, Node};
+use crate::records::node::{Condition, Finding, Node};
+use crate::values::codes;
 use crate::values::id::Timestamp;
+use crate::values::legacy;
+use crate::values::message::Message;
 use crate::values::resources::{Inventory, ResourceClass};
 
 /// No free space, or no free inodes, on the disk of the log or of the VMs.
@@ -28,9 +31,12 @@ pub const CLONE_QUIET_MS: u64 = 60_000;
 
 impl Node {
     /// The conditions that the node reports, then those that the cluster found.
-    pub fn conditions(&self) -> impl Iterator<Item = (&str, &Condition)> {
+    pub fn conditions(&self) -> impl Iterator<Item = (&str, Finding)> {
         let reported = self.report.iter().flat_map(|report| &report.conditions);
-        reported.chain(&self.findings).map(|(name, condition)| (name.as_str(), condition))
+        let reported = reported.map(|(name, Condition { since, message })| {
+            (name.as_str(), Finding { since: *since, message: message.as_str().into() })
+        });
+        reported.chain(self.findings.iter().map(|(name, finding)| (name.as_str(), finding.clone())))
     }
 
     /// Whether the node has no condition.
@@ -39,7 +45,7 @@ impl Node {
     }
 
     /// The first condition that keeps new VMs away.
-    pub fn refusing_condition(&self) -> Option<(&str, &Condition)> {
+    pub fn refusing_condition(&self) -> Option<(&str, Finding)> {
         if self.is_well() {
             return None;
         }
@@ -47,7 +53,7 @@ impl Node {
     }
 
     /// Sets or clears [`INVENTORY_BELOW_ALLOCATIONS`]: after a hardware failure a node may have less than its VMs hold.
-    pub(crate) fn compare_inventory(&mut self, at: Timestamp) {
+    pub(crate) fn compare_inventory(&mut self, at: Timestamp, rules: u32) {
         let short = self.allocated.0.iter().filter_map(|(class, held)| {
             // The host's own reserve of disk space may grow beside the claims, as images do, so it is not counted.
             let capacity = |inventory: &Inventory| match class {
@@ -55,23 +61,21 @@ impl Node {
                 _ => inventory.capacity(),
             };
             let capacity = self.inventory.get(class).map_or(0, capacity);
-            (*held > capacity).then(|| format!("{class}: {held} claimed, {capacity} there"))
+            (*held > capacity).then(|| codes::claims_exceed_capacity(&class, &held, &capacity))
         });
-        let short = short.collect::<Vec<_>>().join("; ");
+        let short = short.collect::<Vec<_>>();
         if short.is_empty() {
             self.findings.remove(INVENTORY_BELOW_ALLOCATIONS);
             return;
         }
-        let message =
-            format!("{short}; what runs goes on, nothing new is placed; repair the host, or move VMs away");
-        self.find(INVENTORY_BELOW_ALLOCATIONS, at, message);
+        let message = codes::inventory_below_claims(&short);
+        self.find(INVENTORY_BELOW_ALLOCATIONS, at, legacy::stored(message, rules));
     }
 
     /// Records that a host reported whose boot had ended by another host's report.
-    pub(crate) fn identity_cloned(&mut self, at: Timestamp) {
-        let message = "two hosts report as this node, and each would take the other's lease and VMs; switch off \
-                       the one that was copied, and reboot the other if it is refused";
-        self.find(IDENTITY_CLONED, at, message.to_owned());
+    pub(crate) fn identity_cloned(&mut self, at: Timestamp, rules: u32) {
+        let message = codes::identity_cloned();
+        self.find(IDENTITY_CLONED, at, legacy::stored(message, rules));
         self.cloned_at = Some(at);
     }
 
@@ -83,8 +87,8 @@ impl Node {
         }
     }
 
-    fn find(&mut self, name: &str, at: Timestamp, message: String) {
+    fn find(&mut self, name: &str, at: Timestamp, message: Message) {
         let since = self.findings.get(name).map_or(at, |before| before.since);
-        self.findings.insert(name.to_owned(), Condition { since, message });
+        self.findings.insert(name.to_owned(), Finding { since, message });
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::records::vm::VmSpec;
+use crate::values::codes;
 use crate::values::reply::Refusal;
 use crate::values::resources::{PCPU, ResourceClass};
 
@@ -40,10 +41,7 @@ impl Wanted {
     pub fn of_flavor(extra_specs: &BTreeMap<String, String>, vcpus: u32) -> Result<Self, Refusal> {
         let wanted = Self::read(extra_specs, vcpus)?;
         if wanted.one_numa_node && wanted.cpus == 0 {
-            return Err(format!(
-                "`{NUMA_NODES}`: does nothing for shared CPUs, which run on every NUMA node; \
-                 add `{CPU_POLICY}=dedicated`, or leave it out"
-            ));
+            return Err(codes::numa_without_dedicated_cpus());
         }
         Ok(wanted)
     }
@@ -54,25 +52,25 @@ impl Wanted {
             None | Some("shared") => 0,
             Some("dedicated") => vcpus,
             Some(other) => {
-                return Err(format!("`{CPU_POLICY}`: `{other}` is neither `dedicated` nor `shared`"));
+                return Err(codes::invalid_cpu_policy(&other));
             }
         };
         let one_numa_node = match asked(NUMA_NODES) {
             None => false,
             Some("1") => true,
-            Some(other) => return Err(format!("`{NUMA_NODES}`: `{other}` is not supported, only 1")),
+            Some(other) => return Err(codes::invalid_numa_nodes(&other)),
         };
         let mut devices = BTreeMap::new();
         for request in asked(PCI_ALIAS).into_iter().flat_map(|value| value.split(',')) {
             let (alias, count) = request.split_once(':').unwrap_or((request, "1"));
             let count = count.trim().parse::<u32>().ok().filter(|count| *count > 0);
             let (Some(count), false) = (count, alias.trim().is_empty()) else {
-                return Err(format!("`{PCI_ALIAS}`: `{request}` is not NAME:COUNT, such as `gpu:1`"));
+                return Err(codes::invalid_pci_request(&request));
             };
             let sum: &mut u32 = devices.entry(alias.trim().to_owned()).or_default();
-            *sum = sum.checked_add(count).ok_or_else(|| {
-                format!("`{PCI_ALIAS}`: more than {} of `{}` are wanted", u32::MAX, alias.trim())
-            })?;
+            *sum = sum
+                .checked_add(count)
+                .ok_or_else(|| codes::too_many_pci_devices(&u32::MAX, &alias.trim()))?;
         }
         Ok(Self { cpus, one_numa_node, devices })
     }

@@ -9,7 +9,9 @@ use crate::records::free_capacity::FreeCapacity;
 use crate::records::host_devices::Offer;
 use crate::records::scheduling::Taint;
 use crate::values::id::{BootId, Epoch, NodeId, Revision, Timestamp, VmId};
+use crate::values::legacy;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::resources::{Inventory, InventoryOverride, ResourceClass, Resources};
 use crate::values::secret::Digest;
 
@@ -25,8 +27,8 @@ pub struct Node {
     pub api_addr: String,
     /// False when an operator cordoned the node: its VMs run on, and no new VM is placed there.
     pub enabled: bool,
-    /// Why the node was cordoned, in the operator's words.
-    pub disabled_reason: Option<String>,
+    /// Why the node was cordoned: the operator's text, or a code for a drain or maintenance.
+    pub disabled_reason: Option<Message>,
     /// Whether the leader hears from the node. Starts false, becomes true with its first report.
     pub up: bool,
     /// When `up` last changed.
@@ -75,7 +77,7 @@ pub struct Node {
     pub maintenance: Option<Maintenance>,
     /// Conditions that the cluster found, beside those that the node reports; kept by apply.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub findings: BTreeMap<String, Condition>,
+    pub findings: BTreeMap<String, Finding>,
     /// When a second host last reported as this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cloned_at: Option<Timestamp>,
@@ -161,7 +163,7 @@ pub struct NodeReport {
     /// VMs found on the host that this cluster never placed there, with what the node knows of each; Holm leaves them
     /// alone. At most [`ORPHANS_MAX`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub orphans: BTreeMap<VmId, String>,
+    pub orphans: BTreeMap<VmId, Message>,
 }
 
 fn is_first(revision: &Revision) -> bool {
@@ -226,7 +228,7 @@ impl NodeReport {
             self.orphans.pop_last();
         }
         for orphan in self.orphans.values_mut() {
-            *orphan = limits::clip(orphan);
+            *orphan = orphan.clip();
         }
     }
 }
@@ -238,10 +240,23 @@ pub struct Condition {
     pub message: String,
 }
 
+/// A problem of a node that the cluster found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    pub since: Timestamp,
+    pub message: Message,
+}
+
+/// Whether an entry of [`NodeReport::orphans`] describes a VM that runs or may run.
+pub fn orphan_runs(description: &Message) -> bool {
+    match description {
+        Message::Coded(coded) => coded.code() != "orphan_stopped",
+        Message::Text(text) => legacy::has_running_orphan_mark(text),
+    }
+}
+
 /// Number of past boots that a node's record keeps.
 pub const PAST_BOOTS: usize = 8;
-/// The last words about an orphan that runs.
-pub const ORPHAN_RUNS: &str = "it runs";
 /// Most orphans that a report names.
 pub const ORPHANS_MAX: usize = 64;
 

@@ -1,38 +1,37 @@
 //! Whether a node takes new VMs at all.
 
 use crate::records::node::{HypervisorFacts, HypervisorKind, Node};
+use crate::values::codes;
 use crate::values::reply::Refusal;
 
 /// `ComputeStatus`: the node is no witness, is up, enabled, and has reported; its hypervisor works, and no condition keeps new VMs
 /// away.
 pub fn compute_status(node: &Node) -> Result<(), Refusal> {
     if node.witness {
-        return Err("the node is a witness: it votes, and holds no VMs".to_owned());
+        return Err(codes::node_is_witness());
     }
     if !node.up {
         return Err(match node.report {
-            Some(_) => "the node is down".to_owned(),
-            None => "the node has not reported yet".to_owned(),
+            Some(_) => codes::node_is_down(),
+            None => codes::node_not_reported(),
         });
     }
     if node.fence.is_some() {
-        return Err(
-            "the node is fenced: it has not yet shown that nothing of what it lost runs there".to_owned()
-        );
+        return Err(codes::node_is_fenced());
     }
     if !node.enabled {
         return Err(match &node.disabled_reason {
-            Some(reason) => format!("the node is cordoned: {reason}"),
-            None => "the node is cordoned".to_owned(),
+            Some(reason) => codes::node_cordoned_for(&reason),
+            None => codes::node_cordoned(),
         });
     }
     if let Some(hypervisor) = node.report.as_ref().map(|report| &report.hypervisor)
         && !can_work(hypervisor)
     {
-        return Err(format!("its hypervisor cannot run VMs: {}", hypervisor.reason));
+        return Err(codes::hypervisor_unusable(&hypervisor.reason));
     }
     if let Some((name, condition)) = node.refusing_condition() {
-        return Err(format!("{name}: {}", condition.message));
+        return Err(codes::labelled(&name, &condition.message));
     }
     Ok(())
 }

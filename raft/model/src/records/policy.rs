@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::values::codes;
 use crate::values::decimal::Decimal;
 use crate::values::id::{ImageId, NodeId, Revision};
 use crate::values::reply::Reason;
@@ -196,14 +197,12 @@ pub fn multiplier_key(weigher: &str) -> String {
 /// # Errors
 /// [`Reason::Invalid`] naming the key.
 pub fn check_override(key: &str, value: &str) -> Result<(), Reason> {
-    let wrong = |message: String| {
-        Err(Reason::Invalid { field: format!("metadata.{key}"), message: format!("is {value:?}, {message}") })
-    };
-    let value = value.trim();
+    let wrong = |message| Err(Reason::Invalid { field: format!("metadata.{key}"), message });
+    let (given, value) = (value, value.trim());
     if [MAX_INSTANCES, MAX_IO_OPS].contains(&key) {
         return match value.parse::<u32>() {
             Ok(1..) => Ok(()),
-            _ => wrong(format!("must be a whole number from 1 to {}", u32::MAX)),
+            _ => wrong(codes::invalid_host_limit(&given, &u32::MAX)),
         };
     }
     let is_multiplier =
@@ -211,7 +210,7 @@ pub fn check_override(key: &str, value: &str) -> Result<(), Reason> {
     let exact = || Decimal::parse(value).and_then(|value| value.exact_thousandths(MULTIPLIER_MAX));
     if is_multiplier && exact().is_none() {
         let most = MULTIPLIER_MAX / 1000;
-        return wrong(format!("must be a number within ±{most}, such as 1.5, with at most three decimals"));
+        return wrong(codes::invalid_multiplier(&given, &most));
     }
     Ok(())
 }
@@ -221,18 +220,16 @@ pub fn check_override(key: &str, value: &str) -> Result<(), Reason> {
 /// # Errors
 /// [`Reason::Invalid`] naming the key, and the setting that has the effect.
 pub fn check_effect(key: &str) -> Result<(), Reason> {
-    let wrong = |message: String| Err(Reason::Invalid { field: format!("metadata.{key}"), message });
+    let wrong = |message| Err(Reason::Invalid { field: format!("metadata.{key}"), message });
     let ratios = [("cpu", "VCPU"), ("ram", "MEMORY_MB"), ("disk", "DISK_GB")];
     let ratio = ratios.iter().find(|(of, _)| key.strip_suffix("_allocation_ratio") == Some(of));
     if let Some((_, class)) = ratio {
-        return wrong(format!(
-            "has no effect; `holm aggregate set-inventory AGGREGATE {class} --ratio RATIO` overcommits"
-        ));
+        return wrong(codes::ratio_in_metadata(&class));
     }
     let mut keys = WEIGHERS.iter().map(|(name, _)| multiplier_key(name));
     if key.ends_with("_weight_multiplier") && !keys.any(|known| known == key) {
         let known: Vec<String> = WEIGHERS.iter().map(|(name, _)| multiplier_key(name)).collect();
-        return wrong(format!("is no weigher's; there are {}", known.join(", ")));
+        return wrong(codes::unknown_multiplier(&known));
     }
     Ok(())
 }

@@ -27,7 +27,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 use crate::records::host_devices::HeldDevices;
+use crate::values::codes;
 use crate::values::id::{Epoch, GroupId, NodeId, Revision, Timestamp, VmId};
+use crate::values::message::Message;
 use crate::values::resources::Resources;
 
 pub use self::decision::{Decision, HostReason, RUNNERS_UP_MAX, Reservation, Score};
@@ -139,31 +141,29 @@ impl Vm {
     ///
     /// # Errors
     /// The obstacle, and what would clear it.
-    pub fn may_move(&self) -> Result<(), String> {
+    pub fn may_move(&self) -> Result<(), Message> {
         let off = self.power.want == WantPower::Off && self.task_state.is_none();
         let failover = self.is_failover_in_force();
         if self.claim.is_none() {
-            return Err("it is on no node".to_owned());
+            return Err(codes::move_unplaced());
         }
         if self.status == VmStatus::Deleting || self.recovery.vacate.is_some() {
-            return Err("it leaves its node already".to_owned());
+            return Err(codes::move_already_leaving());
         }
         if self.recovery.stopped_for.is_some() {
-            return Err("the drain of its node stopped it, and starts it again when it is over".to_owned());
+            return Err(codes::move_stopped_by_drain());
         }
         if self.spec.node.is_some() {
-            return Err(
-                "it was created for that node only; `holm vm set NAME --any-node` frees it".to_owned()
-            );
+            return Err(codes::move_fixed_node());
         }
         if !self.spec.is_movable() {
-            return Err("its local disk holds something (`disk_loss: refuse`)".to_owned());
+            return Err(codes::move_loses_disk());
         }
         if !off && !failover {
-            return Err("it runs and is pinned, and there is no live migration: stop it first".to_owned());
+            return Err(codes::move_running_pinned());
         }
         if !off && self.task_state.is_some() {
-            return Err("it is in the middle of something".to_owned());
+            return Err(codes::move_busy());
         }
         Ok(())
     }
@@ -257,7 +257,7 @@ impl fmt::Display for TaskState {
 /// An error of a VM, with place and time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    pub message: String,
+    pub message: Message,
     pub node: Option<NodeId>,
     pub at: Timestamp,
 }

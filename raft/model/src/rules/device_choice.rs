@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::records::device_request::Wanted;
 use crate::records::free_capacity::FreeDevices;
 use crate::records::host_devices::Offer;
+use crate::values::codes;
 use crate::values::reply::Refusal;
 
 /// `DedicatedCpu`: free CPUs for a VM, the lowest numbers first, of the NUMA node that has the fewest free CPUs and
@@ -28,10 +29,10 @@ pub fn choose_cpus(offer: &Offer, room: &FreeDevices, wanted: &Wanted) -> Result
     let all: usize = free.values().map(Vec::len).sum();
     if wanted.one_numa_node {
         let most = free.values().map(Vec::len).max().unwrap_or(0);
-        return Err(format!("dedicated CPUs of one NUMA node: {count} wanted, {most} free at most"));
+        return Err(codes::numa_node_full(&count, &most));
     }
     if all < count {
-        return Err(format!("dedicated CPUs: {count} wanted, {all} free of {}", offer.cpus.len()));
+        return Err(codes::dedicated_cpus_full(&count, &all, &offer.cpus.len()));
     }
     // Begin with the NUMA node that has most free CPUs, so that the VM's are spread over few.
     let mut nodes: Vec<&Vec<u32>> = free.values().collect();
@@ -59,13 +60,18 @@ pub fn choose_devices(
             (!device.numa_node.is_some_and(|node| near.contains(&node)), *address)
         });
         if free.len() < *count as usize {
-            short.push(format!(
-                "PCI devices `{alias}`: {count} wanted, {} free of {}",
-                free.len(),
-                of.count()
-            ));
+            short.push(codes::pci_devices_full(&alias, &count, &free.len(), &of.count()));
         }
         chosen.extend(free.into_iter().take(*count as usize).map(|(address, _)| address.clone()));
     }
-    if short.is_empty() { Ok(chosen) } else { Err(short.join("; ")) }
+    all_of(short).map(|()| chosen)
+}
+
+/// One refusal that lists all `shortages`, if there are any.
+pub fn all_of(mut shortages: Vec<Refusal>) -> Result<(), Refusal> {
+    match shortages.len() {
+        0 => Ok(()),
+        1 => Err(shortages.remove(0)),
+        _ => Err(codes::shortages(&shortages)),
+    }
 }

@@ -4,8 +4,10 @@
 
 use crate::records::device_request::{CPU_POLICY, NUMA_NODES, PCI_ALIAS};
 use crate::rules::feasible::RESOURCES;
+use crate::values::codes;
 use crate::values::decimal::Decimal;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::Reason;
 
 /// Scopes in which every key is read.
@@ -31,19 +33,22 @@ pub fn is_read(key: &str) -> bool {
     is_free(key) || KEYS.contains(&key) || SCOPES.iter().any(of_a_scope)
 }
 
+/// The refusal of an extra spec that has this `problem`.
+pub(crate) fn invalid(key: &str, value: &str, problem: &Message) -> Reason {
+    let message = codes::invalid_extra_spec(&key, &value, problem);
+    Reason::Invalid { field: "extra_specs".to_owned(), message }
+}
+
 /// Checks that Holm reads the key and understands its value.
 ///
 /// # Errors
 /// [`Reason::Invalid`] naming the key, its value and what to write.
 pub fn check(key: &str, value: &str) -> Result<(), Reason> {
-    let wrong = |message: String| {
-        Err(Reason::Invalid { field: "extra_specs".to_owned(), message: format!("{key}={value}: {message}") })
-    };
+    let wrong = |problem| Err(invalid(key, value, &problem));
     if !is_read(key) {
-        return wrong(format!(
-            "nothing in Holm reads it; it reads {}NAME, {CPU_POLICY}, {NUMA_NODES}, {PCI_ALIAS}, and keys without `:`, \
-             which are compared with the metadata of aggregates and with what nodes report",
-            SCOPES.join("NAME, ")
+        return wrong(codes::unused_extra_spec(
+            &SCOPES.map(|scope| format!("{scope}NAME")).as_slice(),
+            &KEYS.as_slice(),
         ));
     }
     if let Some(name) = key.strip_prefix(TRAIT) {
@@ -57,18 +62,16 @@ pub fn check(key: &str, value: &str) -> Result<(), Reason> {
 }
 
 /// Why the filters would read `requirement` otherwise than it looks, if they would.
-fn misread(requirement: &str) -> Option<String> {
+fn misread(requirement: &str) -> Option<Message> {
     let mut words = requirement.split_whitespace();
     let operator = words.next()?;
     let operand = words.next();
     if NUMERIC.contains(&operator) {
         let number = operand.and_then(Decimal::parse);
-        return number
-            .is_none()
-            .then(|| format!("`{operator}` wants a number behind it, such as `{operator} 2`"));
+        return number.is_none().then(|| codes::operator_needs_number(&operator));
     }
     if TEXT.contains(&operator) {
-        return operand.is_none().then(|| format!("`{operator}` wants a word behind it"));
+        return operand.is_none().then(|| codes::operator_needs_word(&operator));
     }
     if operator == OR {
         // Every second word must be an alternative.
@@ -79,17 +82,11 @@ fn misread(requirement: &str) -> Option<String> {
             _ => Some(false),
         };
         let all = std::iter::from_fn(&mut is_pair).all(|is_pair| is_pair);
-        return (!all).then(|| "alternatives are written `<or> a <or> b`".to_owned());
+        return (!all).then(codes::invalid_alternatives);
     }
     let signs = operator.strip_prefix('s').unwrap_or(operator);
     let looks_like_one = signs.starts_with(['<', '>', '=']) || signs.starts_with("!=");
-    looks_like_one.then(|| {
-        format!(
-            "`{operator}` is no operator: numbers are compared by {}, words by {} and {OR}, with a blank behind it",
-            NUMERIC.join(" "),
-            TEXT.join(" ")
-        )
-    })
+    looks_like_one.then(|| codes::unknown_operator(&operator, &NUMERIC.join(" "), &TEXT.join(" ")))
 }
 
 #[cfg(test)]
@@ -97,7 +94,7 @@ mod tests {
     use super::*;
 
     fn refusal(key: &str, value: &str) -> Option<String> {
-        check(key, value).err().map(|reason| reason.to_string())
+        check(key, value).err().map(|reason| format!("{reason:?}"))
     }
 
     #[test]
@@ -117,7 +114,7 @@ mod tests {
             "aggregate_instance_extra_specs:",
         ] {
             let why = refusal(key, "1").unwrap_or_default();
-            assert!(why.contains(key) && why.contains("nothing in Holm reads it"), "{key}: {why}");
+            assert!(why.contains(key) && why.contains("unused_extra_spec"), "{key}: {why}");
         }
         for key in ["ssd", "required1", "hw:cpu_policy", "hw:numa_nodes", "capabilities:cpu_info:cores"] {
             assert_eq!(refusal(key, "1"), None, "{key}");
@@ -127,7 +124,7 @@ mod tests {
     #[test]
     fn only_names_of_traits_are_accepted_as_traits() {
         for key in ["trait:custom_quiet", "trait:FOO", "trait:CUSTOM_", "trait:CUSTOM_a"] {
-            assert!(refusal(key, "required").is_some_and(|why| why.contains("is no trait")), "{key}");
+            assert!(refusal(key, "required").is_some_and(|why| why.contains("invalid_trait")), "{key}");
         }
         for key in ["trait:CUSTOM_QUIET", "trait:HW_CPU_X86_AVX2", "trait:STORAGE_DISK_SSD"] {
             assert_eq!(refusal(key, "required"), None, "{key}");
@@ -166,6 +163,6 @@ mod tests {
     #[test]
     fn an_unknown_operator_is_refused_with_the_known_ones() {
         let why = refusal("capabilities:numa_nodes", "< 2").unwrap_or_default();
-        assert!(why.contains("`<` is no operator") && why.contains("<="), "{why}");
+        assert!(why.contains("unknown_operator") && why.contains("<="), "{why}");
     }
 }

@@ -11,9 +11,11 @@ use crate::records::host_devices::HeldDevices;
 use crate::records::node::Node;
 pub use crate::records::node_status::{compute_status, has_status};
 use crate::records::vm::{MAX_BUILD_HOSTS, VMM_OVERHEAD_MIB, Vm, VmSpec, VmStatus};
-use crate::rules::device_choice::{choose_cpus, choose_devices};
+use crate::rules::device_choice::{all_of, choose_cpus, choose_devices};
 use crate::state::replicated::State;
+use crate::values::codes;
 use crate::values::id::{GroupId, NodeId};
+use crate::values::message::Message;
 pub use crate::values::reply::Refusal;
 use crate::values::resources::{Inventory, ResourceClass, Resources};
 
@@ -63,16 +65,16 @@ pub fn asked_for(class: &ResourceClass, amount: u64) -> u64 {
 /// Why the node may not be fenced.
 pub fn may_be_fenced(state: &State, node: &Node) -> Result<(), Refusal> {
     if node.fence.is_some() {
-        return Err(format!("node `{}` is fenced already", node.name));
+        return Err(codes::node_already_fenced(&node.name));
     }
     if node.maintenance.is_some() {
-        return Err(format!("node `{}` is in maintenance", node.name));
+        return Err(codes::node_in_maintenance(&node.name));
     }
     if state.freeze.is_some() {
-        return Err("the cluster is frozen".to_owned());
+        return Err(codes::cluster_frozen());
     }
     if state.nodes.len() < FAILOVER_NODES_MIN {
-        return Err(format!("fencing needs {FAILOVER_NODES_MIN} nodes"));
+        return Err(codes::fencing_needs_nodes(&FAILOVER_NODES_MIN));
     }
     Ok(())
 }
@@ -80,8 +82,7 @@ pub fn may_be_fenced(state: &State, node: &Node) -> Result<(), Refusal> {
 /// `Capacity`: the node's claims and the new one stay within `(total - reserved) × ratio` for every class, and the
 /// inventory accepts the amount that the guest asks for. `wanted` is a claim, including the VMM's own memory.
 pub fn capacity(node: &Node, claimed: &Resources, wanted: &Resources) -> Result<(), Refusal> {
-    let refusals: Vec<Refusal> = shortages(node, claimed, wanted).map(words).collect();
-    if refusals.is_empty() { Ok(()) } else { Err(refusals.join("; ")) }
+    all_of(shortages(node, claimed, wanted).map(refusal_of).collect())
 }
 
 /// [`capacity`] without the text of a refusal, for questions about many hosts.
@@ -100,20 +101,19 @@ pub enum Shortage<'a> {
     Full { class: &'a ResourceClass, amount: u64, free: u64, capacity: u64 },
 }
 
-fn words(shortage: Shortage<'_>) -> Refusal {
+fn refusal_of(shortage: Shortage<'_>) -> Refusal {
     match shortage {
-        Shortage::Absent { class } => format!("{class}: the node has none"),
+        Shortage::Absent { class } => codes::class_absent(&class),
         Shortage::Unit { class, amount, inventory } => {
             let Inventory { min_unit, max_unit, step_size, .. } = inventory;
-            let steps = Some(step_size).filter(|step| **step > 1).map(|step| format!(", in steps of {step}"));
-            let steps = steps.unwrap_or_default();
-            match *max_unit {
-                u64::MAX => format!("{class}: {amount} wanted, a VM gets {min_unit} at least{steps}"),
-                most => format!("{class}: {amount} wanted, a VM gets {min_unit} to {most}{steps}"),
-            }
+            let range = match *max_unit {
+                u64::MAX => codes::amount_below_unit(class, &amount, min_unit),
+                most => codes::amount_outside_units(class, &amount, min_unit, &most),
+            };
+            if *step_size > 1 { codes::in_steps(&range, step_size) } else { range }
         }
         Shortage::Full { class, amount, free, capacity } => {
-            format!("{class}: {amount} wanted, {free} free of {capacity}")
+            codes::class_full(&class, &amount, &free, &capacity)
         }
     }
 }
@@ -147,7 +147,7 @@ pub fn shortages<'a>(
 /// `RequestedNode`: the VM may run only on the node that its operator named, if one was named.
 pub fn requested_node(node: &Node, vm: &Vm) -> Result<(), Refusal> {
     match vm.spec.node {
-        Some(wanted) if wanted != node.id => Err("another node was asked for".to_owned()),
+        Some(wanted) if wanted != node.id => Err(codes::other_node_requested()),
         _ => Ok(()),
     }
 }
@@ -155,7 +155,7 @@ pub fn requested_node(node: &Node, vm: &Vm) -> Result<(), Refusal> {
 /// `Excluded`: the VM has not failed to build on this node before.
 pub fn not_excluded(node: &Node, vm: &Vm) -> Result<(), Refusal> {
     match vm.excluded.iter().find(|excluded| excluded.node == node.id) {
-        Some(excluded) => Err(format!("failed to build here: {}", excluded.message)),
+        Some(excluded) => Err(codes::build_failed_here(&excluded.message)),
         None => Ok(()),
     }
 }
@@ -163,9 +163,7 @@ pub fn not_excluded(node: &Node, vm: &Vm) -> Result<(), Refusal> {
 /// `Excluded`: a VM that failed to build on [`MAX_BUILD_HOSTS`] hosts is tried on the next only after a pause.
 pub fn has_tries_left(vm: &Vm) -> Result<(), Refusal> {
     match vm.has_spent_its_round() {
-        true => Err(format!(
-            "it failed to build on {MAX_BUILD_HOSTS} other nodes: this one is tried after a pause"
-        )),
+        true => Err(codes::build_paused(&MAX_BUILD_HOSTS)),
         false => Ok(()),
     }
 }
@@ -187,8 +185,8 @@ pub fn server_group(group: &ServerGroup, members: Members) -> Result<(), Refusal
     }
     let (name, here, max) = (&group.name, members.here, group.max_server_per_host.unwrap_or(1));
     Err(match group.policy {
-        GroupPolicy::Affinity => format!("affinity: group `{name}` is on another node"),
-        _ => format!("anti-affinity: {here} of group `{name}` here, {max} allowed"),
+        GroupPolicy::Affinity => codes::affinity_elsewhere(&name),
+        _ => codes::anti_affinity_full(&here, &name, &max),
     })
 }
 
@@ -224,19 +222,19 @@ pub fn group_members<'a>(state: &'a State, node: NodeId, vm: &Vm) -> Option<(&'a
 pub fn may_evict(vm: &Vm, victim: &Vm) -> Result<(), Refusal> {
     let (mine, its) = (&vm.spec.scheduling, &victim.spec.scheduling);
     if !its.preemptible {
-        return Err("it is not preemptible".to_owned());
+        return Err(codes::not_preemptible());
     }
     if victim.status == VmStatus::Deleting {
-        return Err("it is being deleted".to_owned());
+        return Err(codes::victim_being_deleted());
     }
     if its.priority >= mine.priority {
-        return Err(format!("its priority {} is not less than {}", its.priority, mine.priority));
+        return Err(codes::priority_not_lower(&its.priority, &mine.priority));
     }
     if mine.group.is_some() && mine.group == its.group {
-        return Err("it is in the same server group".to_owned());
+        return Err(codes::victim_in_same_group());
     }
     if mine.same_host.contains(&victim.id) {
-        return Err("it is wanted on the same host".to_owned());
+        return Err(codes::victim_on_same_host());
     }
     Ok(())
 }
@@ -281,19 +279,14 @@ pub fn can_arrive(state: &State, vm: &Vm) -> bool {
 
 /// The message for a VM that fits nowhere: `no node fits it (2 × Capacity, 1 × ComputeStatus)`, with the number of
 /// nodes that each filter refused.
-pub fn no_node_fits(counts: &BTreeMap<String, u32>) -> String {
-    let words: Vec<String> = counts.iter().map(|(by, count)| format!("{count} × {by}")).collect();
-    match words.as_slice() {
-        [] => "no node fits it (the cluster has no nodes to try)".to_owned(),
-        words => format!("no node fits it ({})", words.join(", ")),
-    }
+pub fn no_node_fits(counts: &BTreeMap<String, u32>) -> Message {
+    let filters: Vec<Message> = counts.iter().map(|(by, count)| codes::refused_by(count, by)).collect();
+    if filters.is_empty() { codes::no_nodes() } else { codes::no_node_fits(&filters) }
 }
 
 /// The message for an atomic batch of which not all VMs fit at once; `counts` belong to the first VM that did not fit.
-pub fn no_batch_fits(fit: BatchFit, counts: &BTreeMap<String, u32>) -> String {
+pub fn no_batch_fits(fit: BatchFit, counts: &BTreeMap<String, u32>) -> Message {
     let BatchFit { fit, of } = fit;
     let why = no_node_fits(counts);
-    format!(
-        "{fit} of the {of} VMs of its batch fit, which is placed as a whole or not at all; for the next, {why}"
-    )
+    codes::batch_does_not_fit(&fit, &of, &why)
 }

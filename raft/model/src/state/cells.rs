@@ -9,7 +9,9 @@ use crate::records::cell::{Amounts, AsOf, Cell, Loan};
 use crate::records::cell_vm::CellVm;
 use crate::state::replicated::State;
 use crate::state::table::Table;
+use crate::values::codes;
 use crate::values::id::{ClusterId, Revision, Timestamp, VmId};
+use crate::values::message::Message;
 use crate::values::resources::{ResourceClass, Size, VMS};
 use crate::values::secret::Digest;
 use crate::values::shared::Scoped;
@@ -294,7 +296,7 @@ impl Cells {
 impl State {
     /// The reason why a quota keeps `vm` in its cell `from`, if one does. A VM that was created in its cell frees a part of the cell's
     /// share when it leaves, and other VMs may use that part at once.
-    pub fn share_prevents_move(&self, vm: &CellVm, from: &str) -> Option<String> {
+    pub fn share_prevents_move(&self, vm: &CellVm, from: &str) -> Option<Message> {
         let limits = self.quotas.get(vm.project()).filter(|_| vm.on_site)?;
         let mut after = self.cells.clone();
         after.put(CellVm { on_site: false, ..vm.clone() });
@@ -302,12 +304,7 @@ impl State {
             let used = self.usage.get(vm.project()).map_or(0, |usage| usage.get(class));
             used.saturating_add(after.lent_and_unused(vm.project(), class)) > **limit
         })?;
-        Some(format!(
-            "VM `{}` was created in cell `{from}`, and uses its share of the quota: when it leaves, more {class} could be used there \
-             than project `{}` may have. Take back as much of the share first: `holm quota lend {from} {class}=…`",
-            vm.name(),
-            vm.project()
-        ))
+        Some(codes::move_exceeds_quota(&vm.name(), &from, &class, &vm.project()))
     }
 
     /// The present version of the records that are written here for all cells.

@@ -5,6 +5,7 @@ use imbl::Vector;
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::{Revision, Timestamp};
+use crate::values::message::Message;
 use crate::values::reply::Kind;
 use crate::values::shared::Shared;
 
@@ -25,8 +26,8 @@ pub struct Event {
     pub name: String,
     /// Past participle: `created`, `placed`, `active`, `deleted` …
     pub what: String,
-    /// A sentence for users; may be empty.
-    pub message: String,
+    /// Details of the event. May be empty.
+    pub message: Message,
     pub actor: String,
     /// The project of that record, which sees the event even after the record was deleted. None for a record of the whole
     /// cluster, and in events of clusters before version 4.

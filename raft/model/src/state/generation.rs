@@ -6,10 +6,12 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::node::{Node, ORPHAN_RUNS};
+use crate::records::node::{Node, orphan_runs};
 use crate::records::vm::Vm;
 use crate::state::replicated::State;
+use crate::values::codes;
 use crate::values::id::{Epoch, NodeId, Revision, Timestamp};
+use crate::values::message::Message;
 
 /// A generation begins at least this far beyond the revisions that were kept, and so beyond every one that was lost.
 const GAP: u64 = 1_000_000_000_000;
@@ -63,52 +65,36 @@ impl State {
 
     /// Why `vm` must not be placed on a node, with the next step: a lost entry may have started it on another node. `off` is a
     /// node that the operator has confirmed to be off.
-    pub fn second_run_risk(&self, vm: &Vm, off: Option<NodeId>) -> Option<String> {
+    pub fn second_run_risk(&self, vm: &Vm, off: Option<NodeId>) -> Option<Message> {
         let others = || self.nodes.values().filter(|node| Some(node.id) != off);
         let runs_it = |node: &&Node| {
             let orphan = node.report.as_ref().and_then(|report| report.orphans.get(&vm.id));
-            orphan.is_some_and(|description| description.ends_with(ORPHAN_RUNS))
+            orphan.is_some_and(orphan_runs)
         };
         if let Some(node) = others().find(runs_it) {
             let next = match node.up {
-                true => "Shut the VM down there first".to_owned(),
+                true => codes::advice_stop_orphan(),
                 false => advice_for_unreported(node),
             };
-            return Some(format!(
-                "VM `{}` runs on node `{}` already, placed there by a change that this cluster has lost: see `holm node \
-                 orphans`. {next}",
-                vm.name, node.name
-            ));
+            return Some(codes::vm_runs_as_orphan(&vm.name, &node.name, &next));
         }
         let lost = || self.generations.iter().filter(|lost| vm.created_at <= lost.at);
         let unreported = || others().filter(|node| lost().any(|lost| lost.unseen.contains(&node.id)));
         // A node that is up usually reports within seconds, so a node that is down is the one to act on.
         let first = unreported().min_by_key(|node| node.up)?;
-        let more = match unreported().count() - 1 {
-            0 => String::new(),
-            more => format!(". `holm check` lists {more} more that must report"),
-        };
-        Some(format!(
-            "changes were lost when the cluster was recovered, and VM `{}` may run on node `{}`, which has not reported since. \
-             {}{more}",
-            vm.name,
-            first.name,
-            advice_for_unreported(first)
-        ))
+        let risk = codes::vm_may_run_elsewhere(&vm.name, &first.name, &advice_for_unreported(first));
+        Some(match unreported().count() - 1 {
+            0 => risk,
+            more => codes::more_nodes_unreported(&risk, &more),
+        })
     }
 }
 
 /// The next step for a node whose report is needed. Only a node that is down may be removed.
-pub fn advice_for_unreported(node: &Node) -> String {
+pub fn advice_for_unreported(node: &Node) -> Message {
     let name = &node.name;
     match node.up {
-        true => format!(
-            "The node is up, so try again in a few seconds. If it still does not report, upgrade holmd on `{name}` and read its \
-             log with `journalctl -u holmd`"
-        ),
-        false => format!(
-            "Start that machine and run `holmd recover --follow` on it if its daemon asks for that. If it is permanently off, run \
-             `holm node remove {name} --confirm-node-off`"
-        ),
+        true => codes::advice_await_report(&name),
+        false => codes::advice_start_or_remove(&name),
     }
 }

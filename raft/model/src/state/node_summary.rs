@@ -53,7 +53,9 @@ impl NodeSummary {
             vms: node.free.vms,
             failed_builds: node.failed_builds,
             parts: DeviceCounts::default(),
-            conditions: count(node.conditions().count()),
+            conditions: count(
+                node.findings.len() + node.report.as_ref().map_or(0, |report| report.conditions.len()),
+            ),
             prefer_no_schedule: count(taints(Effect::PreferNoSchedule).count()),
             no_schedule: taints(Effect::NoSchedule).next().is_some(),
             has_status: has_status(node),

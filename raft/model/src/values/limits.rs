@@ -1,5 +1,7 @@
 //! Limits on everything a user can send, with messages that name the field and the fix.
 
+use crate::values::codes;
+use crate::values::message::{Message, TEXT_MAX, clipped};
 use crate::values::reply::Reason;
 use crate::values::resources::{PCPU, ResourceClass, Size};
 
@@ -30,7 +32,7 @@ pub const SSH_KEY_MAX: usize = 4096;
 /// Longest kernel command line that apply accepts, in bytes. New ones must also pass [`cmdline`].
 pub const CMDLINE_MAX: usize = 2048;
 /// Longest message kept from a node's report or an operator's reason, in bytes.
-pub const MESSAGE_MAX: usize = 1024;
+pub const MESSAGE_MAX: usize = TEXT_MAX;
 /// Longest time-out of a graceful stop, in seconds.
 pub const STOP_TIMEOUT_S_MAX: u32 = 3600;
 /// Most join tokens and most access tokens a cluster holds.
@@ -48,8 +50,8 @@ pub const CELL_REQUEST_MAX: usize = 256 * 1024;
 /// Longest idempotency key, in bytes.
 pub const KEY_MAX: usize = 128;
 
-fn invalid(field: &str, message: impl Into<String>) -> Reason {
-    Reason::Invalid { field: field.to_owned(), message: message.into() }
+fn invalid(field: &str, message: Message) -> Reason {
+    Reason::Invalid { field: field.to_owned(), message }
 }
 
 /// A name: 1 to 63 of letters, digits, `-`, `_` and `.`, beginning with a letter or digit, and not
@@ -59,20 +61,20 @@ fn invalid(field: &str, message: impl Into<String>) -> Reason {
 /// [`Reason::Invalid`] naming `field`.
 pub fn name(field: &str, name: &str) -> Result<(), Reason> {
     if name.is_empty() {
-        return Err(invalid(field, "must not be empty"));
+        return Err(invalid(field, codes::empty()));
     }
     if name.len() > NAME_MAX {
-        return Err(invalid(field, format!("is {} bytes long, at most {NAME_MAX} are allowed", name.len())));
+        return Err(invalid(field, codes::too_long(&name.len(), &NAME_MAX)));
     }
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if let Some(bad) = name.chars().find(|c| !allowed(*c)) {
-        return Err(invalid(field, format!("has {bad:?}; use letters, digits, `-`, `_` and `.`")));
+        return Err(invalid(field, codes::name_character(&bad)));
     }
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) {
-        return Err(invalid(field, "must begin with a letter or a digit"));
+        return Err(invalid(field, codes::name_start()));
     }
     if uuid::Uuid::parse_str(name).is_ok() || name.chars().all(|c| c.is_ascii_digit()) {
-        return Err(invalid(field, "looks like an id; use a name that is not a UUID or a bare number"));
+        return Err(invalid(field, codes::name_like_id()));
     }
     Ok(())
 }
@@ -83,19 +85,19 @@ pub fn name(field: &str, name: &str) -> Result<(), Reason> {
 /// [`Reason::Invalid`] naming the field.
 pub fn size(size: &Size) -> Result<(), Reason> {
     if size.vcpus == 0 || size.vcpus > VCPUS_MAX {
-        return Err(invalid("vcpus", format!("is {}, must be 1 to {VCPUS_MAX}", size.vcpus)));
+        return Err(invalid("vcpus", codes::out_of_range(&size.vcpus, &1, &VCPUS_MAX)));
     }
     if !MEMORY_MIB.contains(&size.memory_mib) {
         return Err(invalid(
             "memory_mib",
-            format!("is {}, must be {} to {}", size.memory_mib, MEMORY_MIB.start(), MEMORY_MIB.end()),
+            codes::out_of_range(&size.memory_mib, &MEMORY_MIB.start(), &MEMORY_MIB.end()),
         ));
     }
     if !size.memory_mib.is_multiple_of(2) {
-        return Err(invalid("memory_mib", format!("is {}, must be even", size.memory_mib)));
+        return Err(invalid("memory_mib", codes::not_even(&size.memory_mib)));
     }
     if size.disk_gib > DISK_GIB_MAX {
-        return Err(invalid("disk_gib", format!("is {}, must be at most {DISK_GIB_MAX}", size.disk_gib)));
+        return Err(invalid("disk_gib", codes::too_large(&size.disk_gib, &DISK_GIB_MAX)));
     }
     Ok(())
 }
@@ -105,7 +107,7 @@ pub fn size(size: &Size) -> Result<(), Reason> {
 pub fn odd_size(size: &Size) -> Option<String> {
     (size.disk_gib > 0 && size.memory_mib <= 128).then(|| {
         format!(
-            "{} MiB of memory beside a disk of {} GiB is hardly enough for any guest to boot: is it {0} GiB that is meant?",
+            "{} MiB of memory is too little for most guests that boot from a disk of {} GiB. Did you mean {0} GiB of memory?",
             size.memory_mib, size.disk_gib
         )
     })
@@ -123,10 +125,10 @@ pub const PATH_MAX: usize = 1024;
 pub fn volume_path(field: &str, path: &str) -> Result<(), Reason> {
     text(field, path, PATH_MAX)?;
     let Some(rest) = path.strip_prefix('/') else {
-        return Err(invalid(field, "must be absolute, as /dev/disk/by-id/…"));
+        return Err(invalid(field, codes::path_not_absolute()));
     };
     if rest.split('/').any(|part| matches!(part, "" | "." | "..")) {
-        return Err(invalid(field, "must name a file, without `//`, `.`, `..` or a `/` at its end"));
+        return Err(invalid(field, codes::path_not_normal()));
     }
     Ok(())
 }
@@ -138,10 +140,10 @@ pub fn volume_path(field: &str, path: &str) -> Result<(), Reason> {
 pub fn ssh_key(field: &str, key: &str) -> Result<(), Reason> {
     text(field, key, SSH_KEY_MAX)?;
     if key.contains("PRIVATE KEY") {
-        return Err(invalid(field, "is a private key: give the public one, from the file that ends in .pub"));
+        return Err(invalid(field, codes::private_ssh_key()));
     }
     if key.split_whitespace().count() < 2 {
-        return Err(invalid(field, "is no public key: give a line as `ssh-ed25519 AAAA… name`"));
+        return Err(invalid(field, codes::not_an_ssh_key()));
     }
     Ok(())
 }
@@ -152,10 +154,10 @@ pub fn ssh_key(field: &str, key: &str) -> Result<(), Reason> {
 /// [`Reason::Invalid`] naming `field`.
 pub fn text(field: &str, text: &str, max: usize) -> Result<(), Reason> {
     if text.len() > max {
-        return Err(invalid(field, format!("is {} bytes long, at most {max} are allowed", text.len())));
+        return Err(invalid(field, codes::too_long(&text.len(), &max)));
     }
     if text.chars().any(|c| c.is_control()) {
-        return Err(invalid(field, "must not contain control characters"));
+        return Err(invalid(field, codes::control_characters()));
     }
     Ok(())
 }
@@ -169,22 +171,18 @@ const KERNEL_CMDLINE_MAX: usize = 2047;
 /// [`Reason::Invalid`] naming `field`.
 pub fn cmdline(field: &str, cmdline: &str) -> Result<(), Reason> {
     if cmdline.len() > KERNEL_CMDLINE_MAX {
-        let message = format!("has {} bytes, a kernel reads {KERNEL_CMDLINE_MAX}", cmdline.len());
+        let message = codes::cmdline_too_long(&cmdline.len(), &KERNEL_CMDLINE_MAX);
         return Err(invalid(field, message));
     }
     match cmdline.chars().find(|c| !matches!(c, ' '..='~')) {
-        Some(bad) => Err(invalid(field, format!("has {bad:?}; a kernel reads printable ASCII"))),
+        Some(bad) => Err(invalid(field, codes::cmdline_character(&bad))),
         None => Ok(()),
     }
 }
 
 /// Cuts a node's message at [`MESSAGE_MAX`] bytes, at a character boundary.
 pub fn clip(message: &str) -> String {
-    let mut end = message.len().min(MESSAGE_MAX);
-    while !message.is_char_boundary(end) {
-        end -= 1;
-    }
-    message[..end].to_owned()
+    clipped(message).to_owned()
 }
 
 /// Most keys in any map or list a user sends: labels, metadata, properties, selectors.
@@ -205,11 +203,11 @@ pub const PRIORITY_MAX: i32 = 1_000_000;
 pub fn key(field: &str, key: &str) -> Result<(), Reason> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | ':');
     if key.len() > KEY_BYTES_MAX {
-        let message = format!("has a key of {} bytes, at most {KEY_BYTES_MAX} are allowed", key.len());
+        let message = codes::key_too_long(&key.len(), &KEY_BYTES_MAX);
         return Err(invalid(field, message));
     }
     if key.is_empty() || !key.chars().all(allowed) {
-        let message = format!("has the key {key:?}; use 1 to {KEY_BYTES_MAX} letters, digits and `-_./:`");
+        let message = codes::invalid_key(&key, &KEY_BYTES_MAX);
         return Err(invalid(field, message));
     }
     Ok(())
@@ -234,7 +232,7 @@ pub fn map(field: &str, map: &std::collections::BTreeMap<String, String>) -> Res
 /// [`Reason::Invalid`] naming `field` and the key.
 pub fn trait_demand(field: &str, key: &str, value: &str) -> Result<(), Reason> {
     if key.starts_with("trait:") && !matches!(value, "required" | "forbidden") {
-        return Err(invalid(field, format!("{key}={value}: must be `required` or `forbidden`")));
+        return Err(invalid(field, codes::invalid_trait_demand(&key, &value)));
     }
     Ok(())
 }
@@ -250,8 +248,7 @@ pub fn trait_name(field: &str, name: &str) -> Result<(), Reason> {
     let allowed = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
     let rest = TRAITS.iter().find_map(|beginning| name.strip_prefix(beginning));
     if rest.is_none_or(str::is_empty) || !name.chars().all(allowed) {
-        let message =
-            format!("{name:?} is no trait: use CUSTOM_… of capitals, digits and `_`, or one of Placement's");
+        let message = codes::invalid_trait(&name);
         return Err(invalid(field, message));
     }
     Ok(())
@@ -263,7 +260,7 @@ pub fn trait_name(field: &str, name: &str) -> Result<(), Reason> {
 /// [`Reason::Invalid`] naming `field`.
 pub fn count(field: &str, count: usize) -> Result<(), Reason> {
     if count > KEYS_MAX {
-        return Err(invalid(field, format!("has {count} entries, at most {KEYS_MAX} are allowed")));
+        return Err(invalid(field, codes::too_many_entries(&count, &KEYS_MAX)));
     }
     Ok(())
 }
@@ -279,15 +276,14 @@ pub const AMOUNT_MAX: u64 = 1 << 40;
 pub fn resource_class(field: &str, class: &ResourceClass) -> Result<(), Reason> {
     let ResourceClass::Custom(name) = class else { return Ok(()) };
     if name == PCPU {
-        let message = "PCPU: a flavor asks for dedicated CPUs with `hw:cpu_policy=dedicated`, and quotas count them as \
-                       VCPU, like all vCPUs";
+        let message = codes::pcpu_not_allowed();
         return Err(invalid(field, message));
     }
     let allowed = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
     let custom =
         name.strip_prefix("CUSTOM_").is_some_and(|rest| !rest.is_empty() && rest.chars().all(allowed));
     if !custom || name.len() > KEY_BYTES_MAX {
-        let message = format!("{name:?} is no resource class: use VCPU, MEMORY_MB, DISK_GB or CUSTOM_…");
+        let message = codes::invalid_resource_class(&name);
         return Err(invalid(field, message));
     }
     Ok(())

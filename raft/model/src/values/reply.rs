@@ -6,9 +6,11 @@ use crate::values::id::{
     AggregateId, ClusterId, FlavorId, GroupId, ImageId, JoinTokenId, NetworkId, NodeId, ProjectId, Revision,
     VmId, VolumeId,
 };
+use crate::values::legacy;
+use crate::values::message::Message;
 
-/// The reason of one rule's refusal, in words, with the numbers that led to it.
-pub type Refusal = String;
+/// The reason of one rule's refusal, with the numbers that led to it.
+pub type Refusal = Message;
 
 /// The answer to one proposal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,42 +130,98 @@ impl std::fmt::Display for Kind {
     }
 }
 
-/// Why a proposal was refused. The text is for users; programs match the variant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+/// Why a proposal was refused. Programs match the variant, and `holm-wording` puts it into words.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
-    #[error("there is no {kind} `{id}`")]
-    NotFound { kind: Kind, id: String },
-    #[error("the {kind} name `{name}` is taken")]
-    NameTaken { kind: Kind, name: String },
-    #[error("{field}: {message}")]
-    Invalid { field: String, message: String },
-    #[error("it has changed since: expected revision {expected}, it is at {actual}")]
-    RevisionMismatch { expected: Revision, actual: Revision },
-    #[error("the {kind} `{name}` is in use by {}", .by.join(", "))]
-    InUse { kind: Kind, name: String, by: Vec<String> },
-    #[error("{message}")]
-    WrongState { message: String },
-    #[error("the idempotency key was used before with another request")]
+    NotFound {
+        kind: Kind,
+        id: String,
+    },
+    NameTaken {
+        kind: Kind,
+        name: String,
+    },
+    Invalid {
+        field: String,
+        message: Message,
+    },
+    RevisionMismatch {
+        expected: Revision,
+        actual: Revision,
+    },
+    InUse {
+        kind: Kind,
+        name: String,
+        by: Vec<Message>,
+    },
+    WrongState {
+        message: Message,
+    },
     KeyReused,
-    #[error(
-        "the request is older than the idempotency window (it saw revision {seen}, the window begins at {window})"
-    )]
-    Expired { seen: Revision, window: Revision },
-    #[error("the sender is not the leader of revision {current}")]
-    StaleLeadership { current: Revision },
-    #[error("the report is older than what is recorded, or about another placement")]
+    Expired {
+        seen: Revision,
+        window: Revision,
+    },
+    StaleLeadership {
+        current: Revision,
+    },
     StaleReport,
-    #[error("{by}: {message}")]
-    Infeasible { by: String, message: String },
-    #[error("another placement of the same batch did not hold")]
+    Infeasible {
+        by: String,
+        message: Message,
+    },
     BatchRefused,
-    #[error("limit reached: {message}")]
-    Limit { message: String },
-    #[error(
-        "the quota of project `{project}` would be exceeded: {class}: {wanted} more wanted, {used} of {limit} in use"
-    )]
-    Quota { project: String, class: String, wanted: u64, used: u64, limit: u64 },
+    Limit {
+        message: Message,
+    },
+    Quota {
+        project: String,
+        class: String,
+        wanted: u64,
+        used: u64,
+        limit: u64,
+    },
     /// The reply is not kept under the request's key: the proposer judges N+1 anew and proposes again.
-    #[error("N+1 was not judged since revision {since}, when another failover VM or the policy came")]
-    Unadmitted { since: Revision },
+    Unadmitted {
+        since: Revision,
+    },
+}
+
+impl Reason {
+    /// The details of the refusal, if its variant has any.
+    pub fn message(&self) -> Option<&Message> {
+        match self {
+            Self::Invalid { message, .. }
+            | Self::WrongState { message }
+            | Self::Infeasible { message, .. }
+            | Self::Limit { message } => Some(message),
+            _ => None,
+        }
+    }
+
+    /// The refusal as an entry of these `rules` stores it.
+    pub(crate) fn stored(self, rules: u32) -> Self {
+        let stored = |message| legacy::stored(message, rules);
+        match self {
+            Self::Invalid { field, message } => Self::Invalid { field, message: stored(message) },
+            Self::InUse { kind, name, by } => {
+                Self::InUse { kind, name, by: by.into_iter().map(stored).collect() }
+            }
+            Self::WrongState { message } => Self::WrongState { message: stored(message) },
+            Self::Infeasible { by, message } => Self::Infeasible { by, message: stored(message) },
+            Self::Limit { message } => Self::Limit { message: stored(message) },
+            other => other,
+        }
+    }
+}
+
+impl Outcome {
+    /// The outcome as an entry of these `rules` stores it.
+    pub(crate) fn stored(mut self, rules: u32) -> Self {
+        if let Self::Placed { refused } | Self::Vms { refused, .. } | Self::Moved { refused, .. } = &mut self
+        {
+            *refused = refused.drain(..).map(|(vm, reason)| (vm, reason.stored(rules))).collect();
+        }
+        self
+    }
 }

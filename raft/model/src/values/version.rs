@@ -12,7 +12,7 @@
 //! | 3 | 4 | the certificate authority, node keys, join tokens and access tokens |
 //! | 4 | 5 | the repair of a cluster, and new keys for it |
 //! | 5 | 6 | cells |
-//! | 6 | 7 | restores that the cluster tracks |
+//! | 6 | 7 | restores that the cluster tracks, and messages as codes |
 
 /// The highest cluster version that this binary knows, and the version of new clusters that it creates.
 pub const CLUSTER_VERSION: u32 = 6;
@@ -29,7 +29,7 @@ pub const CLUSTER_VERSION: u32 = 6;
 /// | 4 | Cluster version 3. |
 /// | 5 | Cluster version 4. |
 /// | 6 | Cluster version 5. |
-/// | 7 | Cluster version 6. |
+/// | 7 | Cluster version 6. Messages are stored as codes with arguments. |
 pub const RULES: u32 = 7;
 
 /// The rules that a leader writes into the entries of a cluster of `version`.

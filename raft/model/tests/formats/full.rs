@@ -334,7 +334,7 @@ fn full() -> State {
         claim.availability = Availability::Failover;
         claim.parts = HeldDevices { cpus: vec![2], devices: BTreeSet::from(["0000:3b:00.0".into()]) };
     }
-    let condition = node::Condition { since: Timestamp(5), message: "another host is this node".into() };
+    let condition = node::Finding { since: Timestamp(5), message: "another host is this node".into() };
     let mut record = state.nodes.get_mut(&NodeId(1)).unwrap();
     record.boot_revision = Revision(11);
     record.cloned_at = Some(Timestamp(10));

@@ -1,6 +1,5 @@
-//! The states of the first release after a thousand generated entries. During an upgrade that release applies the same
-//! log, so each of its states must have the same bytes here: a changed word in a refusal or an event is enough to make
-//! two nodes disagree, unless it is under `Cx::knows` of later rules.
+//! The states of earlier releases after generated entries. During an upgrade such a release applies the same log, so each
+//! of its states must have the same bytes here. One changed word in `values/legacy/` would make two nodes disagree.
 
 use holm_model::*;
 
@@ -8,16 +7,26 @@ use super::golden;
 
 #[test]
 fn this_release_applies_every_entry_as_the_first_release_did() {
+    replay("history-1.bin");
+}
+
+/// Each of these entries has an idempotency key, so the state holds every refusal.
+#[test]
+fn entries_of_cluster_version_5_store_the_same_sentences() {
+    replay("history-5.bin");
+}
+
+fn replay(file: &str) {
     #[allow(clippy::disallowed_methods, reason = "a test reads its golden files")]
-    let bytes = std::fs::read(golden("history-1.bin")).unwrap();
-    // Each entry comes with the beginning of the hash of the state after it.
+    let bytes = std::fs::read(golden(file)).unwrap();
+    // Each entry comes with the beginning of the hash of the state after it, or with an empty text.
     let histories: Vec<Vec<(Entry, String)>> = rmp_serde::from_slice(&bytes).unwrap();
     for history in histories {
         let mut state = State::default();
         for (entry, expected) in history {
             let applied = apply(&mut state, &entry);
-            let hash = snapshot::hash(&state);
-            assert!(hash.starts_with(&expected), "{:?}: {applied:?}", entry.proposal.command);
+            let is_same = expected.is_empty() || snapshot::hash(&state).starts_with(&expected);
+            assert!(is_same, "{:?}: {applied:?}", entry.proposal.command);
         }
     }
 }

@@ -9,6 +9,7 @@ mod fields;
 mod full;
 mod history;
 mod members;
+mod messages;
 mod networks;
 mod projects;
 mod restores;

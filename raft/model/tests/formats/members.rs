@@ -86,7 +86,13 @@ fn snapshot_of_a_recovered_cluster_with_voters_a_witness_and_a_replacement_is_re
         invariant::check(&state).unwrap();
     }
     assert_eq!(state.access.mode, AccessMode::Open);
-    begin_generation(&mut state, Timestamp(1_700_000_100_000), "node `a`", false, &[NodeId(3)].into());
+    begin_generation(
+        &mut state,
+        Timestamp(1_700_000_100_000),
+        &"node `a`".into(),
+        false,
+        &[NodeId(3)].into(),
+    );
     invariant::check(&state).unwrap();
     let bytes = snapshot::encode(&state);
     let committed = committed("snapshot-members.mp", &bytes);

@@ -4,6 +4,7 @@
 mod access;
 mod cells;
 mod commands;
+mod messages;
 mod steps;
 
 use std::collections::BTreeMap;

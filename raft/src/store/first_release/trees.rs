@@ -47,9 +47,7 @@ impl Trees {
         }));
         let (db, log, meta) = match opened {
             Ok(Ok(trees)) => trees,
-            Ok(Err(sled::Error::Io(error))) if error.to_string().contains("could not acquire lock") => {
-                return Err(Error::Locked(dir.to_owned()));
-            }
+            Ok(Err(sled::Error::Io(_))) if is_locked(dir) => return Err(Error::Locked(dir.to_owned())),
             Ok(Err(sled::Error::Io(error))) => return Err(Error::Io(error)),
             Ok(Err(error)) => return Err(corrupt(error.to_string())),
             Err(panic) => return Err(corrupt(panic_message(&*panic))),
@@ -134,4 +132,10 @@ fn into_io(error: sled::Error) -> io::Error {
         sled::Error::Io(error) => error,
         other => io::Error::other(other.to_string()),
     }
+}
+
+/// Whether another process holds the lock on the database. sled has no error kind for that.
+fn is_locked(dir: &Path) -> bool {
+    File::open(dir.join("db"))
+        .is_ok_and(|file| matches!(file.try_lock(), Err(std::fs::TryLockError::WouldBlock)))
 }

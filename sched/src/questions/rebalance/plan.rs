@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{NodeId, State, VmId};
+use holm_wording::Worded;
 use serde::{Deserialize, Serialize};
 
 use crate::questions::rebalance::balance::{LoadModel, under_way};
@@ -66,9 +67,12 @@ pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds) -> Plan {
         let Some(claim) = &vm.claim else { continue };
         match vm.may_move() {
             Ok(()) => movable.push(vm),
-            Err(why) => {
-                plan.fixed.push(UnmovableVm { vm: vm.id, name: vm.name.clone(), node: claim.node, why })
-            }
+            Err(why) => plan.fixed.push(UnmovableVm {
+                vm: vm.id,
+                name: vm.name.clone(),
+                node: claim.node,
+                why: why.worded(),
+            }),
         }
     }
     while plan.moves.len() < bounds.max_moves {

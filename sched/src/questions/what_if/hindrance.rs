@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use holm_model::feasible::may_be_fenced;
 use holm_model::node::Node;
 use holm_model::{NodeId, State};
+use holm_wording::Worded;
 
 use crate::decide::relocate::moves_by_itself;
 
@@ -62,7 +63,7 @@ pub fn without_majority(state: &State, lost: &BTreeSet<NodeId>, voters: &Voters)
 /// Why no fence of `node` frees the VMs that fail over from it, if it has any.
 pub fn without_fence(state: &State, node: &Node) -> Option<String> {
     let vms = state.vms_on(node.id).filter(|vm| moves_by_itself(vm)).count();
-    let why = may_be_fenced(state, node).err().filter(|_| vms > 0 && node.fence.is_none())?;
+    let why = may_be_fenced(state, node).err().filter(|_| vms > 0 && node.fence.is_none())?.worded();
     Some(format!("{why}. The failover VMs ({vms} on `{}`) would wait for their node to return", node.name))
 }
 

@@ -2,6 +2,7 @@
 //! `AggregateInstanceExtraSpecsFilter`. Keys of the scope `aggregate_instance_extra_specs:` and keys
 //! without a scope are compared; one of the values over all aggregates must match.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 
 use crate::rules::extra_specs;
@@ -41,12 +42,11 @@ impl Filter for AggregateExtraSpecs {
             if host.metadata(key).any(|value| extra_specs::matches(value, requirement)) {
                 continue;
             }
-            let say: Vec<_> = host.metadata(key).collect();
-            let say = match say.as_slice() {
-                [] => "do not say".to_owned(),
-                say => format!("say {}", say.join(", ")),
-            };
-            return Err(format!("extra spec `{key}`: {requirement} wanted, its aggregates {say}"));
+            let values: Vec<_> = host.metadata(key).collect();
+            return Err(match values.is_empty() {
+                true => codes::aggregates_lack_key(&key, &requirement),
+                false => codes::aggregates_differ(&key, &requirement, &values),
+            });
         }
         Ok(())
     }

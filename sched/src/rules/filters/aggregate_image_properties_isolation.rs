@@ -2,6 +2,7 @@
 //! name its value; Nova's `AggregateImagePropertiesIsolation`. Properties that the aggregates do not speak
 //! of, and images that do not have the property, pass.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 
 use crate::rules::filter::Filter;
@@ -27,10 +28,8 @@ impl Filter for AggregateImagePropertiesIsolation {
             let mut options = host.metadata(property).peekable();
             if options.peek().is_some() && !options.any(|option| option == value) {
                 let options: Vec<_> = host.metadata(property).collect();
-                let options = options.join(", ");
-                return Err(format!(
-                    "image property `{property}`: it is {value}, its aggregates take {options} only"
-                ));
+
+                return Err(codes::aggregates_refuse_image(&property, &value, &options));
             }
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! Aggregates kept for some projects: keys of the metadata that begin with `filter_tenant_id` hold their names or ids,
 //! separated by commas; Nova's `AggregateMultiTenancyIsolation`. The projects may still use hosts outside.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 
 use crate::rules::filter::Filter;
@@ -24,7 +25,7 @@ impl Filter for AggregateMultiTenancyIsolation {
             return Ok(());
         }
         // The owner of the VM reads this, and need not know the other projects.
-        Err(format!("its aggregates are not for project `{}`", request.vm.project))
+        Err(codes::aggregates_refuse_project(&request.vm.project))
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {

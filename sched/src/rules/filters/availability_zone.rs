@@ -1,5 +1,6 @@
 //! A VM that asks for a zone gets a host in it; Nova's `AvailabilityZoneFilter`.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 
 use crate::rules::filter::Filter;
@@ -21,9 +22,7 @@ impl Filter for AvailabilityZone {
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
         match &request.vm.spec.scheduling.availability_zone {
-            Some(wanted) if wanted != host.zone() => {
-                Err(format!("zone: `{wanted}` wanted, the node is in `{}`", host.zone()))
-            }
+            Some(wanted) if wanted != host.zone() => Err(codes::other_zone(&wanted, &host.zone())),
             _ => Ok(()),
         }
     }

@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 use holm_model::{ResourceClass, State};
 
@@ -100,8 +101,13 @@ impl Filter for ComputeCapabilities {
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
         let unmet = wanted(request).find_map(|wanted| Some((wanted.unmet(host)?, wanted)));
         let Some((has, RequiredCapability { capability, requirement, .. })) = unmet else { return Ok(()) };
-        let has = has.map_or("the node reports none".to_owned(), |has| format!("it is {has}"));
-        Err(format!("capability `{capability}`: {requirement} wanted, {has}"))
+        let Some(has) = has else { return Err(codes::capability_absent(&capability, &requirement)) };
+        // As a number, an amount that changes with every placement is not recorded again each time.
+        let amount = has.parse::<u64>().ok().filter(|_| COUNTED.contains(&capability));
+        Err(match amount {
+            Some(amount) => codes::capability_differs(&capability, &requirement, &amount),
+            None => codes::capability_differs(&capability, &requirement, &has),
+        })
     }
 
     fn fix(&self, _request: &Request<'_>, _host: &Host<'_>) -> String {

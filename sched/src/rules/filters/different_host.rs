@@ -1,5 +1,6 @@
 //! A VM that names others in `different_host` goes to a host with none of them; Nova's `DifferentHostFilter`.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 
 use crate::rules::filter::Filter;
@@ -21,7 +22,7 @@ impl Filter for DifferentHost {
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
         match request.different_host.iter().find(|mate| mate.node == Some(host.id())) {
-            Some(mate) => Err(format!("different host from {}: it is here", mate.words())),
+            Some(mate) => Err(codes::other_vm_is_here(&mate.described())),
             None => Ok(()),
         }
     }

@@ -3,6 +3,7 @@
 //! except for the version, as in Nova; a property without a value asks for nothing. A disk without a kernel needs
 //! firmware, whatever its properties: a node that says it has none would only fail to build it.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 use holm_model::image::ImageKind;
 use holm_model::node::version_number;
@@ -87,9 +88,9 @@ fn check_version(wanted: &str, host: &Host<'_>) -> Result<(), Refusal> {
         Some(true) => Ok(()),
         Some(false) => {
             let has = host.node.report.as_ref().map_or("", |report| &report.hypervisor.version);
-            Err(format!("image property `{VERSION}`: {wanted} wanted, the node has {has}"))
+            Err(codes::image_property_differs(&VERSION, &wanted, &has))
         }
-        None => Err(format!("image property `{VERSION}`: `{wanted}` is no version, such as >=53.0")),
+        None => Err(codes::invalid_version_requirement(&VERSION, &wanted)),
     }
 }
 
@@ -127,14 +128,14 @@ impl Filter for ImageProperties {
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
         if is_without_firmware(request, host) {
-            return Err("the node has no firmware to boot a disk image".to_owned());
+            return Err(codes::no_firmware());
         }
         for (property, capability, value) in wanted(request) {
             let Some(has) = reported(host, capability) else {
-                return Err(format!("image property `{property}`: {value} wanted, the node does not say"));
+                return Err(codes::image_property_unreported(&property, &value));
             };
             if !offers(has, value) {
-                return Err(format!("image property `{property}`: {value} wanted, the node has {has}"));
+                return Err(codes::image_property_differs(&property, &value, &has));
             }
         }
         wanted_version(request).map_or(Ok(()), |wanted| check_version(wanted, host))

@@ -1,6 +1,7 @@
 //! Limits the number of VMs that are being built on a host: `max_io_ops_per_host` of the policy, or the least of its
 //! aggregates; Nova's `IoOpsFilter` and `AggregateIoOpsFilter`.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 use holm_model::policy::{MAX_IO_OPS, SchedulerPolicy};
 
@@ -34,7 +35,7 @@ impl Filter for IoOps {
         if self.passes(request, host) {
             return Ok(());
         }
-        Err(format!("VMs being built: {} here, {} allowed", host.building, self.max(host)))
+        Err(codes::too_many_builds(&host.building, &self.max(host)))
     }
 
     fn fix(&self, _request: &Request<'_>, host: &Host<'_>) -> String {

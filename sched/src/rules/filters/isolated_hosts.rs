@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 use holm_model::policy::SchedulerPolicy;
 use holm_model::{ImageId, NodeId};
@@ -88,9 +89,9 @@ impl Filter for IsolatedHosts {
             return Ok(());
         }
         Err(if image_isolated {
-            format!("isolated: image `{}` runs on isolated nodes only", image_name(request))
+            codes::image_is_isolated(&image_name(request))
         } else {
-            "isolated: the node is for isolated images only".to_owned()
+            codes::node_is_isolated()
         })
     }
 

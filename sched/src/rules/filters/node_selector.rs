@@ -1,8 +1,9 @@
 //! Compares the host's labels with the VM's requirements, as Kubernetes' node affinity does: every
 //! requirement must hold.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
-use holm_model::scheduling::Operator;
+use holm_model::scheduling::{Operator, Requirement};
 
 use crate::rules::filter::Filter;
 use crate::rules::host::Host;
@@ -27,17 +28,19 @@ impl Filter for NodeSelector {
         let Some(unmet) = selector.iter().find(|requirement| !requirement.holds(labels)) else {
             return Ok(());
         };
-        let (key, values) = (&unmet.key, unmet.values.join(" or "));
-        let is = labels.get(key).map_or("the node has none".to_owned(), |label| format!("it is `{label}`"));
-        let wanted = match unmet.operator {
-            Operator::In => values,
-            Operator::NotIn => format!("other than {values}"),
-            Operator::Exists => "any value".to_owned(),
-            Operator::DoesNotExist => "none".to_owned(),
-            Operator::Gt => format!("more than {values}"),
-            Operator::Lt => format!("less than {values}"),
+        let Requirement { key, operator, values } = unmet;
+        let wanted = match operator {
+            Operator::In => codes::label_one_of(values),
+            Operator::NotIn => codes::label_none_of(values),
+            Operator::Exists => codes::label_any(),
+            Operator::DoesNotExist => codes::label_unset(),
+            Operator::Gt => codes::label_above(values),
+            Operator::Lt => codes::label_below(values),
         };
-        Err(format!("label `{key}`: {wanted} wanted, {is}"))
+        Err(match labels.get(key) {
+            Some(value) => codes::label_differs(key, &wanted, value),
+            None => codes::label_absent(key, &wanted),
+        })
     }
 
     fn fix(&self, request: &Request<'_>, host: &Host<'_>) -> String {

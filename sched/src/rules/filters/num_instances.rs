@@ -1,6 +1,7 @@
 //! Limits the number of VMs on a host: `max_instances_per_host` of the policy, or the least of its aggregates; Nova's
 //! `NumInstancesFilter` and `AggregateNumInstancesFilter`.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 use holm_model::policy::{MAX_INSTANCES, SchedulerPolicy};
 
@@ -34,7 +35,7 @@ impl Filter for NumInstances {
         if self.passes(request, host) {
             return Ok(());
         }
-        Err(format!("it has as many VMs as are allowed, {}", self.max(host)))
+        Err(codes::too_many_instances(&self.max(host)))
     }
 
     fn fix(&self, _request: &Request<'_>, host: &Host<'_>) -> String {

@@ -1,6 +1,7 @@
 //! A host reserved for a VM that has long waited takes VMs behind it in the queue only if the room that it needs stays
 //! free. The filter is not part of the policy's list: `reserve_after_s` there switches it off.
 
+use holm_model::codes;
 use holm_model::device_request;
 use holm_model::feasible::{self, Refusal};
 use holm_model::vm::Vm;
@@ -74,11 +75,11 @@ fn refusal(reservation: &Reservation<'_>, host: &Host<'_>, request: &Request<'_>
     let is_known = holder.project == request.vm.project;
     let name = if is_known { holder.name.clone() } else { holder.id.to_string() };
     if reservation.is_being_emptied {
-        return format!("reserved for `{name}`: the VMs evicted for it have not left yet");
+        return codes::reserved_during_eviction(&name);
     }
     if let Err(short) = leaves_parts(reservation, host, request.vm) {
-        return format!("reserved for `{name}`: that VM has waited long, and would be short of {short}");
+        return codes::reserved_devices(&name, &short);
     }
     let short = feasible::capacity(host.node, &reservation.needed, &request.claim).err().unwrap_or_default();
-    format!("reserved for `{name}`: that VM has waited long, and beside it {short}")
+    codes::reserved_capacity(&name, &short)
 }

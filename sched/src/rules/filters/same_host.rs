@@ -1,6 +1,7 @@
 //! A VM that names others in `same_host` goes to a host with one of them; Nova's `SameHostFilter`. While none
 //! of them has a host, no host passes.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 
 use crate::rules::filter::Filter;
@@ -25,14 +26,12 @@ impl Filter for SameHost {
         if self.passes(request, host) {
             return Ok(());
         }
-        let names: Vec<String> = wanted.iter().map(NamedVm::words).collect();
-        let nowhere = wanted.iter().all(|mate| mate.node.is_none());
-        let detail = match nowhere {
-            true if wanted.iter().all(|mate| mate.name.is_none()) => "it never has a host again",
-            true => "none has a host yet",
-            false => "none of them is here",
-        };
-        Err(format!("same host as {}: {detail}", names.join(", ")))
+        let vms: Vec<_> = wanted.iter().map(NamedVm::described).collect();
+        Err(match wanted.iter().all(|mate| mate.node.is_none()) {
+            true if wanted.iter().all(|mate| mate.name.is_none()) => codes::same_host_deleted(),
+            true => codes::same_host_unplaced(&vms),
+            false => codes::same_host_elsewhere(&vms),
+        })
     }
 
     fn fix(&self, request: &Request<'_>, _host: &Host<'_>) -> String {

@@ -3,6 +3,7 @@
 
 use std::net::IpAddr;
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 use holm_model::scheduling::parse_network;
 
@@ -26,12 +27,12 @@ impl Filter for SimpleCidrAffinity {
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
         let Some(near) = &request.vm.spec.scheduling.near else { return Ok(()) };
         let Some((network, prefix)) = parse_network(near) else {
-            return Err(format!("near `{near}`: that is no network"));
+            return Err(codes::near_not_a_network(&near));
         };
         match address_of(&host.node.api_addr) {
-            None => Err(format!("near `{near}`: the node's address `{}` is no IP", host.node.api_addr)),
+            None => Err(codes::near_needs_ip(&near, &host.node.api_addr)),
             Some(address) if !contains(network, prefix, address) => {
-                Err(format!("near `{near}`: the node's address is {address}"))
+                Err(codes::near_elsewhere(&near, &address))
             }
             Some(_) => Ok(()),
         }

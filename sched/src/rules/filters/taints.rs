@@ -1,5 +1,6 @@
 //! Taints keep VMs off that do not tolerate them, as in Kubernetes. VMs that already run stay.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 use holm_model::scheduling::{Effect, Taint};
 
@@ -29,12 +30,8 @@ impl Filter for Taints {
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
         match untolerated(request, host, Effect::NoSchedule).next() {
-            Some(Taint { key, value, .. }) if value.is_empty() => {
-                Err(format!("taint `{key}`: the VM does not tolerate it"))
-            }
-            Some(Taint { key, value, .. }) => {
-                Err(format!("taint `{key}={value}`: the VM does not tolerate it"))
-            }
+            Some(Taint { key, value, .. }) if value.is_empty() => Err(codes::taint_not_tolerated(&key)),
+            Some(Taint { key, value, .. }) => Err(codes::taint_not_tolerated(&format!("{key}={value}"))),
             None => Ok(()),
         }
     }

@@ -1,6 +1,7 @@
 //! Traits that the flavor or the image requires or forbids, in Placement's words: `trait:NAME=required` or
 //! `=forbidden`. Any other value refuses every host, where Nova ignores it: a typing error shows.
 
+use holm_model::codes;
 use holm_model::feasible::Refusal;
 
 use crate::rules::filter::Filter;
@@ -38,9 +39,9 @@ impl Filter for Traits {
             return Ok(());
         };
         Err(match demand {
-            "required" => format!("trait `{name}`: required, the node lacks it"),
-            "forbidden" => format!("trait `{name}`: forbidden, the node has it"),
-            _ => format!("trait `{name}`: `{demand}` is neither `required` nor `forbidden`"),
+            "required" => codes::trait_missing(&name),
+            "forbidden" => codes::trait_forbidden(&name),
+            _ => codes::trait_demand_unknown(&name, &demand),
         })
     }
 

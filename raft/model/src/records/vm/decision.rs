@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::{NodeId, Revision, Timestamp, VmId};
+use crate::values::message::Message;
 
 /// The last decision about a VM: it was placed, or no host fitted. The same state, at `seen`, and the same policy give
 /// the same decision again.
@@ -57,5 +58,5 @@ pub struct HostReason {
     pub node: NodeId,
     /// The filter that refused the VM, or the step that failed.
     pub by: String,
-    pub message: String,
+    pub message: Message,
 }

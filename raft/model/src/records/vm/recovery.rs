@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::records::vm::power::StopMode;
 use crate::values::defaults::is_default;
 use crate::values::id::{NodeId, Revision, Timestamp};
+use crate::values::message::Message;
 
 /// Progress of a VM's recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,7 +17,7 @@ pub struct Recovery {
     pub failing_over: bool,
     /// Why the VM lost or left its node; cleared when it runs again.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub lost_host: Option<String>,
+    pub lost_host: Option<Message>,
     /// Number of rounds of failed builds since the VM last ran: the pause before the next round doubles each time.
     #[serde(skip_serializing_if = "is_default")]
     pub build_rounds: u32,
@@ -59,8 +60,8 @@ impl Recovery {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vacate {
     pub since: Timestamp,
-    /// `drain`, `preempted by big`, `rebalance` …
-    pub reason: String,
+    /// The drain, preemption or rebalancing that makes the VM leave.
+    pub reason: Message,
     pub stop: StopMode,
     /// The host it is moved to, if it fits there by then.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,0 +1,25 @@
+//! Frozen texts about the reasons why a node cannot take a VM.
+
+pub const TEXTS: &[(&str, &str)] = &[
+    ("class_absent", "{class}: the node has none"),
+    ("amount_below_unit", "{class}: {wanted} wanted, a VM gets {min} at least"),
+    ("amount_outside_units", "{class}: {wanted} wanted, a VM gets {min} to {max}"),
+    ("in_steps", "{range}, in steps of {step}"),
+    ("class_full", "{class}: {wanted} wanted, {free} free of {capacity}"),
+    ("other_node_requested", "another node was asked for"),
+    ("build_failed_here", "failed to build here: {reason}"),
+    ("build_paused", "it failed to build on {nodes} other nodes: this one is tried after a pause"),
+    ("affinity_elsewhere", "affinity: group `{group}` is on another node"),
+    ("anti_affinity_full", "anti-affinity: {here} of group `{group}` here, {max} allowed"),
+    ("numa_node_full", "dedicated CPUs of one NUMA node: {wanted} wanted, {free} free at most"),
+    ("dedicated_cpus_full", "dedicated CPUs: {wanted} wanted, {free} free of {total}"),
+    ("pci_devices_full", "PCI devices `{alias}`: {wanted} wanted, {free} free of {total}"),
+    ("shortages", "{shortages|semicolons}"),
+    ("node_is_witness", "the node is a witness: it votes, and holds no VMs"),
+    ("node_is_down", "the node is down"),
+    ("node_not_reported", "the node has not reported yet"),
+    ("node_is_fenced", "the node is fenced: it has not yet shown that nothing of what it lost runs there"),
+    ("node_cordoned_for", "the node is cordoned: {reason}"),
+    ("node_cordoned", "the node is cordoned"),
+    ("hypervisor_unusable", "its hypervisor cannot run VMs: {reason}"),
+];

@@ -1,0 +1,56 @@
+//! The English texts of the refusals, events and faults that the cluster state holds as codes.
+//!
+//! The model cannot depend on this crate, so a change of wording never changes the result of apply.
+
+mod access;
+mod cells;
+mod cluster;
+mod fields;
+mod filters;
+mod networks;
+mod nodes;
+mod reason;
+mod resources;
+mod scheduling;
+mod styles;
+#[cfg(test)]
+mod tests;
+mod vms;
+
+use holm_model::legacy::FIRST_CODED_RULES;
+use holm_model::message::Templates;
+use holm_model::version::rules_of;
+use holm_model::{Message, State};
+
+const TEMPLATES: Templates = Templates {
+    tables: &[
+        access::TEXTS,
+        cells::TEXTS,
+        cluster::TEXTS,
+        fields::TEXTS,
+        filters::TEXTS,
+        networks::TEXTS,
+        nodes::TEXTS,
+        resources::TEXTS,
+        scheduling::TEXTS,
+        vms::TEXTS,
+    ],
+    style: styles::apply,
+};
+
+/// A value of the model that has a text for people.
+pub trait Worded {
+    fn worded(&self) -> String;
+}
+
+impl Worded for Message {
+    fn worded(&self) -> String {
+        TEMPLATES.render(self)
+    }
+}
+
+/// `message` as a controller may put it into a command. A cluster before version 6 gets the text, because its members may
+/// be unable to decode a code.
+pub fn for_cluster(state: &State, message: Message) -> Message {
+    if rules_of(state.version()) < FIRST_CODED_RULES { message.worded().into() } else { message }
+}

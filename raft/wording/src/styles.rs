@@ -1,0 +1,47 @@
+//! The styles that a template can give an argument, as in `{max_s|duration}`.
+
+use holm_model::message::Value;
+
+use crate::TEMPLATES;
+
+const DAY_S: i128 = 86_400;
+const UNITS: [(i128, &str); 4] = [(365 * DAY_S, "year"), (DAY_S, "day"), (3_600, "hour"), (60, "minute")];
+
+/// `value` in `style`, or none if the style does not exist or does not suit the value.
+pub fn apply(value: &Value, style: &str) -> Option<String> {
+    let items = || match value {
+        Value::List(items) => items.iter().map(|item| TEMPLATES.join(item, ", ")).collect(),
+        one => vec![TEMPLATES.join(one, ", ")],
+    };
+    Some(match (style, value) {
+        ("or", _) => items().join(" or "),
+        ("names", _) => format!("`{}`", items().join("`, `")),
+        ("sentences", _) => sentences(&items()),
+        ("capital sentences", _) => capitalised(&sentences(&items())),
+        ("duration", Value::Number(seconds)) => duration(*seconds),
+        (_, Value::Number(number)) => count(*number, style.strip_prefix("count ")?),
+        _ => return None,
+    })
+}
+
+/// Joins the items with full stops. The first item continues the template, so it keeps its first letter.
+fn sentences(items: &[String]) -> String {
+    let rest = items.iter().skip(1).map(|item| capitalised(item));
+    items.first().cloned().into_iter().chain(rest).collect::<Vec<_>>().join(". ")
+}
+
+fn capitalised(text: &str) -> String {
+    let mut characters = text.chars();
+    characters.next().map(|first| first.to_uppercase().chain(characters).collect()).unwrap_or_default()
+}
+
+/// The duration in the largest unit that divides it.
+fn duration(seconds: i128) -> String {
+    let unit = UNITS.into_iter().find(|(length, _)| seconds > 0 && seconds % length == 0);
+    let (length, name) = unit.unwrap_or((1, "second"));
+    count(seconds / length, name)
+}
+
+fn count(number: i128, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
