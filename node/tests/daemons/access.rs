@@ -185,7 +185,7 @@ async fn an_open_cluster_says_what_closing_it_waits_for() {
     assert_eq!((&access["mode"], &access["fingerprint"]), (&json!("open"), &Value::Null));
     assert_eq!(access["nodes"], json!([{"name": "n1", "has_key": false, "needs_new_key": false}]));
     let refused = daemon.put("/v1/access", json!({"mode": "closed"})).await.expect(409).json;
-    assert!(refused["detail"].as_str().is_some_and(|detail| detail.ends_with(": n1")), "{refused}");
+    assert!(refused["detail"].as_str().is_some_and(|detail| detail.contains("no key yet: n1.")), "{refused}");
     let refused = daemon.post("/v1/join-tokens", json!({})).await.expect(409).json;
     assert!(refused["detail"].as_str().is_some_and(|detail| detail.contains("no certificate authority")));
 }

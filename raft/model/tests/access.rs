@@ -98,10 +98,10 @@ fn a_cluster_is_closed_only_when_every_node_has_a_key_and_there_is_an_authority(
     tell(&mut state, set_mode(AccessMode::Switching)).unwrap();
     tell(&mut state, set_key(1, 1)).unwrap();
     let refused = refusal(&mut state, set_mode(AccessMode::Closed));
-    assert!(refused.ends_with(": n2"), "{refused}");
+    assert!(refused.contains("no key yet: n2."), "{refused}");
     tell(&mut state, set_key(2, 2)).unwrap();
     let refused = refusal(&mut state, set_mode(AccessMode::Closed));
-    assert_eq!(refused, "the cluster has no certificate authority yet");
+    assert_eq!(refused, "the cluster has no certificate authority yet. Try again in a moment");
     tell(&mut state, authority()).unwrap();
     tell(&mut state, set_mode(AccessMode::Closed)).unwrap();
     assert_eq!(state.access.mode, AccessMode::Closed);
@@ -187,7 +187,10 @@ fn an_expired_join_token_admits_nobody_and_is_forgotten_when_the_next_is_made() 
 #[test]
 fn a_cluster_without_an_authority_makes_no_join_tokens() {
     let refused = refusal(&mut open_cluster(), join_token(1));
-    assert!(refused.starts_with("the cluster has no certificate authority yet"), "{refused}");
+    assert!(
+        refused.starts_with("the cluster has no certificate authority yet. Try again in a moment"),
+        "{refused}"
+    );
 }
 
 #[test]
@@ -240,7 +243,7 @@ fn access_tokens_with_contradictory_or_missing_parts_are_refused() {
     let shop = || Some("shop".to_owned());
     let cases = [
         (access_token("admin"), "name: cannot be `admin`"),
-        (access_token("a/b"), "name: has '/'"),
+        (access_token("a/b"), "name: contains '/'"),
         (CreateAccessToken { project: shop(), ..access_token("a") }, "there is no project `shop`"),
         (CreateAccessToken { ttl_ms: Some(0), ..access_token("a") }, "ttl_s: must be between 1 second and"),
         (
@@ -354,5 +357,8 @@ fn certificate_belongs_to_one_access_token() {
     let token = |name: &str| Command::CreateAccessToken(CreateAccessToken { secret, ..access_token(name) });
     tell(&mut state, token("ann")).unwrap();
     let refused = refusal(&mut state, token("ann2"));
-    assert_eq!(refused, "certificate: is that of `ann`: `holm access token delete ann` first");
+    assert_eq!(
+        refused,
+        "certificate: already belongs to access token `ann`. Delete that token first with `holm access token delete ann`"
+    );
 }

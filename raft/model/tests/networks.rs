@@ -165,10 +165,7 @@ fn a_freed_address_rests_until_the_others_were_given_out() {
         assert_eq!(ip(&state, n), Ipv4Addr::new(10, 90, 0, n as u8 + 1));
     }
     let full = tell(&mut state, vm(6)).unwrap_err();
-    assert_eq!(
-        full,
-        "all addresses of network `small` are in use. Delete a VM on it, or use another network"
-    );
+    assert_eq!(full, "limit reached: every address of network `small` is given out");
     tell(&mut state, delete(4)).unwrap();
     tell(&mut state, delete(2)).unwrap();
     tell(&mut state, vm(6)).unwrap();
@@ -183,20 +180,20 @@ fn an_address_that_is_taken_is_refused_with_its_owner() {
     let (taken, mac) = (ip(&state, 1), port(&state, 1).mac);
     let udp = Publish { protocol: Protocol::Udp, ..eight };
     for (wanted, refusal) in [
-        (with_port(2, |port| port.ip = Some(taken)), "ip: 10.86.0.2 already belongs to VM `vm1`"),
-        (with_port(2, |port| port.mac = Some(mac)), "mac: 52:54:00:00:00:01 already belongs to VM `vm1`"),
+        (with_port(2, |port| port.ip = Some(taken)), "ip: 10.86.0.2 is VM `vm1`'s"),
+        (with_port(2, |port| port.mac = Some(mac)), "mac: 52:54:00:00:00:01 is VM `vm1`'s"),
         (
             with_port(2, |port| port.publish = vec![udp, eight]),
-            "publish: 8080 is a node port that is already published for VM `vm1`",
+            "publish: port 8080 of the nodes leads to VM `vm1` already",
         ),
-        (with_port(2, |port| port.publish = vec![udp, udp]), "publish: lists node port 8080 twice"),
+        (with_port(2, |port| port.publish = vec![udp, udp]), "publish: names port 8080 of the nodes twice"),
         (
             with_port(2, |port| port.ip = Some([10, 86, 0, 1].into())),
             "ip: 10.86.0.1 is the gateway of network `default`",
         ),
         (
             with_port(2, |port| port.ip = Some([10, 87, 0, 1].into())),
-            "ip: 10.87.0.1 is not a host address in 10.86.0.0/16 of network `default`",
+            "ip: 10.87.0.1 is no machine's address in 10.86.0.0/16 of network `default`",
         ),
     ] {
         assert_eq!(tell(&mut state, wanted), Err(refusal.into()));
@@ -218,10 +215,7 @@ fn a_vm_keeps_its_address_when_its_networks_change() {
     tell(&mut state, set(vec![on(NetworkId::default())])).unwrap();
     place(&mut state, 1);
     let refused = tell(&mut state, set(both()));
-    assert_eq!(
-        refused,
-        Err("VM `vm1` is running. Stop it with `holm vm stop vm1` before you change its networks".into())
-    );
+    assert_eq!(refused, Err("VM `vm1` is on: stop it first, then change its networks".into()));
     let publish = vec![Publish { protocol: Protocol::Tcp, node_port: 80, guest_port: 80 }];
     let published = NewPort { publish, ..on(NetworkId::default()) };
     tell(&mut state, set(vec![published])).unwrap();
@@ -254,11 +248,11 @@ fn subnets_that_cannot_work_are_refused_by_field() {
     for (kind, refusal) in [
         (nat("10.86.5.0/24"), "subnet: 10.86.5.0/24 overlaps 10.86.0.0/16 of network `default`"),
         (nat("10.0.0.0/8"), "subnet: 10.0.0.0/8 overlaps 10.86.0.0/16 of network `default`"),
-        (nat("10.90.0.7/24"), "subnet: 10.90.0.7/24 is an address within a subnet. Use 10.90.0.0/24"),
-        (nat("10.90.0.0/31"), "subnet: 10.90.0.0/31 must have a prefix length between /8 and /29"),
-        (nat("127.0.0.0/16"), "subnet: 127.0.0.0/16 contains reserved addresses that a VM cannot use"),
-        (lan([192, 168, 1, 9], [192, 168, 1, 2]), "range: 192.168.1.9-192.168.1.2 is not a range"),
-        (lan([192, 168, 1, 9], [192, 168, 2, 2]), "range: 192.168.1.9-192.168.2.2 is not a range"),
+        (nat("10.90.0.7/24"), "subnet: 10.90.0.7/24 is an address in a subnet: write 10.90.0.0/24"),
+        (nat("10.90.0.0/31"), "subnet: 10.90.0.0/31: its prefix must be /8 to /29"),
+        (nat("127.0.0.0/16"), "subnet: 127.0.0.0/16 holds addresses that no machine may have"),
+        (lan([192, 168, 1, 9], [192, 168, 1, 2]), "range: 192.168.1.9-192.168.1.2 is no range"),
+        (lan([192, 168, 1, 9], [192, 168, 2, 2]), "range: 192.168.1.9-192.168.2.2 is no range"),
     ] {
         let id = NetworkId(Uuid::from_u128(9));
         let refused = tell(&mut state, Command::CreateNetwork(CreateNetwork { id, name: "x".into(), kind }));
@@ -272,7 +266,7 @@ fn a_disk_smaller_than_its_image_is_refused_with_both_sizes() {
     let mut state = cluster();
     let size = Some(Size { vcpus: 1, memory_mib: 1024, disk_gib: 1 });
     let refused = tell(&mut state, Command::CreateVm(CreateVm { size, ..create(1) })).unwrap_err();
-    assert_eq!(refused, "disk_gib: is 1 GiB, but image `debian` needs at least 2 GiB (2147483648 bytes)");
+    assert_eq!(refused, "disk_gib: is 1, and image `debian` needs 2 (2147483648 bytes)");
 }
 
 #[test]
@@ -299,7 +293,7 @@ fn a_private_key_is_refused() {
     let create =
         |key: &str| Command::CreateKeypair(CreateKeypair { name: "anna".into(), public_key: key.into() });
     let refused = tell(&mut state, create("-----BEGIN OPENSSH PRIVATE KEY-----")).unwrap_err();
-    assert!(refused.contains("Use the public key"), "{refused}");
+    assert!(refused.contains("give the public one"), "{refused}");
     tell(&mut state, create("ssh-ed25519 AAAA anna")).unwrap();
     assert_eq!(tell(&mut state, create("ssh-ed25519 AAAB")), Err("the key pair name `anna` is taken".into()));
 }

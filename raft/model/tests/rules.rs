@@ -283,7 +283,7 @@ fn isolating(images: &[String], nodes: &[&str]) -> Command {
 fn isolated_images_and_nodes_must_exist() {
     let gone = id(9).to_string();
     for policy in [isolating(&[], &["7"]), isolating(std::slice::from_ref(&gone), &[])] {
-        assert!(tell(&mut cluster(), policy).unwrap_err().contains("there is no"));
+        assert!(tell(&mut cluster(), policy).unwrap_err().contains("which does not exist"));
     }
 }
 

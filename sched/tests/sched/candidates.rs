@@ -112,7 +112,7 @@ fn hosts_are_members_of_aggregates_or_of_none() {
     let (_, words) = asked(&mut cluster, vec![Demand::AnyAggregate(of(&[0]))]);
     let name = &aggregates[0].name;
     let expected: Vec<_> =
-        [3, 4].map(|n| format!("n{n} MemberOf: aggregate `{name}`: the node is not in it")).into();
+        [3, 4].map(|n| format!("n{n} MemberOf: the node is not in aggregate `{name}`")).into();
     assert_eq!(words, expected);
 }
 

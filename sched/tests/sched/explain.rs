@@ -85,6 +85,6 @@ fn verdicts_read_well_as_json() {
             also: Vec::new(),
         },
     };
-    let json = r#"{"node":3,"name":"n3","verdict":{"refused":{"by":"Capacity","message":"VCPU: 4 wanted, 2 free of 8"}}}"#;
+    let json = r#"{"node":3,"name":"n3","verdict":{"refused":{"by":"Capacity","message":{"class_full":{"class":"VCPU","wanted":4,"free":2,"capacity":8}}}}}"#;
     assert_eq!(serde_json::to_string(&host).expect("it serialises"), json);
 }

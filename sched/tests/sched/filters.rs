@@ -269,7 +269,7 @@ fn capacity_is_placements_formula_in_every_corner() {
         (units(2, 6, 2), 1, refused("VCPU: 1 wanted, a VM gets 2 to 6, in steps of 2")),
         (units(2, 6, 2), 3, refused("VCPU: 3 wanted, a VM gets 2 to 6, in steps of 2")),
         (units(2, 6, 2), 8, refused("VCPU: 8 wanted, a VM gets 2 to 6, in steps of 2")),
-        (units(2, u64::MAX, 2), 1, refused("VCPU: 1 wanted, a VM gets 2 at least, in steps of 2")),
+        (units(2, u64::MAX, 2), 1, refused("VCPU: 1 wanted, a VM gets at least 2, in steps of 2")),
     ];
     for (inventory, vcpus, expected) in cases {
         let mut cluster = Cluster::of(&[MEDIUM]);
@@ -290,12 +290,12 @@ fn capacity_takes_memory_in_units_of_what_the_guest_gets() {
         ((1, u64::MAX, 1024), 2048, Ok(())),
         ((1, 2048, 1), 2048, Ok(())),
         ((2048, u64::MAX, 1), 2048, Ok(())),
-        ((2048, u64::MAX, 1), 2046, refused("MEMORY_MB: 2046 wanted, a VM gets 2048 at least")),
+        ((2048, u64::MAX, 1), 2046, refused("MEMORY_MB: 2046 wanted, a VM gets at least 2048")),
         ((1, 2048, 1), 2050, refused("MEMORY_MB: 2050 wanted, a VM gets 1 to 2048")),
         (
             (1, u64::MAX, 1024),
             2032,
-            refused("MEMORY_MB: 2032 wanted, a VM gets 1 at least, in steps of 1024"),
+            refused("MEMORY_MB: 2032 wanted, a VM gets at least 1, in steps of 1024"),
         ),
         // 16 MiB of overhead no longer fit.
         ((1, u64::MAX, 1024), 4096, refused("MEMORY_MB: 4112 wanted, 4096 free of 4096")),

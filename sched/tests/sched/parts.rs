@@ -278,7 +278,7 @@ fn a_flavor_asks_for_nothing_that_would_be_ignored() {
         (&[("group_policy", "isolate")], format!("`group_policy=isolate` is not valid, because {groups}")),
         (
             &[("trait:CUSTOM_FAST", "maybe")],
-            "trait:CUSTOM_FAST=maybe: must be `required` or `forbidden`".into(),
+            "`trait:CUSTOM_FAST=maybe` is not valid. The value must be `required` or `forbidden`".into(),
         ),
     ];
     for (extra_specs, words) in cases {

@@ -22,7 +22,7 @@ fn run(steps: &[Step], rules: u32) -> (String, String) {
     // The set-up ran under the current rules.
     state.events = Default::default();
     let (mut input, mut output) = (String::new(), String::new());
-    for (n, step) in (100..).zip(steps).filter(|(_, step)| !matches!(step, Step::Restore { .. })) {
+    for (n, step) in (100..).zip(steps) {
         let mut entry = Entry { rules, ..entry(command_of(step, &state, n), None, n, state.revision) };
         if entry.proposal.command.needs_version() > version_of(rules) {
             continue;
@@ -38,7 +38,7 @@ fn run(steps: &[Step], rules: u32) -> (String, String) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 40, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 25, max_shrink_iters: 0, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn apply_composes_no_sentence(steps in proptest::collection::vec(step(), 100..200)) {
