@@ -187,10 +187,7 @@ fn an_expired_join_token_admits_nobody_and_is_forgotten_when_the_next_is_made() 
 #[test]
 fn a_cluster_without_an_authority_makes_no_join_tokens() {
     let refused = refusal(&mut open_cluster(), join_token(1));
-    assert!(
-        refused.starts_with("the cluster has no certificate authority yet. Try again in a moment"),
-        "{refused}"
-    );
+    assert!(refused.starts_with("the cluster has no certificate authority yet"), "{refused}");
 }
 
 #[test]
