@@ -18,6 +18,7 @@ pub mod keypair;
 pub mod login;
 pub mod network;
 pub mod node;
+pub mod operation;
 pub mod policy;
 pub mod project;
 pub mod quota;
@@ -157,6 +158,9 @@ pub enum Noun {
     /// Manage volumes on shared storage outside the cluster, such as a SAN.
     #[command(subcommand)]
     Volume(volume::Verb),
+    /// Follow and cancel long operations, such as restores.
+    #[command(subcommand)]
+    Operation(operation::Verb),
     /// Manage aggregates, which are groups of nodes with a zone or scheduler metadata.
     #[command(subcommand)]
     Aggregate(aggregate::Verb),
@@ -247,6 +251,7 @@ impl Noun {
             Self::Volume(verb) => matches!(verb, volume::Verb::List(_) | volume::Verb::Show(_)),
             Self::Aggregate(verb) => matches!(verb, aggregate::Verb::List | aggregate::Verb::Show(_)),
             Self::Group(verb) => matches!(verb, group::Verb::List(_) | group::Verb::Show(_)),
+            Self::Operation(verb) => matches!(verb, operation::Verb::List(_) | operation::Verb::Show(_)),
             Self::Az(_) => true,
             Self::Scheduler(verb) => matches!(verb, scheduler::Verb::Show),
             Self::Project(verb) => matches!(verb, project::Verb::List | project::Verb::Show(_)),

@@ -22,6 +22,7 @@ mod login;
 mod named;
 mod network;
 mod node;
+mod operation;
 mod project;
 mod quota;
 mod scheduler;
@@ -153,6 +154,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Network(verb) => network::run(cx, verb).await,
         Noun::Keypair(verb) => keypair::run(cx, verb).await,
         Noun::Volume(verb) => volume::run(cx, verb).await,
+        Noun::Operation(verb) => Box::pin(operation::run(cx, verb)).await,
         Noun::Aggregate(verb) => aggregate::run(cx, verb).await,
         Noun::Group(verb) => group::run(cx, verb).await,
         Noun::Az(AzVerb::List) => az::list(cx).await,

@@ -53,6 +53,7 @@ fn log(event: &Event) {
         | Kind::Keypair
         | Kind::JoinToken
         | Kind::AccessToken
+        | Kind::Operation
         | Kind::Cell => true,
         Kind::Vm => what == "error" || what == "waiting",
         Kind::Flavor | Kind::Image | Kind::Group | Kind::Zone | Kind::Label => false,

@@ -7,6 +7,7 @@ mod cluster;
 mod images;
 mod networks;
 mod nodes;
+mod operations;
 mod placement;
 mod server;
 mod vms;
@@ -85,6 +86,7 @@ fn routes() -> Vec<Route> {
         images::routes(),
         networks::routes(),
         volumes::routes(),
+        operations::routes(),
         access::routes(),
         cells::routes(),
         vec![route!(GET, "/openapi.json", serve_document, Reader, Project)],

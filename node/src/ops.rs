@@ -18,6 +18,7 @@ pub mod keypairs;
 mod names;
 pub mod networks;
 pub mod nodes;
+pub mod operations;
 pub mod placement;
 mod project;
 pub mod projects;

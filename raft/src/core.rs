@@ -17,6 +17,7 @@ use crate::applied::Waiters;
 use crate::identity::Identity;
 use crate::leadership::leases::shared::Leases;
 use crate::leadership::loads::Loads;
+use crate::leadership::progress::ProgressBoard;
 use crate::leadership::read_barrier::ReadBarrier;
 use crate::log_clock::LogClock;
 use crate::membership::credentials::Credentials;
@@ -59,6 +60,7 @@ pub(crate) struct Core {
     pub(crate) read_barrier: ReadBarrier,
     pub(crate) leases: Leases,
     pub(crate) loads: Loads,
+    pub(crate) progress: ProgressBoard,
     /// When a leader was last heard, in milliseconds since this host's boot; 0 before that.
     pub(crate) leader_heard_ms: AtomicU64,
     pub(crate) incoming: Mutex<Option<IncomingSnapshot>>,

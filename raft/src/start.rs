@@ -186,6 +186,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         read_barrier,
         leases: Leases::default(),
         loads: Loads::default(),
+        progress: Default::default(),
         leader_heard_ms: AtomicU64::new(0),
         incoming: Mutex::default(),
         audited: AuditSender::default(),

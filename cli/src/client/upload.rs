@@ -190,14 +190,15 @@ impl Client {
     pub async fn put(
         &self,
         target: &str,
-        sha256: &str,
+        headers: &[(&str, String)],
         sent_bytes: &AtomicU64,
         size_bytes: u64,
         body: Body,
     ) -> Result<(), Error> {
         path::check(target)?;
         let endpoint = self.answered();
-        let request = self.request(&Method::PUT, target, endpoint).header(header::SHA256, sha256);
+        let request = self.request(&Method::PUT, target, endpoint);
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
         let request = request.header(CONTENT_TYPE, "application/octet-stream");
         match with_stall_limit(sent_bytes, Some(size_bytes), self.once(endpoint, request, body)).await {
             Ok(Ok(_)) => Ok(()),

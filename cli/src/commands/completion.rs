@@ -63,6 +63,7 @@ fn collection(argument: &str, noun: &str) -> Option<&'static str> {
         ("project" | "shown", _) | ("names", "project") => "projects",
         ("network" | "networks", _) | ("names", "network") => "networks",
         ("cell", _) => "cells",
+        ("operation", _) => "operations",
         ("token", _) | ("names", "access") => "access-tokens",
         ("keypair" | "keypairs", _) | ("names", "keypair") => "keypairs",
         _ => return None,
@@ -81,7 +82,9 @@ fn candidates(collection: &str, typed: &OsStr) -> Vec<CompletionCandidate> {
 async fn names(collection: &str) -> Vec<String> {
     #[derive(Deserialize)]
     struct Named {
-        name: String,
+        name: Option<String>,
+        /// Stands in for the name of an operation, which has none.
+        id: Option<serde_json::Value>,
     }
     let words: Vec<String> = std::env::args().collect();
     let after = |option: &str| words.iter().rposition(|word| word == option).and_then(|at| words.get(at + 1));
@@ -95,5 +98,6 @@ async fn names(collection: &str) -> Vec<String> {
     let Ok(cx) = Context::new(&global) else { return Vec::new() };
     let target = format!("/v1/{collection}?limit={}", list::MAX_LIMIT);
     let page = cx.client.get::<List<Named>>(&target).await;
-    page.map(|page| page.items.into_iter().map(|record| record.name).collect()).unwrap_or_default()
+    let name = |Named { name, id }| name.or_else(|| id?.as_str().map(str::to_owned));
+    page.map(|page| page.items.into_iter().filter_map(name).collect()).unwrap_or_default()
 }

@@ -16,6 +16,7 @@ mod image;
 mod network;
 mod node;
 pub mod node_limits;
+pub mod operation;
 pub mod orphan;
 pub mod policy;
 mod project;

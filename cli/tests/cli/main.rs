@@ -12,6 +12,7 @@ mod install;
 mod keep_running;
 mod killed;
 mod manual;
+mod operations;
 mod output;
 mod placement;
 mod program;

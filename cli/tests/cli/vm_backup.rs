@@ -149,6 +149,8 @@ fn old_backups_go_and_damaged_or_unfinished_ones_restore_nothing() {
     fs::write(&disk, bytes).expect("it can be written");
     site.dev.bad(&["vm", "restore", &folders[2], "--name", "copy"]);
     assert_eq!(site.dev.good(&["vm", "list", "-o", "name"]), "web\n");
+    let failed = site.dev.good(&["operation", "list", "--state", "failed", "-o", "yaml"]);
+    assert!(failed.contains("code: damaged_input"), "{failed}");
 
     fs::remove_file(Path::new(&folders[2]).join("vm.json")).expect("it is there");
     let refused = site.dev.bad(&["vm", "restore", &folders[2], "--name", "copy"]);

@@ -13,12 +13,12 @@ use crate::vm_backup::Site;
 
 /// Bytes that the command sends at each step: before the disk, within it, before the start and before it closes the restore.
 const BEFORE_DISK: &[u8] = b"/disk HTTP";
-const WITHIN_DISK: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
+pub const WITHIN_DISK: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 const BEFORE_START: &[u8] = b"/start HTTP";
 const BEFORE_CLOSE: &[u8] = b"DELETE /v1";
 
 /// Runs a restore through a relay, and kills it as soon as it has sent `cut`. The bytes after that never arrive.
-fn kill_at(site: &Site, cut: &'static [u8], args: &[&str]) {
+pub fn kill_at(site: &Site, cut: &'static [u8], args: &[&str]) {
     let api = site.dev.nodes()[1]["api"]
         .as_str()
         .expect("it has an address")

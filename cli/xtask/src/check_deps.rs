@@ -23,7 +23,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("base2histogram", &[]),
     ("holm-model", &[]),
     ("holm-wording", &["holm-model"]),
-    ("holm-api", &["holm-model"]),
+    ("holm-api", &["holm-model", "holm-wording"]),
     ("holm-trust", &["holm-model"]),
     ("holm-backup", &["holm-model"]),
     ("holm-raft", &["holm-model", "holm-trust", "holm-wording"]),

@@ -36,3 +36,5 @@ pub const FRAMING: &str = "holm-framing";
 pub const CONSOLE_PROTOCOL: &str = "holm-console";
 /// The protocol of the HTTP upgrade that leads to a port of a guest.
 pub const TUNNEL_PROTOCOL: &str = "holm-tunnel";
+/// Request: the id of the restore operation that an uploaded disk belongs to.
+pub const OPERATION: &str = "holm-operation";

@@ -24,6 +24,7 @@ pub mod list;
 pub mod message;
 pub mod network;
 pub mod node;
+pub mod operation;
 pub mod policy;
 pub mod problem;
 pub mod project;
@@ -74,6 +75,10 @@ pub use network::{
 pub use node::{
     Condition, DrainPinned, Fence, Hypervisor, HypervisorKind, Inventory, InventoryOverride, LostVm,
     Maintenance, Node, NodeDrain, NodeRef, Orphan, PatchInventory, PatchNode, PciDevice,
+};
+pub use operation::{
+    CancelOperation, CancelOperationQuery, Operation, OperationListQuery, OperationProgress, OperationQuery,
+    OperationResult, OperationState, OperationTarget,
 };
 pub use policy::{BeginFreeze, BoundedValue, ClusterPolicy, Freeze, PatchClusterPolicy};
 pub use problem::{Code, Problem, QuotaExceeded};

@@ -1,6 +1,7 @@
 //! Restores of VMs: the request that begins one, its record, and the identity that a VM takes from a backup.
 
-pub use holm_model::vm::{PREDECESSORS_MAX, UNKNOWN_DIGEST, shell_word};
+pub use holm_model::vm::{PREDECESSORS_MAX, UNKNOWN_DIGEST};
+pub use holm_wording::shell_word;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
@@ -25,14 +26,22 @@ pub struct BeginRestore {
     pub place: Option<String>,
     /// SHA-256 of the packed disk in hex, or `none` if it is not known in advance. Null if the backup has no disk.
     pub disk_sha256: Option<String>,
+    /// Size of the packed disk, which is the total of the operation's progress. Null if it is not known in advance.
+    #[serde(default)]
+    pub packed_bytes: Option<u64>,
+    /// Whether the client leaves the VM off afterwards. Holm shows it in the command that continues the restore.
+    #[serde(default)]
+    pub off: bool,
     /// The VM's origin from the moment that it has the disk.
     #[serde(default)]
     pub origin: Origin,
 }
 
-/// A restore that has begun and was not closed.
+/// A summary of the VM's restore operation, from its beginning until the client closes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Restore {
+    /// Id of the operation.
+    pub operation: Uuid,
     /// Id of the VM that the backup was made of.
     pub source: Uuid,
     /// The time in the backup's record.
@@ -52,7 +61,7 @@ pub struct Restore {
 #[serde(deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 pub struct CloseRestoreQuery {
-    /// Gives up a restore whose disk has not arrived. The VM keeps the disk that it has.
+    /// Cancels a restore whose disk has not arrived. The VM keeps the disk that it has.
     pub abandon: bool,
 }
 

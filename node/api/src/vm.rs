@@ -249,6 +249,9 @@ pub struct Vm {
     /// Progress of the VM's recovery from a failure, or of its move to another node.
     #[serde(default)]
     pub recovery: Recovery,
+    /// Id of the operation that is running on the VM.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<Uuid>,
     /// The VM's restore from a backup, until it is closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<Restore>,

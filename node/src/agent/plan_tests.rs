@@ -51,7 +51,8 @@ pub fn epoch(n: u64) -> Epoch {
 pub fn record(node: NodeId) -> Vm {
     Vm {
         from_top: false,
-        restore: None,
+        operation: None,
+        restored: None,
         origin: None,
         id: VmId(Uuid::from_u128(7)),
         project: "default".into(),

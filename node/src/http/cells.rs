@@ -5,6 +5,7 @@ mod forward;
 mod from_cells;
 mod from_top;
 mod moving;
+mod operations;
 mod records;
 mod relay;
 mod top;

@@ -35,6 +35,7 @@ mod log;
 mod names;
 mod network_conflicts;
 mod networks;
+mod operations;
 mod orphans;
 mod placement_cluster;
 mod placement_crowd;

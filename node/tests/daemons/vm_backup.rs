@@ -28,7 +28,7 @@ fn whole(answer: &[u8]) -> (VmBackup, Vec<u8>) {
     panic!("the backup has no end");
 }
 
-fn sha256(bytes: &[u8]) -> String {
+pub fn sha256(bytes: &[u8]) -> String {
     Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

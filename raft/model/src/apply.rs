@@ -27,6 +27,7 @@ mod member;
 mod moving;
 mod network;
 mod node;
+mod operation;
 mod placement;
 mod policy;
 mod port;
@@ -213,8 +214,9 @@ impl Cx<'_> {
             Command::MoveCellVm(c) => self.move_cell_vm(c),
             Command::ReportCellMove(c) => self.report_cell_move(c),
             Command::BeginRestore(c) => self.begin_restore(c),
-            Command::FinishRestore(c) => self.finish_restore(c),
             Command::CloseRestore(c) => self.close_restore(c),
+            Command::AdvanceOperation(c) => self.advance_operation(c),
+            Command::CancelOperation(c) => self.cancel_operation(c),
         }
     }
 }

@@ -11,6 +11,7 @@ mod image;
 mod member;
 mod network;
 mod node;
+mod operation;
 mod project;
 mod restore;
 mod version;
@@ -42,8 +43,9 @@ pub use self::node::{
     AddNode, DrainRequest, FenceNode, RemoveNode, ReportNode, SetNodeDrain, SetNodeEnabled,
     SetNodeMaintenance, SetNodeUp, UnfenceNode, UpdateNode,
 };
+pub use self::operation::{AdvanceOperation, CancelOperation, Milestone};
 pub use self::project::{CreateProject, DeleteProject, UpdateProject};
-pub use self::restore::{BeginRestore, CloseRestore, FinishRestore};
+pub use self::restore::{BeginRestore, CloseRestore};
 pub use self::vm::{
     BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EvacuateVm, MoveVms, NoHost, PlaceVms, Placement,
     PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm, SetVmPolicies,
@@ -206,8 +208,9 @@ pub enum Command {
     /// As `SetClock`, to a time on which most members' clocks agree: tokens keep their dates.
     SetAgreedClock(SetClock),
     BeginRestore(BeginRestore),
-    FinishRestore(FinishRestore),
     CloseRestore(CloseRestore),
+    AdvanceOperation(AdvanceOperation),
+    CancelOperation(CancelOperation),
 }
 
 impl Command {
@@ -301,8 +304,9 @@ impl Command {
             Self::MoveCellVm(_) => "MoveCellVm",
             Self::ReportCellMove(_) => "ReportCellMove",
             Self::BeginRestore(_) => "BeginRestore",
-            Self::FinishRestore(_) => "FinishRestore",
             Self::CloseRestore(_) => "CloseRestore",
+            Self::AdvanceOperation(_) => "AdvanceOperation",
+            Self::CancelOperation(_) => "CancelOperation",
         }
     }
 }

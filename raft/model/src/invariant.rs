@@ -1,5 +1,7 @@
 //! Invariants of every reachable state. Tests and checkers check them at every index; a violation is corruption.
 
+mod operations;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::records::access::AccessMode;
@@ -63,6 +65,7 @@ pub fn check(state: &State) -> Result<(), String> {
     }
     check_derived(state)?;
     check_parts(state)?;
+    operations::check(state)?;
     if state.waiting.iter().any(|id| !state.vms.contains_key(id)) {
         return Err("a VM that does not exist is waiting".to_owned());
     }
@@ -247,7 +250,8 @@ fn check_vm(state: &State, vm: &Vm) -> Result<(), String> {
     if vm.claim.is_none() && (vm.recovery.vacate.is_some() || vm.recovery.stopped_for.is_some()) {
         return Err(format!("VM {name}: is to leave a node, or was stopped for one, and is on none"));
     }
-    if vm.awaited_restore().is_some() && (vm.power.want == WantPower::On || vm.recovery.stopped_for.is_some())
+    if state.awaited_restore(vm).is_some()
+        && (vm.power.want == WantPower::On || vm.recovery.stopped_for.is_some())
     {
         return Err(format!("VM {name}: is to run before its restored disk has arrived"));
     }

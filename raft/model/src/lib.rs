@@ -16,15 +16,15 @@ pub use apply::{Applied, apply, apply_hypothetically, begin_generation, restore}
 pub use command::{Actor, Command, Entry, IdempotencyKey, Proposal};
 pub use records::{
     access, aggregate, cell, cell_vm, cluster_policy, condition, device_request, flavor, free_capacity,
-    group, guest, host_devices, image, network, node, policy, port, project, scheduling, token_expiry, vm,
-    volume,
+    group, guest, host_devices, image, network, node, operation, policy, port, project, scheduling,
+    token_expiry, vm, volume,
 };
 pub use rules::{extra_specs, feasible, names, quota};
 pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{
     AggregateId, BootId, ClusterId, Epoch, FlavorId, GroupId, ImageId, Incarnation, JoinTokenId, NetworkId,
-    NodeId, ProjectId, Revision, Timestamp, VmId, VolumeId,
+    NodeId, OperationId, ProjectId, Revision, Timestamp, VmId, VolumeId,
 };
 pub use values::message::Message;
 pub use values::reply::{Kind, Outcome, Reason, Reply};

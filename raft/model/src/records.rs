@@ -17,6 +17,7 @@ pub mod network;
 pub mod node;
 mod node_claims;
 pub mod node_status;
+pub mod operation;
 pub mod policy;
 pub mod port;
 pub mod project;

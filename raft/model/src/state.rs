@@ -13,6 +13,7 @@ pub(crate) mod host_names;
 mod lookup;
 pub mod node_summary;
 pub mod nodes;
+mod operations;
 pub mod port_index;
 mod ports;
 mod projects;

@@ -6,6 +6,7 @@ use holm_model::command::*;
 use holm_model::flavor::Size;
 use holm_model::image::ImageKind;
 use holm_model::node::{DrainPinned, NodeReport};
+use holm_model::operation::OperationResult;
 use holm_model::vm::{ObservedState, Origin, RestoreRequest, StopMode, Vm, WantPower};
 use holm_model::*;
 use holm_wording::Worded;
@@ -115,10 +116,44 @@ impl Cluster {
         }));
     }
 
+    fn operation(&self) -> OperationId {
+        self.vm().operation.unwrap()
+    }
+
+    fn result(&self, operation: OperationId) -> &OperationResult {
+        &self.0.operations[&operation].end.as_ref().unwrap().result
+    }
+
+    fn advance(&self, milestone: Milestone) -> Command {
+        Command::AdvanceOperation(AdvanceOperation { operation: self.operation(), node: NODE, milestone })
+    }
+
     fn finish(&self) -> Command {
-        let (epoch, began) =
-            (self.vm().claim.as_ref().unwrap().epoch, self.vm().restore.as_ref().unwrap().began);
-        Command::FinishRestore(FinishRestore { vm: VM, epoch, began })
+        self.advance(Milestone::Succeed)
+    }
+
+    fn cancel(&self, force: bool) -> Command {
+        let operation = self.operation();
+        Command::CancelOperation(CancelOperation { operation, force, damaged_input: false, expected: None })
+    }
+
+    /// One node with the VM `till`, which is off and awaits a disk in place of its own.
+    fn replacing() -> Self {
+        let mut cluster = Self::with_vm(None);
+        cluster.done(power(WantPower::Off));
+        cluster.report(1, ObservedState::Stopped);
+        cluster.done(begin());
+        cluster
+    }
+
+    fn evacuate(&mut self) {
+        self.done(Command::SetNodeUp(SetNodeUp { leadership: self.leadership(), node: NODE, up: false }));
+        self.done(Command::EvacuateVm(EvacuateVm {
+            vm: VM,
+            confirm_node_off: true,
+            admitted: None,
+            expected: None,
+        }));
     }
 }
 
@@ -128,6 +163,8 @@ fn request() -> RestoreRequest {
         taken_at: "2027-01-31T02:00:00.000Z".into(),
         place: Some("/mnt/my nas/till".into()),
         disk_sha256: Some("b".repeat(64)),
+        packed_bytes: None,
+        off: false,
         origin: Origin { instance_id: Some(SOURCE), ..Origin::default() },
     }
 }
@@ -164,7 +201,7 @@ fn vm_starts_only_after_its_disk_has_arrived() {
     cluster.done(power(WantPower::On));
     assert_eq!(cluster.vm().origin.as_ref().unwrap().instance_id, Some(SOURCE));
     cluster.done(power(WantPower::Off));
-    assert_eq!(cluster.vm().restore, None, "the record ends with the first run");
+    assert_eq!(cluster.vm().restored, None, "the record ends with the first run");
 }
 
 #[test]
@@ -187,14 +224,11 @@ fn end_of_a_drain_does_not_start_a_vm_that_awaits_its_disk() {
 
 #[test]
 fn abandoned_restore_changes_no_identity_and_accepts_no_late_disk() {
-    let mut cluster = Cluster::with_vm(None);
-    cluster.done(power(WantPower::Off));
-    cluster.report(1, ObservedState::Stopped);
-    cluster.done(begin());
+    let mut cluster = Cluster::replacing();
     let late = cluster.finish();
     cluster.done(abandon());
     cluster.done(begin());
-    assert!(cluster.apply(late).unwrap_err().contains("abandoned or replaced"));
+    assert!(cluster.apply(late).unwrap_err().contains("already finished"));
     cluster.done(abandon());
     cluster.done(power(WantPower::On));
     assert_eq!(cluster.vm().origin, None);
@@ -204,13 +238,7 @@ fn abandoned_restore_changes_no_identity_and_accepts_no_late_disk() {
 fn vm_that_is_evacuated_before_its_first_start_awaits_its_disk_again() {
     let mut cluster = Cluster::with_vm(Some(request()));
     cluster.done(cluster.finish());
-    cluster.done(Command::SetNodeUp(SetNodeUp { leadership: cluster.leadership(), node: NODE, up: false }));
-    cluster.done(Command::EvacuateVm(EvacuateVm {
-        vm: VM,
-        confirm_node_off: true,
-        admitted: None,
-        expected: None,
-    }));
+    cluster.evacuate();
     assert!(cluster.apply(power(WantPower::On)).unwrap_err().contains("is unfinished"));
 }
 
@@ -219,7 +247,7 @@ fn recovered_cluster_learns_from_the_node_that_the_restore_had_finished() {
     let mut cluster = Cluster::with_vm(Some(request()));
     begin_generation(&mut cluster.0, Timestamp(2), &"a backup".into(), false, &Default::default());
     cluster.report(1, ObservedState::Running);
-    assert_eq!((cluster.vm().awaited_restore(), cluster.vm().power.want), (None, WantPower::On));
+    assert_eq!((cluster.vm().operation, cluster.vm().power.want), (None, WantPower::On));
     assert_eq!(cluster.vm().origin.as_ref().unwrap().instance_id, Some(SOURCE));
 }
 
@@ -230,4 +258,56 @@ fn recovery_with_a_clock_that_is_behind_still_guards_against_a_second_run() {
     invariant::check(&cluster.0).unwrap();
     let risk = cluster.0.second_run_risk(cluster.vm(), None).unwrap().worded();
     assert!(risk.contains("may run on node `n1`"), "{risk}");
+}
+
+#[test]
+fn same_backup_continues_the_operation_and_another_supersedes_it() {
+    let mut cluster = Cluster::replacing();
+    let first = cluster.operation();
+    cluster.done(begin());
+    assert_eq!(cluster.operation(), first);
+    let request = RestoreRequest { taken_at: "2027-02-01T02:00:00.000Z".into(), ..request() };
+    cluster.done(Command::BeginRestore(BeginRestore { vm: VM, request, expected: None }));
+    assert_eq!(cluster.result(first), &OperationResult::Superseded { successor: cluster.operation() });
+}
+
+#[test]
+fn operation_fails_when_its_vm_loses_its_node_or_is_deleted() {
+    let mut cluster = Cluster::replacing();
+    let first = cluster.operation();
+    cluster.evacuate();
+    let successor = cluster.operation();
+    assert_eq!(cluster.result(first), &OperationResult::NodeLost { node: "n1".into(), successor });
+    cluster.done(Command::DeleteVm(DeleteVm { vm: VM, expected: None }));
+    assert_eq!(cluster.result(successor), &OperationResult::VmDeleted);
+}
+
+#[test]
+fn committing_replacement_is_cancelled_only_by_force() {
+    let mut cluster = Cluster::replacing();
+    let operation = cluster.operation();
+    cluster.done(cluster.advance(Milestone::Commit));
+    assert!(cluster.apply(cluster.cancel(false)).is_err() && cluster.apply(abandon()).is_err());
+    cluster.done(cluster.cancel(true));
+    assert_eq!(cluster.result(operation), &OperationResult::Cancelled { by: "admin".into() });
+}
+
+#[test]
+fn cancellation_deletes_the_vm_that_the_restore_created() {
+    let mut cluster = Cluster::with_vm(Some(request()));
+    cluster.done(cluster.advance(Milestone::Commit));
+    cluster.done(cluster.cancel(false));
+    assert_eq!(cluster.vm().status, vm::VmStatus::Deleting);
+}
+
+#[test]
+fn only_the_latest_finished_operations_are_kept() {
+    let mut cluster = Cluster::replacing();
+    let oldest = cluster.operation();
+    for _ in 0..501 {
+        assert!(cluster.0.operations.contains_key(&oldest));
+        cluster.done(abandon());
+        cluster.done(begin());
+    }
+    assert_eq!((cluster.0.operations.len(), cluster.0.operations.contains_key(&oldest)), (501, false));
 }

@@ -145,6 +145,7 @@ impl Handle {
         beat: Heartbeat,
         timeout: Duration,
     ) -> Result<HeartbeatReply, HeartbeatError> {
+        self.report_progress();
         let deadline = deadline_after(timeout);
         let core = self.core();
         let leader = core.find_leader(deadline).await.map_err(HeartbeatError)?;

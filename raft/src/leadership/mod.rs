@@ -3,6 +3,7 @@
 pub(crate) mod begin;
 pub mod leases;
 pub mod loads;
+pub mod progress;
 pub(crate) mod read_barrier;
 pub(crate) mod stall;
 pub(crate) mod transfer;

@@ -283,6 +283,10 @@ pub(crate) trait Peer {
         proposals: Vec<Bytes>,
         timeout_ms: u64,
     ) -> CallResult<ProposalResults>;
+    /// Reports the progress of the caller's operations, in MessagePack with named fields. Known since cluster version 6.
+    async fn report_progress(caller: Caller, report: Bytes) -> CallResult<()>;
+    /// The latest progress report of each node, in MessagePack with named fields. Known since cluster version 6.
+    async fn progress(caller: Caller) -> CallResult<Bytes>;
 }
 
 /// A connection to a peer, as tarpc's client uses it.

@@ -22,6 +22,7 @@ use tarpc::server::{BaseChannel, Channel};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::codec;
 use crate::core::{Core, deadline_after};
 use crate::host::blocking;
 use crate::host::wire::{Listener, Stream};
@@ -327,6 +328,17 @@ impl rpc::Peer for Server {
         let core = self.admit_member(caller)?;
         core.loads.report(caller.from, thousandths, boot_ms());
         Ok(core.loads.of_members(&core.state().state, boot_ms()))
+    }
+
+    async fn report_progress(self, _: Context, caller: Caller, report: Bytes) -> CallResult<()> {
+        let core = self.admit_member(caller)?;
+        core.progress.receive(caller.from, codec::decode("progress", &report).map_err(failed)?, boot_ms());
+        Ok(())
+    }
+
+    async fn progress(self, _: Context, caller: Caller) -> CallResult<Bytes> {
+        let core = self.admit_member(caller)?;
+        Ok(codec::encode(&core.progress.all(core.node(), boot_ms())).into())
     }
 
     async fn join(self, context: Context, request: JoinRequest) -> Result<JoinedCluster, JoinRefused> {

@@ -9,6 +9,7 @@ mod fields;
 mod filters;
 mod networks;
 mod nodes;
+mod operations;
 mod reason;
 mod resources;
 mod scheduling;
@@ -22,6 +23,8 @@ use holm_model::message::Templates;
 use holm_model::version::rules_of;
 use holm_model::{Message, State};
 
+pub use self::styles::shell_word;
+
 const TEMPLATES: Templates = Templates {
     tables: &[
         access::TEXTS,
@@ -31,6 +34,7 @@ const TEMPLATES: Templates = Templates {
         filters::TEXTS,
         networks::TEXTS,
         nodes::TEXTS,
+        operations::TEXTS,
         resources::TEXTS,
         scheduling::TEXTS,
         vms::TEXTS,

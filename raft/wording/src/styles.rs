@@ -1,6 +1,7 @@
 //! The styles that a template can give an argument, as in `{max_s|duration}`.
 
 use holm_model::message::Value;
+use holm_model::project;
 
 use crate::TEMPLATES;
 
@@ -14,6 +15,10 @@ pub fn apply(value: &Value, style: &str) -> Option<String> {
         one => vec![TEMPLATES.join(one, ", ")],
     };
     Some(match (style, value) {
+        ("shell", _) => shell_word(&TEMPLATES.join(value, " ")),
+        ("options", _) => items().iter().flat_map(|option| [" ", option]).collect(),
+        ("project option", _) if items() == [project::DEFAULT] => String::new(),
+        ("project option", _) => format!(" --project {}", TEMPLATES.join(value, " ")),
         ("or", _) => items().join(" or "),
         ("names", _) => format!("`{}`", items().join("`, `")),
         ("sentences", _) => sentences(&items()),
@@ -44,4 +49,13 @@ fn duration(seconds: i128) -> String {
 
 fn count(number: i128, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Quotes `text` for a POSIX shell, if necessary.
+pub fn shell_word(text: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-:@+,".contains(c);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
 }

@@ -1,4 +1,4 @@
-//! `holm vm restore`: records the restore in the cluster, sends the disk, starts the VM, and closes the record.
+//! `holm vm restore`: begins an operation in the cluster, sends the disk, starts the VM, and closes the restore.
 //!
 //! The cluster keeps the VM off until the disk has arrived. Every step follows from the VM's record, so the same command
 //! continues a restore at whichever step it was interrupted.
@@ -39,6 +39,9 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     check_project(cx, typed, source.newest())?;
     let begun = begin::run(cx, typed, &source).await?;
     let backup = &begun.entry.kept.backup;
+    if let Some(restore) = &begun.vm.restore {
+        output::note(&format!("the restore of VM {} is operation {}", begun.vm.name, restore.operation));
+    }
     let mut vm = match give_disk(cx, typed, &source, &begun).await {
         Ok(vm) => vm,
         Err(error) => return Err(abandon::after_failure(cx, &begun, error).await),
@@ -50,7 +53,7 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
         }
     }
     if vm.restore.is_some() {
-        match abandon::close(cx, &vm, false).await {
+        match abandon::close(cx, &vm).await {
             Ok(closed) => vm = closed,
             Err(error) => warn(&format!("the restore is complete, but its record was not closed: {error}")),
         }
@@ -74,11 +77,11 @@ fn check_project(cx: &Context, typed: &Restore, backup: &VmBackup) -> Result<(),
             "the backup is of VM `{}` in project `{}`, not in `{}`",
             backup.vm.name, backup.project, cx.project
         );
-        let hint = format!("`--project {}` puts the disk back there", backup.project);
+        let hint = format!("add `--project {}` to restore the disk in that project", backup.project);
         return Err(Error::Failed { detail, hint: Some(hint) });
     }
     output::note(&format!(
-        "the VM was in project {}, and is restored in project {}: --project chooses another",
+        "the VM was in project {}, and is restored in project {}. Use --project to choose another project",
         backup.project, cx.project
     ));
     Ok(())
@@ -95,7 +98,10 @@ async fn give_disk(cx: &Context, typed: &Restore, source: &Source, begun: &Begun
         vm.restore.as_ref().is_some_and(|restore| !restore.awaits_disk && begin::is_of(restore, &kept.backup))
     };
     let Some(disk) = kept.disk.as_ref().filter(|_| !has_disk(&vm)) else { return Ok(vm) };
-    let sent = disk::send(cx, source, &begun.entry.folder, disk, &vm).await;
+    // The VM may have changed its node meanwhile, and then has another operation for the same backup.
+    let restore = vm.restore.as_ref().filter(|restore| begin::is_of(restore, &kept.backup));
+    let operation = restore.or(begun.vm.restore.as_ref()).map(|restore| restore.operation);
+    let sent = disk::send(cx, source, &begun.entry.folder, disk, &vm, operation).await;
     match (sent, reread(cx, &vm).await) {
         (Ok(()), now) => now,
         // Only the response was lost, or the upload of an interrupted command arrived first.

@@ -65,6 +65,7 @@ pub fn building() -> Vm {
         cell_move: None,
         cell_up: None,
         move_changes: Vec::new(),
+        operation: None,
         restore: None,
         origin: None,
         cell: None,

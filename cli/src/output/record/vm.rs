@@ -47,6 +47,7 @@ impl Record for Vm {
             project(&self.project),
             field("Status", status(self)),
             field("Reason", reason(self)),
+            optional("Operation", self.operation),
             optional("Restore", restore(self)),
             optional("In this step", in_step(self, now)),
             field("Power", format!("should be {power} (run {})", self.run)),

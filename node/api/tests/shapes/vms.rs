@@ -20,6 +20,7 @@ fn vm() -> Vm {
         cell_move: None,
         cell_up: None,
         move_changes: Vec::new(),
+        operation: None,
         restore: None,
         origin: None,
         ports: Vec::new(),

@@ -74,6 +74,8 @@ impl Arrival<'_> {
             source: self.record.id,
             taken_at: self.record.created_at.clone(),
             place: None,
+            packed_bytes: None,
+            off: false,
             disk_sha256: Some(UNKNOWN_DIGEST.to_owned()),
             origin,
         })

@@ -9,6 +9,7 @@ use holm_api::{Code, DeleteVmQuery, Explanation, Vm};
 use holm_model::cell_vm::{CellVm, MovePhase};
 use holm_model::{Kind, State as Model, VmId};
 
+use super::operations;
 use super::relay::{check_link, pass_on};
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, NoBody};
@@ -19,9 +20,12 @@ use crate::ops::{self, Accepted, Caller, Failure, Intent, Project, Result, Snaps
 
 const VM: &str = "/v1/vms/{vm}";
 
-/// Passes a request on if it is about a VM of a cell.
+/// Passes a request on if it is about a VM or an operation of a cell.
 pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
     let route = request.extensions().get::<MatchedPath>().map(|route| route.as_str().to_owned());
+    if route.as_deref().is_some_and(|route| route.starts_with(operations::PATH)) {
+        return operations::to_cell(&app, request, next).await.unwrap_or_else(IntoResponse::into_response);
+    }
     let rest = route.as_deref().and_then(|route| route.strip_prefix(VM)).map(str::to_owned);
     // The route of moves looks the VM up itself.
     let Some(rest) = rest.filter(|rest| rest != "/move") else { return next.run(request).await };

@@ -140,7 +140,7 @@ pub async fn pass_on(
 type Object = serde_json::Map<String, serde_json::Value>;
 
 /// Lets `edit` add to a record what the cell cannot know; other answers pass.
-async fn edited(response: Response, cell: &str, edit: impl FnOnce(&mut Object)) -> Result<Response> {
+pub async fn edited(response: Response, cell: &str, edit: impl FnOnce(&mut Object)) -> Result<Response> {
     let is_json = response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/json");
     if !is_json || !response.status().is_success() {
         return Ok(response);

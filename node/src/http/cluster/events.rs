@@ -175,6 +175,7 @@ fn shown(event: &holm_model::Event) -> Event {
             | Kind::Keypair
             | Kind::JoinToken
             | Kind::AccessToken
+            | Kind::Operation
             | Kind::Cell => EventKind::Cluster,
             Kind::Node | Kind::Label => EventKind::Node,
             Kind::Flavor => EventKind::Flavor,
@@ -190,7 +191,12 @@ fn shown(event: &holm_model::Event) -> Event {
         id: event.id.clone(),
         name: event.name.clone(),
         what: match event.kind {
-            Kind::Network | Kind::Keypair | Kind::JoinToken | Kind::AccessToken | Kind::Cell => {
+            Kind::Network
+            | Kind::Keypair
+            | Kind::JoinToken
+            | Kind::AccessToken
+            | Kind::Cell
+            | Kind::Operation => {
                 format!("{} {}", event.kind, event.what)
             }
             _ => event.what.clone(),

@@ -7,11 +7,10 @@ use holm_model::{self as model, State};
 use holm_sched::controllers::overdue;
 use holm_wording::Worded;
 
-use super::restore::shown_restore;
 use crate::http::nodes::convert::hypervisor;
 use crate::ops::networks::ports;
 use crate::ops::placement::convert::{amounts, decision, host_reason, scheduling};
-use crate::ops::vms::restore::shown_origin;
+use crate::ops::vms::restore::{shown_origin, shown_restore};
 use crate::ops::volumes::volume_names;
 use crate::ops::{Project, node_name, timestamp};
 
@@ -56,7 +55,8 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         start_order: vm.spec.policies.start_order,
         start_delay_s: vm.spec.policies.start_delay_s,
         recovery: recovery(state, vm),
-        restore: shown_restore(vm),
+        operation: vm.operation.map(|id| id.0),
+        restore: shown_restore(state, vm),
         origin: shown_origin(vm),
         scheduling: scheduling(state, project, &vm.spec.scheduling),
         decision: vm.decision.as_ref().map(|made| decision(state, project, made)),
@@ -235,6 +235,7 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         start_order: 0,
         start_delay_s: 0,
         recovery: api::vm::Recovery::default(),
+        operation: None,
         restore: None,
         origin: None,
         scheduling: api::Scheduling::default(),

@@ -94,7 +94,7 @@ pub async fn create(
 pub async fn describe(app: &App, project: &Project, vm: VmId) -> Result<VmBackup> {
     let published = app.raft.read(READ_TIMEOUT).await?;
     let record = published.state.vms.get(&vm).ok_or_else(|| Failure::not_found(Kind::Vm, &vm.to_string()))?;
-    check_is_finished(record)?;
+    check_is_finished(&published.state, record)?;
     Ok(recipe(&published.state, &project.of_record(&record.project), record, app.raft.now()))
 }
 

@@ -65,7 +65,7 @@ pub async fn start(
             let detail = format!("VM `{name}` is no longer on this node");
             return Err(Failure::new(Code::WrongState, detail).hint("try again"));
         };
-        check_is_finished(record)?;
+        check_is_finished(state, record)?;
         let image = state.images.get(&record.spec.image);
         if image.is_some_and(|image| image.kind == ImageKind::Qcow2Disk && image.disk.is_none()) {
             let detail = format!("the disk of VM `{name}` is a qcow2 file that the first release created");

@@ -1,10 +1,198 @@
-//! The root disk of a VM.
+//! Replaces the root disk of a VM that is off, on the node that holds it. The disk is replaced as a whole or not at all.
+//!
+//! If a restore awaits the disk, the upload is the work of that operation. It reports progress, stops when the operation is
+//! cancelled, and completes the operation even if the client has gone by then.
 
-use holm_model::State;
+mod receive;
+
+use std::time::Duration;
+
+use futures::FutureExt;
+use holm_api::Code;
+use holm_model::access::AccessRole;
+use holm_model::command::{CloseRestore, Milestone};
 use holm_model::image::Image;
-use holm_model::vm::Vm;
+use holm_model::operation::{Progress, Step};
+use holm_model::vm::{UNKNOWN_DIGEST, Vm, VmStatus, WantPower};
+use holm_model::{Actor, Command, Epoch, OperationId, Proposal, Reply, State, VmId};
+use holm_vmm::packed_disk::UnpackedDisk;
+use holm_vmm::{disk, hypervisor};
 
-/// Size of the VM's root disk; 0 if it has none.
+use super::restore;
+use crate::app::{App, Shared, chain};
+use crate::ops::stream::ByteStream;
+use crate::ops::{Caller, Failure, READ_TIMEOUT, Result, operations, run_detached};
+
+/// Time limit for closing an earlier restore.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A packed disk that a client is sending.
+pub struct Upload<'a> {
+    /// SHA-256 in hex, or [`UNKNOWN_DIGEST`].
+    pub digest: &'a str,
+    pub size_bytes: Option<u64>,
+    /// The restore that the disk belongs to, if the client names it.
+    pub operation: Option<OperationId>,
+    /// After a failure, the rest of the chunks is unread.
+    pub chunks: &'a mut ByteStream,
+}
+
+/// Replaces the disk of a VM on this node.
+///
+/// # Errors
+/// When the VM is not off, the upload is damaged or incomplete, or the restore has ended meanwhile.
+pub async fn replace(app: &Shared, caller: &Caller, vm: VmId, upload: Upload<'_>) -> Result<()> {
+    caller.require(AccessRole::Operator, "replacing a disk")?;
+    let Upload { digest, size_bytes, operation, chunks } = upload;
+    let target = Target::read(app, vm, digest).await?;
+    if let Some(id) = operation.filter(|id| target.operation != Some(*id)) {
+        let detail =
+            format!("operation {id} is not running on VM `{}`, so the disk was not replaced", target.name);
+        return Err(Failure::new(Code::WrongState, detail).hint(format!("check `holm operation show {id}`")));
+    }
+    let total_bytes = target.packed_bytes.or(size_bytes);
+    let start = Progress { step: Step::ReceivingDisk, done_bytes: 0, total_bytes };
+    let tracker = target.operation.map(|operation| app.raft.track_progress(operation, start));
+    let ended = match target.operation {
+        Some(operation) => operations::until_ended(app, operation).boxed(),
+        None => std::future::pending().boxed(),
+    };
+    let path = disk::new_beside(&app.hypervisor.root_disk(vm));
+    let path = path.map_err(|error| Failure::new(Code::Internal, error.to_string()))?;
+    let received = receive::unpack(chunks, ended, tracker.as_ref(), path, target.disk_bytes).await;
+    let stored = received.and_then(|(unpacked, actual)| {
+        if digest == UNKNOWN_DIGEST || digest.eq_ignore_ascii_case(&actual) {
+            return Ok(unpacked);
+        }
+        let detail = format!(
+            "the disk is damaged: its SHA-256 is {actual}, not {digest}. VM `{}` keeps the disk that it had",
+            target.name
+        );
+        Err(Failure::new(Code::ChecksumMismatch, detail).field("Holm-Sha256"))
+    });
+    let unpacked = match stored {
+        Ok(unpacked) => unpacked,
+        Err(failure) => {
+            // Readers learn at once that the operation waits for the client.
+            drop(tracker);
+            app.raft.report_progress();
+            return Err(failure);
+        }
+    };
+    let actor = Actor { name: caller.name.clone(), project: target.project.clone() };
+    let (app, digest) = (app.clone(), digest.to_owned());
+    // A client that disconnects now must not leave a new disk whose restore counts as unfinished.
+    run_detached(async move {
+        let _tracker = tracker;
+        let Some(operation) = target.operation else {
+            check_unchanged(&app, &actor, &target, &digest).await?;
+            return store(&app, &target, unpacked).await;
+        };
+        // Apply accepts this only while the operation is running, so the VM is still off and on this node.
+        operations::advance(&app, &actor, operation, Milestone::Commit).await?;
+        store(&app, &target, unpacked).await?;
+        operations::advance(&app, &actor, operation, Milestone::Succeed).await
+    })
+    .await
+}
+
+/// Checks a VM again that no operation has kept off during the upload.
+async fn check_unchanged(app: &App, actor: &Actor, before: &Target, digest: &str) -> Result<()> {
+    let (now, name) = (Target::read(app, before.vm, digest).await?, &before.name);
+    if now.epoch != before.epoch {
+        let detail = format!("VM `{name}` was moved during the upload");
+        return Err(Failure::new(Code::WrongState, detail).hint("send the disk again"));
+    }
+    if now.operation.is_some() {
+        let detail = format!("another command began a restore of VM `{name}` during the upload");
+        return Err(Failure::new(Code::WrongState, detail).hint(format!("check `holm vm show {name}`")));
+    }
+    if !now.has_finished_restore {
+        return Ok(());
+    }
+    // The VM must not refer to a restore whose disk it no longer has.
+    let command = Command::CloseRestore(CloseRestore { vm: before.vm, abandon: false, expected: None });
+    let proposal =
+        Proposal { key: None, seen: app.raft.state().state.revision, actor: actor.clone(), command };
+    match app.raft.propose(proposal, WRITE_TIMEOUT).await?.reply {
+        Reply::Rejected(reason) => Err(reason.into()),
+        Reply::Done(_) | Reply::Duplicate(_) => Ok(()),
+    }
+}
+
+/// Makes `unpacked` the VM's disk.
+async fn store(app: &App, target: &Target, unpacked: UnpackedDisk) -> Result<()> {
+    let Target { vm, epoch, .. } = *target;
+    let cluster = app.raft.identity().cluster;
+    let put = app.hypervisor.put_disk(vm, epoch, cluster, unpacked.path().to_owned()).await;
+    put.map_err(|error| match error {
+        hypervisor::Error::Refused(_) => {
+            Failure::new(Code::WrongState, chain(&error)).hint("stop the VM first")
+        }
+        error => Failure::new(Code::Internal, chain(&error)),
+    })?;
+    tracing::info!(%vm, %epoch, "stored the restored disk");
+    Ok(())
+}
+
+/// A placement whose disk may be replaced.
+struct Target {
+    vm: VmId,
+    name: String,
+    project: String,
+    epoch: Epoch,
+    disk_bytes: u64,
+    /// The restore that awaits this disk.
+    operation: Option<OperationId>,
+    packed_bytes: Option<u64>,
+    has_finished_restore: bool,
+}
+
+impl Target {
+    async fn read(app: &App, vm: VmId, digest: &str) -> Result<Self> {
+        let published = app.raft.read(READ_TIMEOUT).await?;
+        let state = &published.state;
+        let record = state.vms.get(&vm);
+        let record = record.ok_or_else(|| Failure::new(Code::NotFound, format!("VM {vm} was deleted")))?;
+        let name = record.name.clone();
+        let refuse = |reason: &str, hint: String| {
+            let detail = format!("VM `{name}` {reason}, so its disk cannot be replaced");
+            Err(Failure::new(Code::WrongState, detail).hint(hint))
+        };
+        let claim = record.claim.as_ref().filter(|claim| claim.node == app.raft.node_id());
+        let Some(claim) = claim else { return refuse("is no longer on this node", "try again".to_owned()) };
+        if record.status == VmStatus::Deleting || record.recovery.vacate.is_some() {
+            return refuse("is leaving its node", format!("check `holm vm show {name}`"));
+        }
+        if record.power.want == WantPower::On || record.task_state.is_some() {
+            return refuse("is not off", format!("stop it with `holm vm stop {name}`"));
+        }
+        let disk_bytes = disk_bytes(state, record);
+        if disk_bytes == 0 {
+            return refuse("has no root disk", "create the VM with --disk".to_owned());
+        }
+        let awaited = state.awaited_restore(record);
+        let expected = awaited.and_then(|(_, restore)| restore.request.disk_sha256.as_deref());
+        if expected.is_some_and(|expected| !expected.eq_ignore_ascii_case(digest)) {
+            return refuse(
+                "awaits the disk of another backup",
+                restore::advice(state, record).unwrap_or_default(),
+            );
+        }
+        Ok(Self {
+            vm,
+            name,
+            project: record.project.clone(),
+            epoch: claim.epoch,
+            disk_bytes,
+            operation: awaited.map(|(operation, _)| operation.id),
+            packed_bytes: awaited.and_then(|(_, restore)| restore.request.packed_bytes),
+            has_finished_restore: record.restored.is_some(),
+        })
+    }
+}
+
+/// Size of the VM's root disk, or 0 if it has none.
 pub fn disk_bytes(state: &State, vm: &Vm) -> u64 {
     let of_image = state.images.get(&vm.spec.image).map_or(0, Image::disk_bytes);
     (vm.spec.size.disk_gib << 30).max(of_image)

@@ -1,17 +1,56 @@
-//! The restore of a VM from a backup.
+//! Begins and closes the restore of a VM. `disk.rs` receives its disk.
 
 use holm_api::{BeginRestore, Code, restore as api};
-use holm_model::{VmId, vm};
+use holm_model::access::AccessRole;
+use holm_model::reply::Kind;
+use holm_model::{Command, State, VmId, command, vm};
+use holm_wording::Worded;
 
-use crate::ops::{Failure, Result};
+use crate::app::App;
+use crate::ops::{Accepted, Basis, Failure, Intent, Result, perform};
+
+/// Begins the operation that restores the disk of a VM that is off.
+///
+/// # Errors
+/// `wrong_state` if the VM is not off.
+pub async fn begin(app: &App, intent: &Intent, name: &str, body: &BeginRestore) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    perform(&app.raft, intent, Basis::of(Kind::Vm, name), |state| {
+        let vm = intent.project.find_vm(state, name)?.id;
+        let (request, expected) = (to_request(body), intent.expected);
+        Ok(Command::BeginRestore(command::BeginRestore { vm, request, expected }))
+    })
+    .await
+}
+
+/// Closes a restore whose disk has arrived. With `abandon`, cancels one that is unfinished.
+///
+/// # Errors
+/// `wrong_state` if the restore is unfinished and may not be abandoned.
+pub async fn close(app: &App, intent: &Intent, name: &str, abandon: bool) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    perform(&app.raft, intent, Basis::of(Kind::Vm, name), |state| {
+        let vm = intent.project.find_vm(state, name)?.id;
+        Ok(Command::CloseRestore(command::CloseRestore { vm, abandon, expected: intent.expected }))
+    })
+    .await
+}
 
 /// Refuses to copy a VM whose restore is unfinished, because the copy would lack its data.
 ///
 /// # Errors
 /// `wrong_state`, with the next step.
-pub fn check_is_finished(vm: &vm::Vm) -> Result<()> {
-    let Some(advice) = vm.restore_advice() else { return Ok(()) };
+pub fn check_is_finished(state: &State, vm: &vm::Vm) -> Result<()> {
+    let Some(advice) = advice(state, vm) else { return Ok(()) };
     Err(Failure::new(Code::WrongState, format!("the restore of VM `{}` is unfinished", vm.name)).hint(advice))
+}
+
+/// How to continue or abandon the VM's unfinished restore.
+pub fn advice(state: &State, vm: &vm::Vm) -> Option<String> {
+    let (operation, restore) = state.awaited_restore(vm)?;
+    let off =
+        if restore.request.off { ". The VM stays off afterwards if you continue with --off" } else { "" };
+    Some(operation.advice()?.worded() + off)
 }
 
 pub fn to_request(body: &BeginRestore) -> vm::RestoreRequest {
@@ -25,12 +64,27 @@ pub fn to_request(body: &BeginRestore) -> vm::RestoreRequest {
         taken_at: body.taken_at.to_string(),
         place: body.place.clone(),
         disk_sha256: body.disk_sha256.as_deref().map(str::to_ascii_lowercase),
+        packed_bytes: body.packed_bytes,
+        off: body.off,
         origin: vm::Origin {
             instance_id: body.origin.instance_id.map(VmId),
             skips_user_data: body.origin.skips_user_data,
             predecessors: body.origin.predecessors.iter().map(predecessor).collect(),
         },
     }
+}
+
+pub fn shown_restore(state: &State, vm: &vm::Vm) -> Option<api::Restore> {
+    let (operation, restore) = state.restore_of(vm)?;
+    Some(api::Restore {
+        operation: operation.id.0,
+        source: restore.request.source.0,
+        taken_at: holm_api::Timestamp(restore.request.taken_at.clone()),
+        place: restore.request.place.clone(),
+        created_vm: restore.created_vm,
+        awaits_disk: operation.is_running(),
+        next_step: advice(state, vm),
+    })
 }
 
 pub fn shown_origin(vm: &vm::Vm) -> Option<api::Origin> {

@@ -101,6 +101,7 @@ impl Cx<'_> {
         for gone in before.difference(&names) {
             if self.users_of_project(gone).is_empty() {
                 self.state.projects.remove(gone);
+                self.remove_operations_of(gone);
             }
         }
         names

@@ -70,7 +70,13 @@ impl Cx<'_> {
     fn project_of(&self, kind: Kind, id: &str) -> Option<String> {
         let is_owned = matches!(
             kind,
-            Kind::Vm | Kind::Image | Kind::Volume | Kind::Network | Kind::Group | Kind::Keypair
+            Kind::Vm
+                | Kind::Image
+                | Kind::Volume
+                | Kind::Network
+                | Kind::Group
+                | Kind::Keypair
+                | Kind::Operation
         );
         is_owned.then(|| self.state.project_of(kind, id).unwrap_or(&self.actor.project).clone())
     }

@@ -56,6 +56,7 @@ impl Cx<'_> {
             return Err(Reason::InUse { kind: Kind::Project, name, by });
         }
         self.state.projects.remove(&name);
+        self.remove_operations_of(&name);
         self.event(Kind::Project, c.id, &name, "deleted", "");
         Ok(Outcome::Project(c.id))
     }

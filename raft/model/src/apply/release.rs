@@ -80,7 +80,7 @@ impl Cx<'_> {
     /// Ends the VM's claim on its node, and the moves and restarts planned there. The caller stores the VM.
     pub(super) fn end_claim(&mut self, vm: &mut Vm) {
         let Some(claim) = vm.claim.take() else { return };
-        vm.lose_restored_disk();
+        self.end_operation_on_lost_node(vm, claim.node);
         vm.recovery.vacate = None;
         vm.recovery.next_restart_at = None;
         if vm.recovery.stopped_for.take().is_some() && vm.status != VmStatus::Deleting {
@@ -127,6 +127,7 @@ impl Cx<'_> {
 
     pub(super) fn put_vm(&mut self, mut vm: Vm) {
         vm.forget_spent_restore();
+        self.place_operation(&vm);
         vm.updated_at = self.at;
         vm.revision = self.revision;
         let task_before = self.state.vms.get(&vm.id).and_then(|before| before.task_state);

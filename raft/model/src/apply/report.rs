@@ -48,7 +48,7 @@ impl Cx<'_> {
         }
         if report.run > vm.power.run && self.state.is_uncertain(report.epoch) {
             // The entry that began this run was lost, and so was the end of any restore before it.
-            vm.take_restored_disk();
+            self.finish_restore(&mut vm);
             (vm.power.run, vm.power.want) = (report.run, WantPower::On);
         }
         // A report about an earlier run says nothing about the current run.

@@ -1,10 +1,13 @@
 //! Restores: a VM stays off from the beginning of its restore until its node reports the disk.
 
 use crate::apply::context::{Cx, check_expected, invalid, wrong_state};
-use crate::command::{BeginRestore, CloseRestore, FinishRestore};
+use crate::command::{BeginRestore, CancelOperation, CloseRestore};
+use crate::records::operation::{Operation, OperationResult, Work};
 use crate::records::vm::{
-    PREDECESSORS_MAX, Restore, RestoreRequest, UNKNOWN_DIGEST, Vm, VmStatus, WantPower,
+    PREDECESSORS_MAX, Restore, RestoreRequest, Restored, UNKNOWN_DIGEST, Vm, VmStatus, WantPower,
 };
+use crate::values::codes;
+use crate::values::defaults::is_default;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Digest;
@@ -19,12 +22,12 @@ impl Cx<'_> {
         check_request(&c.request)?;
         let name = &vm.name;
         if vm.status == VmStatus::Deleting {
-            return Err(wrong_state(format!("VM `{name}` is being deleted")));
+            return Err(wrong_state(codes::vm_being_deleted(name)));
         }
         if vm.power.want == WantPower::On || vm.task_state.is_some() && vm.status != VmStatus::Build {
-            return Err(wrong_state(format!("VM `{name}` is not off. Stop it with `holm vm stop {name}`")));
+            return Err(wrong_state(codes::restore_needs_vm_off(name)));
         }
-        let created_vm = vm.awaited_restore().is_some_and(|restore| restore.created_vm);
+        let created_vm = self.state.awaited_restore(&vm).is_some_and(|(_, restore)| restore.created_vm);
         // Otherwise the end of the drain would start the VM.
         vm.recovery.stopped_for = None;
         self.open_restore(&mut vm, &c.request, created_vm);
@@ -32,76 +35,83 @@ impl Cx<'_> {
         Ok(Outcome::Vm(c.vm))
     }
 
-    /// Records a checked request in a VM that is off. The caller stores the VM.
+    /// Begins or continues the operation for a checked request on a VM that is off. The caller stores the VM.
     pub(super) fn open_restore(&mut self, vm: &mut Vm, request: &RestoreRequest, created_vm: bool) {
-        let restore =
-            Restore { request: request.clone(), began: self.revision, created_vm, ready_at_run: None };
-        vm.restore = Some(Box::new(restore));
-        if request.disk_sha256.is_none() {
-            vm.take_restored_disk();
+        let work = Work::Restore(Restore { request: request.clone(), created_vm });
+        let awaited =
+            self.state.awaited_restore(vm).filter(|(_, awaited)| request.continues(&awaited.request));
+        if let Some(id) = awaited.map(|(operation, _)| operation.id) {
+            self.change_operation(id).work = work;
+        } else {
+            vm.restored = None;
+            self.begin_operation(vm, work);
+            self.event(Kind::Vm, vm.id, &vm.name, "restoring", codes::restoring_from(&request.source));
         }
-        self.event(Kind::Vm, vm.id, &vm.name, "restoring", format!("from VM {}", request.source));
+        if request.disk_sha256.is_none() {
+            self.finish_restore(vm);
+        }
     }
 
-    pub(super) fn finish_restore(&mut self, c: &FinishRestore) -> Result<Outcome, Reason> {
-        let mut vm = self.vm(c.vm)?;
-        let name = &vm.name;
-        if vm.claim.as_ref().is_none_or(|claim| claim.epoch != c.epoch) {
-            return Err(wrong_state(format!("VM `{name}` has left the node that received its disk")));
-        }
-        if vm.restore.as_ref().is_none_or(|restore| restore.began != c.began) {
-            return Err(wrong_state(format!(
-                "the restore of VM `{name}` was abandoned or replaced just as its disk was stored"
-            )));
-        }
-        if vm.awaited_restore().is_some() {
-            vm.take_restored_disk();
-            self.event(Kind::Vm, vm.id, &vm.name, "restored", "");
-            self.put_vm(vm);
-        }
-        Ok(Outcome::Vm(c.vm))
+    /// Ends the VM's restore, if it has one, and gives the VM the identity of the restored disk. The caller stores the VM.
+    pub(super) fn finish_restore(&mut self, vm: &mut Vm) {
+        let Some((operation, restore)) = self.state.awaited_restore(vm) else { return };
+        let origin = &restore.request.origin;
+        vm.origin = (!is_default(origin)).then(|| Box::new(origin.clone()));
+        // No command repeats a move between cells.
+        vm.restored =
+            restore.request.place.as_ref().map(|_| Restored { operation: operation.id, run: vm.power.run });
+        self.end_operation(vm, OperationResult::Succeeded);
+        self.event(Kind::Vm, vm.id, &vm.name, "restored", "");
     }
 
     pub(super) fn close_restore(&mut self, c: &CloseRestore) -> Result<Outcome, Reason> {
         let mut vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
-        if let Some(restore) = vm.awaited_restore() {
+        if let Some((operation, restore)) = self.state.awaited_restore(&vm) {
             let name = &vm.name;
             if !c.abandon {
-                return Err(unfinished(&vm));
+                return Err(unfinished(operation));
             }
             if restore.created_vm {
-                return Err(wrong_state(format!(
-                    "VM `{name}` was created by its restore and has no data. Delete it with `holm vm delete {name}`"
-                )));
+                return Err(wrong_state(codes::restore_created_vm(name)));
             }
-            self.event(Kind::Vm, vm.id, name, "restore-abandoned", "");
-        }
-        if vm.restore.take().is_some() {
+            let operation = operation.id;
+            self.cancel_operation(&CancelOperation {
+                operation,
+                force: false,
+                damaged_input: false,
+                expected: None,
+            })?;
+        } else if vm.restored.take().is_some() {
             self.put_vm(vm);
         }
         Ok(Outcome::Vm(c.vm))
     }
 
+    /// Notes that the VM has lost its node, and with it any restored disk. Returns the restore that the VM still needs.
+    pub(super) fn lose_restored_disk(&self, vm: &mut Vm) -> Option<Restore> {
+        let is_needed = self.state.awaited_restore(vm).is_some() || self.state.has_unused_restored_disk(vm);
+        let needed = self.state.restore_of(vm).filter(|_| is_needed).map(|(_, restore)| restore.clone());
+        vm.restored = None;
+        // The next disk is made from the image, and needs its first boot.
+        vm.origin.iter_mut().for_each(|origin| origin.skips_user_data = false);
+        needed
+    }
+
     /// Refuses to start a VM that would run without the data of its restore.
     pub(super) fn check_has_restored_data(&self, vm: &Vm) -> Result<(), Reason> {
-        if vm.awaited_restore().is_some() {
-            return Err(unfinished(vm));
+        if let Some((operation, _)) = self.state.awaited_restore(vm) {
+            return Err(unfinished(operation));
         }
-        if vm.has_unused_restored_disk() && self.is_lost(vm) {
-            return Err(wrong_state(format!(
-                "the restored disk of VM `{0}` is on a fenced node, so the VM would start without its data. Start that node, or \
-                 run `holm vm delete {0}` and restore it again",
-                vm.name
-            )));
+        if self.state.has_unused_restored_disk(vm) && self.is_lost(vm) {
+            return Err(wrong_state(codes::restored_disk_fenced(&vm.name)));
         }
         Ok(())
     }
 }
 
-fn unfinished(vm: &Vm) -> Reason {
-    let advice = vm.restore_advice().unwrap_or_default();
-    wrong_state(format!("the restore of VM `{}` is unfinished. {advice}", vm.name))
+fn unfinished(operation: &Operation) -> Reason {
+    wrong_state(codes::restore_unfinished(&operation.target.name, &operation.advice().unwrap_or_default()))
 }
 
 pub(super) fn check_request(request: &RestoreRequest) -> Result<(), Reason> {
@@ -109,15 +119,12 @@ pub(super) fn check_request(request: &RestoreRequest) -> Result<(), Reason> {
     limits::text("place", request.place.as_deref().unwrap_or_default(), limits::PATH_MAX)?;
     let is_digest = |text: &String| text == UNKNOWN_DIGEST || text.parse::<Digest>().is_ok();
     if !request.disk_sha256.as_ref().is_none_or(is_digest) {
-        return Err(invalid("disk_sha256", "must be 64 hexadecimal digits, or `none`"));
+        return Err(invalid("disk_sha256", codes::not_a_disk_digest()));
     }
     let predecessors = &request.origin.predecessors;
     if predecessors.len() > PREDECESSORS_MAX {
         let count = predecessors.len();
-        return Err(invalid(
-            "predecessors",
-            format!("has {count} entries, at most {PREDECESSORS_MAX} are allowed"),
-        ));
+        return Err(invalid("predecessors", codes::too_many_entries(&count, &PREDECESSORS_MAX)));
     }
     predecessors.iter().try_for_each(|predecessor| {
         limits::text("predecessors", &predecessor.cluster, limits::NAME_MAX)?;

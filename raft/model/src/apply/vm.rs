@@ -7,6 +7,7 @@ use crate::apply::restore::check_request;
 use crate::command::{CreateVm, DeleteVm, NewGuest, SetVmPower};
 use crate::records::flavor::{Flavor, Size};
 use crate::records::image::{Image, ImageKind};
+use crate::records::operation::OperationResult;
 use crate::records::vm::{
     Availability, DEFAULT_STOP_TIMEOUT_S, Power, Recovery, StopMode, TaskState, Vm, VmSpec, VmStatus,
     WantPower,
@@ -77,7 +78,8 @@ impl Cx<'_> {
             waiting_since: Some(self.at),
             recovery: Recovery::default(),
             from_top: c.from_top,
-            restore: None,
+            operation: None,
+            restored: None,
             origin: None,
             created_at: self.at,
             updated_at: self.at,
@@ -267,6 +269,8 @@ impl Cx<'_> {
         if vm.status == VmStatus::Deleting {
             return Ok(Outcome::Vm(c.vm));
         }
+        self.end_operation(&mut vm, OperationResult::VmDeleted);
+        vm.restored = None;
         vm.status = VmStatus::Deleting;
         vm.task_state = Some(TaskState::Deleting);
         vm.power.want = WantPower::Off;

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::records::vm::RestoreRequest;
-use crate::values::id::{Epoch, Revision, VmId};
+use crate::values::id::{Revision, VmId};
 
-/// Begins a restore into an existing VM that is off, in place of any unfinished one.
+/// Begins a restore into an existing VM that is off. It continues an unfinished restore of the same backup, and supersedes any other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BeginRestore {
     pub vm: VmId,
@@ -14,20 +14,11 @@ pub struct BeginRestore {
     pub expected: Option<Revision>,
 }
 
-/// States that the node of this epoch has durably stored the disk of a restore.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FinishRestore {
-    pub vm: VmId,
-    pub epoch: Epoch,
-    /// The revision that began the restore.
-    pub began: Revision,
-}
-
-/// Removes the record of a VM's restore.
+/// Removes a VM's reference to its restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CloseRestore {
     pub vm: VmId,
-    /// Allows closing a restore whose disk has not arrived.
+    /// Cancels a restore whose disk has not arrived.
     pub abandon: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected: Option<Revision>,

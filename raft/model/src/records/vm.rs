@@ -28,7 +28,7 @@ use std::fmt;
 
 use crate::records::host_devices::HeldDevices;
 use crate::values::codes;
-use crate::values::id::{Epoch, GroupId, NodeId, Revision, Timestamp, VmId};
+use crate::values::id::{Epoch, GroupId, NodeId, OperationId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::resources::Resources;
 
@@ -37,7 +37,7 @@ pub use self::observed::{Observed, ObservedState};
 pub use self::power::{Power, StopMode, WantPower};
 pub use self::recovery::{Recovery, Vacate};
 pub use self::restore::{
-    Origin, PREDECESSORS_MAX, Predecessor, Restore, RestoreRequest, UNKNOWN_DIGEST, shell_word,
+    Origin, PREDECESSORS_MAX, Predecessor, Restore, RestoreRequest, Restored, UNKNOWN_DIGEST,
 };
 pub use self::spec::{Availability, DiskLoss, OnNoHost, RestartPolicy, VmPolicies, VmSpec};
 
@@ -80,9 +80,12 @@ pub struct Vm {
     /// Whether the top of this cluster handed the VM over, and counts it in the project's quota.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub from_top: bool,
-    /// The VM's restore from a backup, until it is closed.
+    /// The operation that is running on the VM. A VM has at most one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub restore: Option<Box<Restore>>,
+    pub operation: Option<OperationId>,
+    /// The restore that gave the VM its disk, until it is closed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restored: Option<Restored>,
     /// The identity that the VM has taken from a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Box<Origin>>,

@@ -13,7 +13,9 @@ use crate::records::project::DEFAULT;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
 use crate::state::replicated::State;
-use crate::values::id::{AggregateId, FlavorId, GroupId, ImageId, NetworkId, NodeId, VmId, VolumeId};
+use crate::values::id::{
+    AggregateId, FlavorId, GroupId, ImageId, NetworkId, NodeId, OperationId, VmId, VolumeId,
+};
 use crate::values::reply::Kind;
 use crate::values::resources::{Inventory, ResourceClass};
 
@@ -119,6 +121,9 @@ impl State {
             Kind::Volume => self.volumes.get(&id.parse::<VolumeId>().ok()?).map(|volume| &volume.project),
             Kind::Network => {
                 self.networks.get(&id.parse::<NetworkId>().ok()?).map(|network| &network.project)
+            }
+            Kind::Operation => {
+                self.operations.get(&id.parse::<OperationId>().ok()?).map(|found| &found.project)
             }
             Kind::Group => self.groups.get(&id.parse::<GroupId>().ok()?).map(|group| &group.project),
             _ => None,

@@ -15,6 +15,7 @@ use crate::records::group::ServerGroup;
 use crate::records::guest::{GuestSeed, Keypair};
 use crate::records::image::Image;
 use crate::records::network::Network;
+use crate::records::operation::Operation;
 use crate::records::policy::SchedulerPolicy;
 use crate::records::port::Port;
 use crate::records::project::Project;
@@ -28,8 +29,8 @@ use crate::state::port_index::PortIndex;
 use crate::state::table::Table;
 use crate::state::window::Window;
 use crate::values::id::{
-    AggregateId, ClusterId, FlavorId, GroupId, ImageId, Incarnation, NetworkId, NodeId, Revision, Timestamp,
-    VmId, VolumeId,
+    AggregateId, ClusterId, FlavorId, GroupId, ImageId, Incarnation, NetworkId, NodeId, OperationId,
+    Revision, Timestamp, VmId, VolumeId,
 };
 use crate::values::resources::Resources;
 use crate::values::shared::{Scoped, Shared};
@@ -101,6 +102,9 @@ pub struct State {
     /// Key pairs by (project, name).
     #[serde(default, skip_serializing_if = "Table::is_empty")]
     pub keypairs: Table<(String, String), Keypair>,
+    /// Running operations, and the latest finished ones.
+    #[serde(default, skip_serializing_if = "Table::is_empty")]
+    pub operations: Table<OperationId, Operation>,
     #[serde(default)]
     pub scheduler: Shared<SchedulerPolicy>,
     /// Policy for leases and fencing.

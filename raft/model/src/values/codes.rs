@@ -351,6 +351,21 @@ codes! {
     move_must_wait_for(vm, other);
     rebalance_to(node);
 
+    // Operations and restores.
+    operation_finished(operation, state);
+    operation_committing(operation, vm);
+    restore_needs_vm_off(vm);
+    restoring_from(source);
+    restore_unfinished(vm, advice);
+    restore_created_vm(vm);
+    restored_disk_fenced(vm);
+    not_a_disk_digest();
+    restore_advice(command, vm, project);
+    restore_advice_for_move(vm, project);
+    restore_command(place, vm, options, project);
+    option_replace_disk();
+    option_from_vm(vm);
+    option_off();
     // The scheduler policy, placement and preemption.
     unknown_image(image);
     unknown_node(node);

@@ -94,6 +94,10 @@ uuid_id!(
     ProjectId
 );
 uuid_id!(
+    /// An operation. Apply derives this id from the target and the revision.
+    OperationId
+);
+uuid_id!(
     /// A token that admits nodes.
     JoinTokenId
 );

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::{
-    AggregateId, ClusterId, FlavorId, GroupId, ImageId, JoinTokenId, NetworkId, NodeId, ProjectId, Revision,
-    VmId, VolumeId,
+    AggregateId, ClusterId, FlavorId, GroupId, ImageId, JoinTokenId, NetworkId, NodeId, OperationId,
+    ProjectId, Revision, VmId, VolumeId,
 };
 use crate::values::legacy;
 use crate::values::message::Message;
@@ -67,6 +67,7 @@ pub enum Outcome {
     /// By its name.
     AccessToken(String),
     Cell(ClusterId),
+    Operation(OperationId),
 }
 
 /// A move that was begun.
@@ -103,6 +104,7 @@ pub enum Kind {
     JoinToken,
     AccessToken,
     Cell,
+    Operation,
 }
 
 impl std::fmt::Display for Kind {
@@ -126,6 +128,7 @@ impl std::fmt::Display for Kind {
             Self::JoinToken => "join token",
             Self::AccessToken => "access token",
             Self::Cell => "cell",
+            Self::Operation => "operation",
         })
     }
 }

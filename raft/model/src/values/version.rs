@@ -12,7 +12,7 @@
 //! | 3 | 4 | the certificate authority, node keys, join tokens and access tokens |
 //! | 4 | 5 | the repair of a cluster, and new keys for it |
 //! | 5 | 6 | cells |
-//! | 6 | 7 | restores that the cluster tracks, and messages as codes |
+//! | 6 | 7 | operations such as restores, and messages as codes |
 
 /// The highest cluster version that this binary knows, and the version of new clusters that it creates.
 pub const CLUSTER_VERSION: u32 = 6;

@@ -1,11 +1,12 @@
-//! Restores: a sample of each command about them, with every field, and a snapshot of a restored VM.
+//! Operations and restores: a sample of each command with every field, and snapshots with their records.
 
 use holm_model::command::*;
 use holm_model::flavor::Size;
+use holm_model::operation::{End, Operation, OperationResult};
 use holm_model::vm::{Origin, Predecessor, RestoreRequest};
 use holm_model::*;
 
-use super::{check_snapshot, committed, entry, epoch, networks, steered, uuid, vm};
+use super::{check_snapshot, committed, entry, networks, steered, uuid, vm};
 
 fn request() -> RestoreRequest {
     let (source, taken_at) = (VmId(uuid(70)), "2027-01-31T02:00:00.125Z".to_owned());
@@ -15,15 +16,22 @@ fn request() -> RestoreRequest {
         taken_at,
         place: Some("/mnt/nas/till".into()),
         disk_sha256: Some("ab".repeat(32)),
+        packed_bytes: Some(4096),
+        off: true,
         origin: Origin { instance_id: Some(source), skips_user_data: true, predecessors: vec![predecessor] },
     }
 }
 
 pub fn commands() -> Vec<Command> {
-    let expected = Some(Revision(3));
+    let (operation, expected) = (OperationId(uuid(71)), Some(Revision(3)));
     vec![
         Command::BeginRestore(BeginRestore { vm: vm(), request: request(), expected }),
-        Command::FinishRestore(FinishRestore { vm: vm(), epoch: epoch(), began: Revision(42) }),
+        Command::AdvanceOperation(AdvanceOperation {
+            operation,
+            node: NodeId(1),
+            milestone: Milestone::Commit,
+        }),
+        Command::CancelOperation(CancelOperation { operation, force: true, damaged_input: true, expected }),
         Command::CloseRestore(CloseRestore { vm: vm(), abandon: true, expected }),
     ]
 }
@@ -60,4 +68,22 @@ fn snapshot_with_a_restore_is_read_and_written_unchanged() {
         assert!(matches!(reply, Reply::Done(_)), "{:?}: {reply:?}", entry.proposal.command);
     }
     check_snapshot("snapshot-restore.mp", &state);
+
+    let (succeeded, successor) = (state.operations.values().next().unwrap().clone(), OperationId(uuid(71)));
+    let results = [
+        None,
+        Some(OperationResult::Cancelled { by: "anna".into() }),
+        Some(OperationResult::Superseded { successor }),
+        Some(OperationResult::DamagedInput),
+        Some(OperationResult::VmDeleted),
+        Some(OperationResult::NodeLost { node: "n1".into(), successor }),
+    ];
+    for (n, result) in (72..).zip(results) {
+        let (id, end) = (OperationId(uuid(n)), result.map(|result| End { at: Timestamp(9), result }));
+        // The VM has no node, so its running operation has none either.
+        let node = end.as_ref().map(|_| NodeId(1));
+        state.operations.insert(id, Operation { id, end, node, is_committing: true, ..succeeded.clone() });
+    }
+    state.vms.get_mut(&succeeded.vm().unwrap()).unwrap().operation = Some(OperationId(uuid(72)));
+    check_snapshot("snapshot-operations.mp", &state);
 }

@@ -229,7 +229,8 @@ pub fn samples() -> Vec<Command> {
             | Command::MoveCellVm(_)
             | Command::ReportCellMove(_)
             | Command::BeginRestore(_)
-            | Command::FinishRestore(_)
+            | Command::AdvanceOperation(_)
+            | Command::CancelOperation(_)
             | Command::CloseRestore(_)
             | Command::MoveVms(_) => {}
         }

@@ -76,11 +76,17 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
             request: restore_request(*flag),
             expected: None,
         }),
-        Step::Restore { vm, step: 1, .. } => {
-            let (_, epoch, _) = claim(state, *vm, false);
-            let began = state.vms.get(&vm_id(*vm)).and_then(|vm| Some(vm.restore.as_ref()?.began));
-            Command::FinishRestore(FinishRestore { vm: vm_id(*vm), epoch, began: began.unwrap_or_default() })
-        }
+        Step::Restore { vm, step: step @ (1 | 2), .. } => Command::AdvanceOperation(AdvanceOperation {
+            operation: operation(state, *vm),
+            node: claim(state, *vm, false).0,
+            milestone: if *step == 1 { Milestone::Succeed } else { Milestone::Commit },
+        }),
+        Step::Restore { vm, step: 3, flag } => Command::CancelOperation(CancelOperation {
+            operation: operation(state, *vm),
+            force: *flag,
+            damaged_input: n.is_multiple_of(2),
+            expected: None,
+        }),
         Step::Restore { vm, flag, .. } => {
             Command::CloseRestore(CloseRestore { vm: vm_id(*vm), abandon: *flag, expected: None })
         }
@@ -126,4 +132,10 @@ pub fn claim(state: &State, vm: u8, stale: bool) -> (NodeId, Epoch, u64) {
         Some(claim) => (claim.node, Epoch(Revision(claim.epoch.0.0.saturating_sub(back))), vm.power.run),
         None => (NodeId(1), Epoch(Revision(back)), vm.power.run),
     })
+}
+
+/// The latest operation on a VM, which may have finished.
+fn operation(state: &State, vm: u8) -> OperationId {
+    let on_vm = state.operations.values().filter(|operation| operation.vm() == Some(vm_id(vm)));
+    on_vm.max_by_key(|operation| operation.began).map(|operation| operation.id).unwrap_or_default()
 }

@@ -24,7 +24,7 @@ use crate::{access, cells};
 #[derive(Clone, Debug)]
 #[allow(clippy::large_enum_variant, reason = "most steps are commands")]
 pub enum Step {
-    /// Begins (0), finishes (1) or closes a restore. `flag` gives it a disk, or abandons it.
+    /// Begins (0), finishes (1), commits (2), cancels (3) or closes a restore. `flag` gives it a disk, forces or abandons it.
     Restore {
         vm: u8,
         step: u8,
@@ -230,7 +230,7 @@ pub fn step() -> impl Strategy<Value = Step> {
         6 => trouble(vm),
         3 => access::command().prop_map(Step::Command),
         3 => cells::command().prop_map(Step::Command),
-        2 => (0..8u8, 0..3u8, any::<bool>()).prop_map(|(vm, step, flag)| Step::Restore { vm, step, flag }),
+        4 => (0..8u8, 0..5u8, any::<bool>()).prop_map(|(vm, step, flag)| Step::Restore { vm, step, flag }),
     ]
 }
 
@@ -405,6 +405,8 @@ pub fn restore_request(has_disk: bool) -> vm::RestoreRequest {
         taken_at: "2027-01-31T02:00:00.000Z".into(),
         place: Some("/backups/web".into()),
         disk_sha256: has_disk.then(|| "a".repeat(64)),
+        packed_bytes: None,
+        off: false,
         origin: vm::Origin { instance_id: Some(vm_id(0)), ..vm::Origin::default() },
     }
 }

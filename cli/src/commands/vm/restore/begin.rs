@@ -11,6 +11,7 @@ use crate::args::vm_backup::Restore;
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::backup::catalog::Entry;
+use crate::commands::vm::wait;
 use crate::error::Error;
 use crate::output;
 
@@ -50,12 +51,14 @@ pub fn is_of(restore: &holm_api::Restore, backup: &VmBackup) -> bool {
 }
 
 /// The request that begins a restore of `entry`.
-pub fn request(source: &Source, entry: &Entry, origin: Origin) -> BeginRestore {
+pub fn request(typed: &Restore, source: &Source, entry: &Entry, origin: Origin) -> BeginRestore {
     BeginRestore {
         source: entry.kept.backup.id,
         taken_at: entry.kept.backup.taken_at.clone(),
         place: Some(recorded_place(source)),
         disk_sha256: entry.kept.disk.as_ref().map(|disk| disk.sha256.clone()),
+        packed_bytes: entry.kept.disk.as_ref().map(|disk| disk.bytes),
+        off: typed.off,
         origin,
     }
 }
@@ -78,9 +81,14 @@ struct Step<'a, 'b> {
 impl<'a> Step<'a, '_> {
     async fn begin(&self) -> Result<Begun<'a>, Error> {
         let Self { cx, typed, source, here, name } = *self;
-        let Some(vm) = cx.client.find::<Vm>(&path::of("vms", name, "")?).await? else {
+        let mut found = cx.client.find::<Vm>(&path::of("vms", name, "")?).await?;
+        // An interrupted command may have deleted its VM in order to create it again.
+        if let Some(vm) = found.take_if(|vm| vm.status == VmStatus::Deleting && !typed.replace_disk) {
+            wait::until_gone(cx, vm, wait::PLACING).await?;
+        }
+        let Some(vm) = found else {
             if typed.replace_disk {
-                let hint = "leave out --replace-disk to create the VM again".to_owned();
+                let hint = "omit --replace-disk to create the VM again".to_owned();
                 return Err(Error::Failed { detail: format!("there is no VM `{name}`"), hint: Some(hint) });
             }
             return self.create(choose::for_new_vm(source, here, typed, typed.from_vm)?).await;
@@ -112,7 +120,7 @@ impl<'a> Step<'a, '_> {
         let is_on_typed_node = typed.node.as_ref().is_none_or(|node| {
             vm.requested_node.as_ref() == Some(node) || vm.node_id.is_some_and(|id| id.to_string() == *node)
         });
-        let is_placed = vm.status == VmStatus::Build || vm.node.is_some() && vm.status != VmStatus::Deleting;
+        let is_placed = vm.status == VmStatus::Build || vm.node.is_some();
         if repeated.is_some() && is_placed && is_on_typed_node {
             return self.resume(vm, entry);
         }
@@ -140,7 +148,6 @@ impl<'a> Step<'a, '_> {
         let may_overwrite = typed.from_vm.is_some() || here.is_backup_of(vm, &backups[at].kept.backup);
         let is_repeated = (restore.created_vm || typed.replace_disk && is_same_place && may_overwrite)
             && typed.from_vm.is_none_or(|id| id == restore.source)
-            && (restore.awaits_disk || vm.status != VmStatus::Deleting)
             && !is_outdated;
         is_repeated.then_some(&backups[at])
     }
@@ -178,7 +185,7 @@ impl<'a> Step<'a, '_> {
     }
 
     async fn replace(&self, entry: &'a Entry, vm: Vm) -> Result<Begun<'a>, Error> {
-        let Self { cx, source, here, name, .. } = *self;
+        let Self { cx, typed, source, here, name } = *self;
         let backup = &entry.kept.backup;
         check_can_take_disk(&vm, entry)?;
         let is_own = here.is_backup_of(&vm, backup);
@@ -188,7 +195,7 @@ impl<'a> Step<'a, '_> {
                 backup.id, backup.cluster
             ));
         }
-        let body = request(source, entry, identity::for_disk(backup, &vm, is_own));
+        let body = request(typed, source, entry, identity::for_disk(backup, &vm, is_own));
         let (target, look) =
             (path::of("vms", &vm.id.to_string(), "/restore")?, format!("holm vm show {name}"));
         // A cell has a version of its own.
@@ -203,7 +210,7 @@ impl<'a> Step<'a, '_> {
             }
         }
         warn(&format!(
-            "{} Until this command has finished, VM {name} keeps its present disk and can be started on it",
+            "{} Until this command has finished, VM {name} keeps its current disk and can be started on it",
             create::UNTRACKED
         ));
         if backup.guest_instance_id() != vm.id {
@@ -235,12 +242,12 @@ fn taken(vm: &Vm, typed: &Restore) -> Error {
     let hint = match (&typed.name, &vm.node) {
         (Some(_), _) => "choose another name".to_owned(),
         (None, None) => format!(
-            "--name gives the new VM another name. `{name}` is on no node and has no disk: `holm vm delete {name}`, then this command \
-             creates it again"
+            "use --name to give the new VM another name. VM `{name}` has no node and no disk, so you can also run `holm vm delete \
+             {name}` and repeat this command"
         ),
         (None, Some(_)) => format!(
-            "--name gives the new VM another name; --replace-disk puts the disk back into `{name}`, which must be off, and whose present \
-             disk is lost then"
+            "use --name to give the new VM another name. To overwrite the disk of `{name}` instead, stop the VM and add \
+             --replace-disk. Its current disk is then lost"
         ),
     };
     Error::Failed { detail: format!("there is a VM `{name}` already"), hint: Some(hint) }
@@ -249,7 +256,7 @@ fn taken(vm: &Vm, typed: &Restore) -> Error {
 fn check_can_take_disk(vm: &Vm, entry: &Entry) -> Result<(), Error> {
     let name = &vm.name;
     if entry.kept.disk.is_none() {
-        let detail = "there is no disk in the backup: the VM had none".to_owned();
+        let detail = "there is no disk in the backup, because the VM had none".to_owned();
         let hint =
             "a VM gets its disk when it first starts. Name the folder of a backup that was made after that";
         return Err(Error::Failed { detail, hint: Some(hint.to_owned()) });
@@ -258,7 +265,7 @@ fn check_can_take_disk(vm: &Vm, entry: &Entry) -> Result<(), Error> {
     if vm.task_state.is_none() && matches!(vm.status, VmStatus::Shutoff | VmStatus::Error) {
         return Ok(());
     }
-    let hint = Some(format!("`holm vm stop {name}` first"));
+    let hint = Some(format!("stop it first with `holm vm stop {name}`"));
     Err(Error::Failed { detail: format!("VM `{name}` is {}", vm.status), hint })
 }
 
@@ -267,7 +274,7 @@ fn check_has_node(vm: &Vm) -> Result<(), Error> {
     if vm.node.is_some() {
         return check_node_is_up(vm);
     }
-    let hint = Some(format!("`holm vm delete {name}`, then restore it without --replace-disk"));
+    let hint = Some(format!("run `holm vm delete {name}`, and then restore it without --replace-disk"));
     Err(Error::Failed { detail: format!("VM `{name}` is on no node"), hint })
 }
 

@@ -59,7 +59,7 @@ pub fn for_disk<'a>(
         candidates(source, here, typed, &all)
     );
     let hint = format!(
-        "nothing was changed. To overwrite the disk of `{}` with another VM's data, run its command above",
+        "the VM was not changed. To overwrite the disk of `{}` with another VM's data, run its command above",
         vm.name
     );
     Err(Error::Failed { detail, hint: Some(hint) })
@@ -89,7 +89,7 @@ pub fn for_new_vm<'a>(
     let detail = detail + &candidates(source, here, typed, &listed);
     Err(Error::Failed {
         detail,
-        hint: Some("nothing was changed. Run the command of the VM that you want".to_owned()),
+        hint: Some("no VM was changed. Run the command above for the VM that you want".to_owned()),
     })
 }
 

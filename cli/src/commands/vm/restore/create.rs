@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::output;
 
 /// The first sentence of the warnings about a restore that the cluster cannot record.
-pub const UNTRACKED: &str = "the cluster cannot track this restore, because a node runs an older release or does not answer (see `holm cluster upgrade`).";
+pub const UNTRACKED: &str = "the cluster cannot track this restore, because a node runs an older release or does not respond (see `holm cluster upgrade`).";
 
 pub async fn run(
     cx: &Context,
@@ -42,7 +42,7 @@ pub async fn run(
         if origin.skips_user_data || !is_tracked && identity::has_booted(kept) {
             body.user_data = None;
         }
-        body.restore = is_tracked.then(|| begin::request(source, entry, origin));
+        body.restore = is_tracked.then(|| begin::request(typed, source, entry, origin));
         let problem =
             match cx.client.write(Method::POST, "/v1/vms", &body, &format!("holm vm show {name}")).await {
                 Ok(vm) => break vm,
@@ -92,7 +92,7 @@ async fn request(
     }
     let mut images = images.into_iter();
     let Some(image) = images.next() else {
-        return Err(Error::failed("the backup does not say from which image the VM was made"));
+        return Err(Error::failed("the backup is incomplete, because its `vm.json` names no image"));
     };
     let node = match &typed.node {
         Some(node) => Some(node.clone()),
@@ -106,7 +106,7 @@ async fn node_that_is_up(cx: &Context, node: Option<&str>) -> Result<Option<Stri
     let Some(name) = node else { return Ok(None) };
     let known: Option<Node> = cx.client.find(&path::of("nodes", name, "")?).await?;
     if known.is_some_and(|node| !node.up) {
-        warn(&format!("node `{name}` is down: the VM may run on any node"));
+        warn(&format!("node `{name}` is down, so the VM may run on any node"));
         return Ok(None);
     }
     Ok(Some(name.to_owned()))

@@ -6,8 +6,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use holm_api::Vm;
+use holm_api::{Vm, header};
 use tokio::sync::mpsc;
+use uuid::Uuid;
 
 use super::source::Source;
 use crate::client::path;
@@ -30,6 +31,7 @@ pub async fn send(
     folder: &str,
     disk: &KeptDisk,
     vm: &Vm,
+    operation: Option<Uuid>,
 ) -> Result<(), Error> {
     let name = join(folder, DISK);
     let unreadable = cannot("read", &*source.store, &name);
@@ -39,14 +41,16 @@ pub async fn send(
     let sent = Arc::new(AtomicU64::new(0));
     let target = path::of("vms", &vm.id.to_string(), "/disk")?;
     let body = counted(chunks(file, Arc::clone(&failure)), Arc::clone(&sent));
-    let mut sending = std::pin::pin!(cx.client.put(&target, &disk.sha256, &sent, disk.bytes, body));
+    let mut headers = vec![(header::SHA256, disk.sha256.clone())];
+    headers.extend(operation.map(|id| (header::OPERATION, id.to_string())));
+    let mut sending = std::pin::pin!(cx.client.put(&target, &headers, &sent, disk.bytes, body));
     let mut interrupt = std::pin::pin!(tokio::signal::ctrl_c());
     let progress = Progress::new();
     let mut tick = tokio::time::interval(Duration::from_millis(200));
     let outcome = loop {
         tokio::select! {
             outcome = &mut sending => break outcome,
-            _ = &mut interrupt => return Err(Error::failed(format!("interrupted: VM {} did not get its disk", vm.name))),
+            _ = &mut interrupt => return Err(Error::failed(format!("you interrupted the restore before VM {} received its disk", vm.name))),
             _ = tick.tick() => progress.bar("restoring the disk", sent.load(Ordering::Relaxed), disk.bytes),
         }
     };

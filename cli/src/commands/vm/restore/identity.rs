@@ -52,14 +52,14 @@ fn fits(backup: &VmBackup, vm: &Vm) -> bool {
 /// Warns if `vm` cannot keep the instance id of the backup.
 pub fn warn_if_new_machine(kept: &Kept, vm: &Vm) {
     if !fits(&kept.backup, vm) {
-        warn_new_machine(kept, &vm.name, "has other MAC addresses than the backup");
+        warn_new_machine(kept, &vm.name, "has different MAC addresses from the backup");
     }
 }
 
 pub fn warn_new_machine(kept: &Kept, name: &str, cause: &str) {
     if has_booted(kept) {
         warn(&format!(
-            "VM {name} {cause}, so cloud-init treats it as a new machine. It configures the network, makes new SSH host keys \
+            "VM {name} {cause}, so cloud-init treats it as a new machine. It configures the network, creates new SSH host keys \
              and locks the password of the default user. Your SSH keys still work. The old user data is not run again"
         ));
     }

@@ -23,7 +23,7 @@ pub async fn ensure(cx: &Context, root: Option<&str>, image: &BackupImage) -> Re
     }
     let missing = || Error::Failed {
         detail: format!(
-            "image {} is neither here nor beside the backup (sha256 {})",
+            "image {} is missing from both the cluster and the backup (sha256 {})",
             image.name, image.sha256
         ),
         hint: Some("import it with `holm image import`, and run this command again".to_owned()),
@@ -61,6 +61,6 @@ pub async fn ensure(cx: &Context, root: Option<&str>, image: &BackupImage) -> Re
     };
     let expected = crate::commands::image::Expected::typed(&image.sha256)?;
     let imported = import(cx, &typed, &name, &mut source, Some(&expected)).await?;
-    output::note(&format!("imported image {name}, from which the VM was made"));
+    output::note(&format!("imported image {name}, which the VM was created from"));
     Ok(imported.id.to_string())
 }

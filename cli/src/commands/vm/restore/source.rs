@@ -63,7 +63,7 @@ impl Source {
                     format!("name the VM's folder: `holm vm restore {}`", shell_word(&self.place(group)))
                 }
                 None => {
-                    "`holm vm backup NAME --to PLACE` makes one. A folder without `vm.json` is incomplete"
+                    "create a backup with `holm vm backup NAME --to PLACE`. A folder without `vm.json` is incomplete"
                         .to_owned()
                 }
             };

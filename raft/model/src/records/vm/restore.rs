@@ -1,39 +1,34 @@
 //! The restore of a VM from a backup, and the identity that the VM takes from that backup.
 //!
-//! ```text
-//!   CreateVm, BeginRestore             FinishRestore             CloseRestore, or the end of the first run
-//! ─────────────────────────► awaiting ───────────────► ready ───────────────────────────────────────────► (none)
-//!                              │  ▲                      │
-//!   (none) ◄───────────────────┘  └──────────────────────┘
-//!     CloseRestore with `abandon`   the VM loses its node before it has run
-//! ```
-//!
-//! A VM that awaits its disk stays off. A restore that is ready restricts nothing: its record only lets a repeated
-//! command recognise its own work.
+//! A restore is an [operation](crate::operation), and its VM stays off while that is running. When the disk has arrived, the VM
+//! refers to the finished operation as [`Restored`], until `CloseRestore` or the end of its first run. That reference lets a
+//! repeated command recognise its own work. If the VM loses its node before it has run, another operation awaits the disk.
 
 use serde::{Deserialize, Serialize};
 
-use super::{Vm, WantPower};
-use crate::records::project::DEFAULT;
+use super::{Power, Vm, WantPower};
 use crate::values::defaults::is_default;
-use crate::values::id::{Revision, VmId};
+use crate::values::id::{OperationId, VmId};
 
 /// The digest of a disk whose sender does not know it in advance.
 pub const UNKNOWN_DIGEST: &str = "none";
 /// Largest number of predecessors that a VM remembers.
 pub const PREDECESSORS_MAX: usize = 16;
 
-/// A restore that has begun and was not closed.
+/// The data of a restore operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restore {
     pub request: RestoreRequest,
-    /// The revision that began the restore, which identifies it.
-    pub began: Revision,
     /// Whether the restore created the VM, which then has no earlier disk to return to.
     pub created_vm: bool,
-    /// The VM's run number when its disk arrived. None until then.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ready_at_run: Option<u64>,
+}
+
+/// A VM's reference to a restore that has succeeded and was not closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restored {
+    pub operation: OperationId,
+    /// The VM's run number when its disk arrived.
+    pub run: u64,
 }
 
 /// The backup to restore, as the client describes it.
@@ -41,7 +36,7 @@ pub struct Restore {
 pub struct RestoreRequest {
     /// The VM that the backup was made of.
     pub source: VmId,
-    /// The time in the backup's record. It tells the backups of one VM apart, and is never compared for order.
+    /// The time in the backup's record. It distinguishes the backups of one VM, and is never compared for order.
     pub taken_at: String,
     /// Where the client reads the backup. None for a move between cells.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -49,6 +44,12 @@ pub struct RestoreRequest {
     /// SHA-256 of the packed disk, or [`UNKNOWN_DIGEST`]. None if the backup has no disk.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_sha256: Option<String>,
+    /// Size of the packed disk, if the client has it in advance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub packed_bytes: Option<u64>,
+    /// Whether the client leaves the VM off afterwards.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub off: bool,
     /// The VM's origin from the moment that it has the disk.
     #[serde(default, skip_serializing_if = "is_default")]
     pub origin: Origin,
@@ -80,87 +81,24 @@ pub struct Predecessor {
     pub taken_at: Option<String>,
 }
 
+impl RestoreRequest {
+    /// Whether this request is for the same backup as `earlier`. It may add that the backup has no disk.
+    pub(crate) fn continues(&self, earlier: &Self) -> bool {
+        (self.source, &self.taken_at, &self.place) == (earlier.source, &earlier.taken_at, &earlier.place)
+            && (self.disk_sha256.is_none() || self.disk_sha256 == earlier.disk_sha256)
+    }
+}
+
 impl Vm {
-    /// The VM's restore, while its disk has not arrived.
-    pub fn awaited_restore(&self) -> Option<&Restore> {
-        self.restore.as_deref().filter(|restore| restore.ready_at_run.is_none())
-    }
-
-    /// Whether the VM's node holds a restored disk that the VM has not run on yet.
-    pub(crate) fn has_unused_restored_disk(&self) -> bool {
-        self.restore.as_ref().is_some_and(|restore| {
-            restore.request.disk_sha256.is_some() && restore.ready_at_run == Some(self.power.run)
-        })
-    }
-
     /// Whether the guest must not get the VM's user data.
     pub fn skips_user_data(&self) -> bool {
         self.origin.as_ref().is_some_and(|origin| origin.skips_user_data)
     }
 
-    /// The commands that continue or abandon the VM's unfinished restore, as sentences for people.
-    pub fn restore_advice(&self) -> Option<String> {
-        let restore = self.awaited_restore()?;
-        let name = &self.name;
-        let project = match self.project.as_str() {
-            DEFAULT => String::new(),
-            project => format!(" --project {project}"),
-        };
-        let replace = match restore.request.source {
-            _ if restore.created_vm => String::new(),
-            source if source == self.id => " --replace-disk".to_owned(),
-            source => format!(" --replace-disk --from-vm {source}"),
-        };
-        let resume = match &restore.request.place {
-            Some(place) => format!(
-                "If no restore command is running, continue with `holm vm restore {} --name {name}{replace}{project}`",
-                shell_word(place),
-            ),
-            None => format!(
-                "If the VM is moving from another cell, wait until the move ends. Otherwise send its disk to `PUT \
-                 /v1/vms/{name}/disk`"
-            ),
-        };
-        Some(format!("{resume}, or give up with `holm vm restore --abandon {name}{project}`"))
-    }
-
-    /// Notes that the VM has the disk of its restore, and gives it the identity that belongs to that disk.
-    pub(crate) fn take_restored_disk(&mut self) {
-        let Some(restore) = self.restore.as_mut().filter(|restore| restore.ready_at_run.is_none()) else {
-            return;
-        };
-        restore.ready_at_run = Some(self.power.run);
-        let origin = &restore.request.origin;
-        self.origin = (!is_default(origin)).then(|| Box::new(origin.clone()));
-    }
-
-    /// Notes that the VM has lost its node, and with it any restored disk.
-    pub(crate) fn lose_restored_disk(&mut self) {
-        if self.has_unused_restored_disk() {
-            self.restore.iter_mut().for_each(|restore| restore.ready_at_run = None);
-        } else if self.awaited_restore().is_none() {
-            self.restore = None;
-        }
-        // The next disk is made from the image, and needs its first boot.
-        self.origin.iter_mut().for_each(|origin| origin.skips_user_data = false);
-    }
-
-    /// Removes the record of a ready restore that no repeated command can continue any more.
+    /// Removes the reference to a finished restore that no repeated command can continue any more.
     pub(crate) fn forget_spent_restore(&mut self) {
-        let Some(restore) = &self.restore else { return };
-        let Some(run) = restore.ready_at_run else { return };
-        let is_first_run = self.power.run == run + 1 && self.power.want == WantPower::On;
-        if restore.request.place.is_none() || self.power.run != run && !is_first_run {
-            self.restore = None;
-        }
+        let Power { run, want, .. } = self.power;
+        self.restored
+            .take_if(|restored| run != restored.run && (run, want) != (restored.run + 1, WantPower::On));
     }
-}
-
-/// Quotes `text` for a POSIX shell, if it needs that.
-pub fn shell_word(text: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-:@+,".contains(c);
-    if !text.is_empty() && text.chars().all(is_plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
 }

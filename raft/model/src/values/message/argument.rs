@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::Ipv4Net;
 
 use super::{Message, TEXT_MAX, clipped};
-use crate::values::id::{ClusterId, Epoch, NodeId, Revision, VmId};
+use crate::values::id::{ClusterId, Epoch, NodeId, OperationId, Revision, VmId};
 use crate::values::resources::ResourceClass;
 use crate::values::secret::Digest;
 
@@ -95,4 +95,4 @@ arguments!(|number| Value::Number((*number).into()) => u8, u16, u32, u64, i32, i
 arguments!(|count| Value::Number(*count as i128) => usize);
 arguments!(|counter| counter.0.value() => NodeId, Revision, Epoch);
 arguments!(|text| Value::Message(Message::Text(text.to_string()))
-    => str, String, char, ClusterId, VmId, Digest, ResourceClass, IpAddr, Ipv4Addr, Ipv4Net);
+    => str, String, char, ClusterId, VmId, OperationId, Digest, ResourceClass, IpAddr, Ipv4Addr, Ipv4Net);

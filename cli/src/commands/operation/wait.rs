@@ -1,0 +1,94 @@
+//! `holm operation wait`: polls the operation, because its progress has no events. Ctrl-C ends only the wait.
+
+use std::time::{Duration, Instant};
+
+use holm_api::{Operation, OperationState};
+use tokio::time::sleep;
+
+use super::read;
+use crate::args::Format;
+use crate::args::operation::Wait;
+use crate::commands::Context;
+use crate::error::Error;
+use crate::output::record::operation::{progress, short_id, summary};
+use crate::output::{note, text};
+use crate::progress::Progress;
+
+const POLL: Duration = Duration::from_millis(500);
+/// The command stops waiting when the cluster has not responded for this long.
+const UNREACHABLE_MAX: Duration = Duration::from_secs(60);
+/// Without a terminal, the progress within one step is printed this often.
+const LINE_EVERY: Duration = Duration::from_secs(30);
+
+pub async fn run(cx: &Context, typed: &Wait) -> Result<(), Error> {
+    let mut operation = read(cx, &typed.target.operation, typed.target.cell.as_deref()).await?;
+    let limit = typed.timeout.unwrap_or(Duration::MAX);
+    let stopped = tokio::select! {
+        biased;
+        followed = follow(cx, &mut operation) => followed.map(|()| None)?,
+        () = sleep(limit) => Some(format!("The wait timed out after {}", text::short(limit))),
+        _ = tokio::signal::ctrl_c() => Some("You interrupted the wait".to_owned()),
+    };
+    if let Some(reason) = stopped {
+        let id = short_id(&operation);
+        let hint = operation.next_step.clone();
+        return Err(Error::OutcomeUnknown {
+            detail: format!("operation {id} is still running: {}. {reason}", progress(&operation)),
+            hint: hint.or_else(|| Some(format!("to wait again, run `holm operation wait {id}`"))),
+        });
+    }
+    if operation.state == OperationState::Succeeded {
+        return cx.output.done(&operation, &summary(&operation));
+    }
+    // A script needs the result code too.
+    if cx.output.format != Format::Table {
+        cx.output.one(&operation)?;
+    }
+    Err(Error::failed(summary(&operation)))
+}
+
+/// Reads `operation` again until it has finished.
+async fn follow(cx: &Context, operation: &mut Operation) -> Result<(), Error> {
+    let mut display =
+        Display { bar: Progress::new(), has_lines: cx.output.format == Format::Table, last: None };
+    let mut responded = Instant::now();
+    while operation.state == OperationState::Running {
+        display.show(operation);
+        sleep(POLL).await;
+        match read(cx, &operation.id.to_string(), operation.cell.as_deref()).await {
+            Ok(current) => (*operation, responded) = (current, Instant::now()),
+            // The cluster may be electing a leader.
+            Err(error) if error.exit_code() == 3 && responded.elapsed() < UNREACHABLE_MAX => {}
+            Err(error) => return Err(error.about(&format!("cannot read operation {}", short_id(operation)))),
+        }
+    }
+    Ok(())
+}
+
+/// A bar on a terminal, and occasional lines elsewhere.
+struct Display {
+    bar: Progress,
+    /// Formats for programs keep stderr for their error.
+    has_lines: bool,
+    /// The step of the last line, and when it was printed.
+    last: Option<(String, Instant)>,
+}
+
+impl Display {
+    fn show(&mut self, operation: &Operation) {
+        let Some(current) = &operation.progress else { return };
+        let next_step = operation.next_step.as_ref().map(|step| format!(". {step}")).unwrap_or_default();
+        let line = format!("{}: {}{next_step}", operation.description, progress(operation));
+        if self.bar.is_shown() {
+            match current.total_bytes.filter(|_| operation.next_step.is_none()) {
+                Some(total) => self.bar.bar(&current.message, current.done_bytes, total),
+                None => self.bar.step(&line),
+            }
+        } else if self.has_lines
+            && self.last.as_ref().is_none_or(|(step, at)| *step != current.step || at.elapsed() >= LINE_EVERY)
+        {
+            note(&line);
+            self.last = Some((current.step.clone(), Instant::now()));
+        }
+    }
+}

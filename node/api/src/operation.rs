@@ -1,0 +1,155 @@
+//! Operations: long jobs with progress, a result and cancellation.
+//!
+//! Kinds, steps and result codes are strings that come with a description, so that a client can show those of a later release.
+
+use std::collections::BTreeMap;
+
+pub use holm_model::operation::OperationState;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
+
+use crate::query::{Consistency, ListQuery};
+use crate::time::Timestamp;
+
+/// A long job, such as the restore of a VM.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Operation {
+    pub id: Uuid,
+    /// `restore`. Later releases add more kinds.
+    pub kind: String,
+    pub description: String,
+    pub project: String,
+    pub target: OperationTarget,
+    /// The parameters of this kind of operation. A restore has `source`, `taken_at`, `created_vm` and, unless it is a move
+    /// between cells, `place`.
+    pub details: BTreeMap<String, String>,
+    /// The caller who began the operation.
+    pub actor: String,
+    /// The node that does the work. Null while the target has no node.
+    pub node: Option<String>,
+    /// The cell that runs the operation, if you requested it through the top.
+    pub cell: Option<String>,
+    pub state: OperationState,
+    /// Null when the operation has finished. Progress changes without a new `revision`.
+    pub progress: Option<OperationProgress>,
+    /// The next step, if the operation is waiting for you.
+    pub next_step: Option<String>,
+    /// The command that continues the operation, if it is waiting for the client.
+    pub continue_command: Option<String>,
+    /// Whether the operation can be cancelled without `force`.
+    pub may_cancel: bool,
+    /// Null while the operation is running.
+    pub result: Option<OperationResult>,
+    pub started_at: Timestamp,
+    pub finished_at: Option<Timestamp>,
+    pub revision: u64,
+}
+
+/// The record that an operation works on. It may have been deleted since.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OperationTarget {
+    /// `vm`. Later releases add more kinds.
+    pub kind: String,
+    pub id: Uuid,
+    pub name: String,
+}
+
+/// The progress of a running operation. It is about one second old.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OperationProgress {
+    /// `waiting_for_node`, `waiting_for_client`, `receiving_disk`, `storing_disk` or `unknown`.
+    pub step: String,
+    /// A description of the step.
+    pub message: String,
+    /// For a restore, the bytes of the compressed disk that the node has received.
+    pub done_bytes: u64,
+    /// Null if the size is not known.
+    pub total_bytes: Option<u64>,
+}
+
+/// The result of a finished operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OperationResult {
+    /// `succeeded`, `cancelled`, `superseded`, `damaged_input`, `vm_deleted` or `node_lost`.
+    pub code: String,
+    /// The arguments of the code: `by`, `node` or `successor`.
+    pub args: BTreeMap<String, String>,
+    /// A description of the result.
+    pub message: String,
+}
+
+/// Body of `POST /v1/operations/{operation}/cancel`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct CancelOperation {
+    /// Cancels the operation even if its node may already have replaced data.
+    pub force: bool,
+    /// Reports that the client's input is damaged. The operation then ends as `failed`.
+    pub damaged_input: bool,
+}
+
+/// Query of `GET /v1/operations`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct OperationListQuery {
+    /// 1 to 1000, 100 if not given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(minimum = 1, maximum = 1000)]
+    pub limit: Option<u32>,
+    /// `next` of the previous page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub marker: Option<String>,
+    /// `linearizable` (default) or `stale`.
+    #[param(inline)]
+    pub consistency: Consistency,
+    /// Only operations in this state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(inline)]
+    pub state: Option<OperationState>,
+    /// Only operations of this kind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
+    /// Only operations on this VM (name or id), which may be in a cell or deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vm: Option<String>,
+    /// Only operations on this node (name or id).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// Lists the operations of this cell (name or id) instead of the top's own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cell: Option<String>,
+    /// Lists records of every project, not only that of `Holm-Project`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub all_projects: bool,
+}
+
+impl From<OperationListQuery> for ListQuery {
+    fn from(OperationListQuery { limit, marker, consistency, .. }: OperationListQuery) -> Self {
+        Self { limit, marker, consistency }
+    }
+}
+
+/// Query of `GET /v1/operations/{operation}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct OperationQuery {
+    /// `linearizable` (default) or `stale`.
+    #[param(inline)]
+    pub consistency: Consistency,
+    /// The cell that runs the operation (name or id). Without it, a top searches its own operations and then its cells.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cell: Option<String>,
+}
+
+/// Query of `POST /v1/operations/{operation}/cancel`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct CancelOperationQuery {
+    /// The cell that runs the operation (name or id). Without it, a top searches its own operations and then its cells.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cell: Option<String>,
+}

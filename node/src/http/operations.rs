@@ -1,0 +1,109 @@
+//! `/v1/operations`: list, show and cancel. `cells/operations.rs` passes requests about a cell's operations on to that cell.
+
+use std::fmt;
+use std::ops::RangeBounds;
+use std::str::FromStr;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use holm_api::{
+    CancelOperation, CancelOperationQuery, Code, List, Operation, OperationListQuery, OperationQuery,
+};
+use holm_model::reply::Kind;
+use holm_model::{OperationId, Revision};
+
+use crate::app::Shared;
+use crate::http::server::page::Page;
+use crate::http::server::{
+    Answer, Change, MatchHeader, Named, ProjectHeader, Query, Route, WriteHeaders, route,
+};
+use crate::ops::operations::{self, Renderer};
+use crate::ops::{Failure, Project, Result, Snapshot};
+
+pub fn routes() -> Vec<Route> {
+    vec![route!(list, Reader, Project), route!(show, Reader, Project), route!(cancel, Operator, Project)]
+}
+
+/// List running and recently finished operations, oldest first.
+#[utoipa::path(get, path = "/v1/operations", tag = "operations", params(OperationListQuery, ProjectHeader),
+    responses((status = 200, body = List<Operation>)))]
+async fn list(
+    State(app): State<Shared>,
+    project: Project,
+    Query(query): Query<OperationListQuery>,
+) -> Result<Answer<List<Operation>>> {
+    refuse_cell(query.cell.as_deref())?;
+    let page = Page::<Marker>::new(query.limit, query.marker.as_deref())?;
+    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
+    let (state, keys) = (snapshot.state(), page.keys());
+    let matches = operations::list(state, &project, &query)?.into_iter();
+    let rest =
+        matches.map(|found| (Marker(found.began, found.id), found)).filter(|(key, _)| keys.contains(key));
+    let List { items, next, revision } = page.cut(state.revision, rest);
+    let renderer = Renderer::new(&app.raft, state, &items).await;
+    let items = items.iter().map(|operation| renderer.render(operation)).collect();
+    Ok(Answer::read(&snapshot, List { items, next, revision }))
+}
+
+/// Show an operation with its progress or its result.
+#[utoipa::path(get, path = "/v1/operations/{operation}", tag = "operations",
+    params(("operation" = String, Path, description = "Id, or a unique prefix of it"), OperationQuery, ProjectHeader),
+    responses((status = 200, body = Operation)))]
+async fn show(
+    State(app): State<Shared>,
+    project: Project,
+    Named(prefix): Named,
+    Query(query): Query<OperationQuery>,
+) -> Result<Answer<Operation>> {
+    refuse_cell(query.cell.as_deref())?;
+    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
+    let operation = operations::find(snapshot.state(), &project, &prefix)?;
+    let shown = Renderer::new(&app.raft, snapshot.state(), &[operation]).await.render(operation);
+    Ok(Answer::read(&snapshot, shown).etag(operation.revision.0))
+}
+
+/// Cancel a running operation. Cancelling a restore stops its upload, and deletes a VM that the restore created. An operation that
+/// has finished is refused with `wrong_state`.
+#[utoipa::path(post, path = "/v1/operations/{operation}/cancel", tag = "operations",
+    params(("operation" = String, Path, description = "Id, or a unique prefix of it"), CancelOperationQuery, WriteHeaders,
+        MatchHeader),
+    request_body = Option<CancelOperation>,
+    responses((status = 200, body = Operation)))]
+async fn cancel(
+    State(app): State<Shared>,
+    Named(prefix): Named,
+    Query(query): Query<CancelOperationQuery>,
+    Change { body, intent }: Change<CancelOperation>,
+) -> Result<Answer<Operation>> {
+    refuse_cell(query.cell.as_deref())?;
+    let (id, accepted) = operations::cancel(&app, &intent, &prefix, body).await?;
+    let state = &accepted.published.state;
+    let operation = state.operations.get(&id).ok_or_else(|| Failure::gone(Kind::Operation, &accepted))?;
+    let shown = Renderer::new(&app.raft, state, &[operation]).await.render(operation);
+    Ok(Answer::accepted(StatusCode::OK, &accepted, shown).etag(operation.revision.0))
+}
+
+/// A request that names an existing cell does not reach these handlers.
+fn refuse_cell(cell: Option<&str>) -> Result<()> {
+    let Some(cell) = cell else { return Ok(()) };
+    Err(Failure { code: Code::InvalidQuery, ..Failure::unknown_reference("cell", Kind::Cell, cell) })
+}
+
+/// A position in the list. It stays valid when its operation is removed.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Marker(Revision, OperationId);
+
+impl fmt::Display for Marker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.0, self.1)
+    }
+}
+
+impl FromStr for Marker {
+    type Err = ();
+
+    fn from_str(text: &str) -> std::result::Result<Self, ()> {
+        let (began, id) = text.split_once('.').ok_or(())?;
+        Ok(Self(began.parse().map_err(drop)?, id.parse().map_err(drop)?))
+    }
+}

@@ -1,0 +1,166 @@
+//! Turns an operation's record and its live progress into the API's type. It words descriptions, steps and results.
+
+use std::collections::BTreeMap;
+
+use holm_api as api;
+use holm_model::State;
+use holm_model::operation::{Operation, OperationResult, Progress, Step, Work};
+use holm_raft::{Handle, ProgressView};
+use holm_wording::Worded;
+
+use crate::ops::{node_name, timestamp};
+
+/// Renders the operations of one state.
+pub struct Renderer<'a> {
+    state: &'a State,
+    progress: ProgressView,
+}
+
+impl<'a> Renderer<'a> {
+    /// Fetches the live progress if one of `operations` needs it.
+    pub async fn new(raft: &Handle, state: &'a State, operations: &[&Operation]) -> Self {
+        let is_running = operations.iter().any(|operation| operation.is_running());
+        Self { state, progress: if is_running { raft.progress().await } else { ProgressView::default() } }
+    }
+
+    pub fn render(&self, operation: &Operation) -> api::Operation {
+        let Operation { id, project, target, actor, .. } = operation;
+        let progress = operation.is_running().then(|| self.progress(operation));
+        let for_client = progress.filter(|now| now.step == Step::WaitingForClient).map(|_| operation);
+        let advice = for_client.and_then(Operation::advice).map(|advice| advice.worded());
+        api::Operation {
+            id: id.0,
+            kind: operation.work.kind().to_owned(),
+            description: description(operation),
+            project: project.clone(),
+            target: api::OperationTarget {
+                kind: target.kind.to_string().to_lowercase(),
+                id: target.id,
+                name: target.name.clone(),
+            },
+            details: details(&operation.work),
+            actor: actor.clone(),
+            node: operation.node.map(|node| node_name(self.state, node)),
+            cell: None,
+            state: operation.state(),
+            progress: progress.map(|progress| render_progress(operation, progress)),
+            next_step: advice.or_else(|| self.next_step_for_node(operation)),
+            continue_command: for_client
+                .and_then(Operation::continue_command)
+                .map(|command| command.worded()),
+            may_cancel: operation.is_running() && operation.can_be_undone(),
+            result: operation.end.as_ref().map(|end| result(operation, &end.result)),
+            started_at: timestamp(operation.started_at),
+            finished_at: operation.end.as_ref().map(|end| timestamp(end.at)),
+            revision: operation.revision.0,
+        }
+    }
+
+    fn progress(&self, operation: &Operation) -> Progress {
+        let Some(node) = operation.node.filter(|_| self.down_node(operation).is_none()) else {
+            return Progress::at(Step::WaitingForNode);
+        };
+        let idle = match operation.work {
+            _ if !self.progress.covers(node) => Step::Unknown,
+            Work::Restore(_) => Step::WaitingForClient,
+        };
+        self.progress.get(node, operation.id).unwrap_or(Progress::at(idle))
+    }
+
+    /// The name of the operation's node, if that is down.
+    fn down_node(&self, operation: &Operation) -> Option<&str> {
+        self.state.nodes.get(&operation.node?).filter(|node| !node.up).map(|node| node.name.as_str())
+    }
+
+    fn next_step_for_node(&self, operation: &Operation) -> Option<String> {
+        let Operation { id, target, node, .. } =
+            Some(operation).filter(|operation| operation.is_running())?;
+        let cancel = format!("or give up with `holm operation cancel {id}`");
+        match self.down_node(operation) {
+            Some(node) => Some(format!("Node `{node}` is down. Start it, {cancel}")),
+            None if node.is_none() => Some(format!(
+                "The VM has no node. Check the reason with `holm vm explain {}`, {cancel}",
+                target.id
+            )),
+            None => None,
+        }
+    }
+}
+
+fn render_progress(operation: &Operation, progress: Progress) -> api::OperationProgress {
+    let (step, message) = match progress.step {
+        Step::WaitingForNode if operation.node.is_some() => ("waiting_for_node", "waiting for its node"),
+        Step::WaitingForNode => ("waiting_for_node", "waiting for a node"),
+        Step::WaitingForClient => ("waiting_for_client", "waiting for the client"),
+        Step::ReceivingDisk => ("receiving_disk", "receiving the disk"),
+        Step::StoringDisk => ("storing_disk", "storing the disk"),
+        Step::Unknown => ("unknown", "not reported yet"),
+    };
+    let Progress { done_bytes, total_bytes, .. } = progress;
+    api::OperationProgress { step: step.to_owned(), message: message.to_owned(), done_bytes, total_bytes }
+}
+
+fn description(operation: &Operation) -> String {
+    let name = &operation.target.name;
+    match &operation.work {
+        Work::Restore(restore) if restore.request.place.is_none() => format!("Receive the disk of VM {name}"),
+        Work::Restore(restore) => format!("Restore VM {name} as of {}", restore.request.taken_at),
+    }
+}
+
+fn details(work: &Work) -> BTreeMap<String, String> {
+    let details = match work {
+        Work::Restore(restore) => vec![
+            ("source", Some(restore.request.source.to_string())),
+            ("taken_at", Some(restore.request.taken_at.clone())),
+            ("place", restore.request.place.clone()),
+            ("created_vm", Some(restore.created_vm.to_string())),
+        ],
+    };
+    details.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
+}
+
+fn result(operation: &Operation, result: &OperationResult) -> api::OperationResult {
+    let (code, args) = match result {
+        OperationResult::Succeeded => ("succeeded", vec![]),
+        OperationResult::Cancelled { by } => ("cancelled", vec![("by", by.clone())]),
+        OperationResult::Superseded { successor } => {
+            ("superseded", vec![("successor", successor.to_string())])
+        }
+        OperationResult::DamagedInput => ("damaged_input", vec![]),
+        OperationResult::VmDeleted => ("vm_deleted", vec![]),
+        OperationResult::NodeLost { node, successor } => {
+            ("node_lost", vec![("node", node.clone()), ("successor", successor.to_string())])
+        }
+    };
+    api::OperationResult {
+        code: code.to_owned(),
+        args: args.into_iter().map(|(key, value)| (key.to_owned(), value)).collect(),
+        message: result_message(operation, result),
+    }
+}
+
+/// The result as sentences, without a final full stop.
+pub(super) fn result_message(operation: &Operation, result: &OperationResult) -> String {
+    let name = &operation.target.name;
+    let (done, undone) = match &operation.work {
+        Work::Restore(restore) => (
+            "has its restored disk",
+            match (restore.created_vm, operation.is_committing) {
+                (true, _) => "had no data yet, and was deleted",
+                (false, false) => "keeps the disk that it had",
+                (false, true) => "has either its previous disk or the restored one",
+            },
+        ),
+    };
+    match result {
+        OperationResult::Succeeded => format!("VM {name} {done}"),
+        OperationResult::Cancelled { by } => format!("`{by}` requested the cancellation. VM {name} {undone}"),
+        OperationResult::Superseded { successor } => format!("Operation {successor} replaced it"),
+        OperationResult::DamagedInput => format!("The backup is damaged. VM {name} {undone}"),
+        OperationResult::VmDeleted => format!("VM {name} was deleted"),
+        OperationResult::NodeLost { node, successor } => {
+            format!("VM {name} left node `{node}`. Operation {successor} continues the work")
+        }
+    }
+}

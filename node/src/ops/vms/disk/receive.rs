@@ -1,0 +1,119 @@
+//! Unpacks an uploaded disk into a new file, which is removed again unless the upload is complete.
+
+use std::io::{self, Read};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::future::BoxFuture;
+use holm_api::Code;
+use holm_model::operation::{Progress, Step};
+use holm_model::secret;
+use holm_raft::ProgressTracker;
+use holm_vmm::packed_disk::{self, UnpackedDisk};
+use sha2::{Digest, Sha256};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use crate::app::chain;
+use crate::ops::stream::ByteStream;
+use crate::ops::{Failure, Result};
+
+/// Chunks that wait to be unpacked.
+const QUEUED_CHUNKS: usize = 64;
+/// After this long without data, the operation is shown as waiting for the client.
+const PAUSED: Duration = Duration::from_secs(10);
+/// After this long without data, the upload has failed.
+const IDLE: Duration = Duration::from_secs(60);
+
+/// Unpacks `chunks` at `path`, and returns the file with the SHA-256 of the packed bytes. Stops early when `ended` completes.
+pub async fn unpack(
+    chunks: &mut ByteStream,
+    ended: BoxFuture<'_, Failure>,
+    tracker: Option<&ProgressTracker>,
+    path: PathBuf,
+    disk_bytes: u64,
+) -> Result<(UnpackedDisk, String)> {
+    let (queue, receiver) = mpsc::channel(QUEUED_CHUNKS);
+    let unpacking = tokio::task::spawn_blocking(move || {
+        let mut reader = ChunkReader { receiver, chunk: Bytes::new(), digest: Sha256::new() };
+        let unpacked = packed_disk::unpack(&mut reader, path, disk_bytes)?;
+        Ok::<_, packed_disk::Error>((unpacked, secret::Digest(reader.digest.finalize().into()).to_string()))
+    });
+    let queued = tokio::select! {
+        queued = enqueue(chunks, &queue, tracker) => queued,
+        failure = ended => Err(failure),
+    };
+    if queued.is_err() {
+        let _ = queue.send(Err(io::ErrorKind::UnexpectedEof.into())).await;
+    }
+    drop(queue);
+    let unpacked = unpacking.await.map_err(|error| Failure::new(Code::Internal, error.to_string()))?;
+    queued?;
+    unpacked.map_err(|error| {
+        let code = match &error {
+            packed_disk::Error::Damaged(_) => Code::InvalidField,
+            packed_disk::Error::NoSpace(_) => Code::StorageFull,
+            packed_disk::Error::Io(_) => Code::Internal,
+        };
+        Failure::new(code, chain(&error)).field("body")
+    })
+}
+
+/// Passes chunks to the unpacking thread, until they end or the thread does.
+async fn enqueue(
+    chunks: &mut ByteStream,
+    queue: &mpsc::Sender<io::Result<Bytes>>,
+    tracker: Option<&ProgressTracker>,
+) -> Result<()> {
+    let truncated = |detail: String| {
+        Failure::new(Code::TruncatedUpload, detail).field("body").hint("send the disk again")
+    };
+    let report = |step: Step, more_bytes: usize| {
+        let Some(tracker) = tracker else { return };
+        tracker
+            .update(|now| *now = Progress { step, done_bytes: now.done_bytes + more_bytes as u64, ..*now });
+    };
+    loop {
+        let mut next = timeout(PAUSED, chunks.next()).await;
+        if next.is_err() {
+            report(Step::WaitingForClient, 0);
+            next = timeout(IDLE - PAUSED, chunks.next()).await;
+        }
+        let next =
+            next.map_err(|_| truncated(format!("the client sent no data for {} s", IDLE.as_secs())))?;
+        let Some(chunk) = next else {
+            report(Step::StoringDisk, 0);
+            return Ok(());
+        };
+        let chunk = chunk.map_err(|error| truncated(format!("the disk ended early: {error}")))?;
+        report(Step::ReceivingDisk, chunk.len());
+        if queue.send(Ok(chunk)).await.is_err() {
+            // The thread returns the reason.
+            return Ok(());
+        }
+    }
+}
+
+/// Reads the queued chunks on a thread that may block.
+struct ChunkReader {
+    receiver: mpsc::Receiver<io::Result<Bytes>>,
+    chunk: Bytes,
+    digest: Sha256,
+}
+
+impl Read for ChunkReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.chunk.is_empty() {
+            match self.receiver.blocking_recv() {
+                Some(chunk) => self.chunk = chunk?,
+                None => return Ok(0),
+            }
+            self.digest.update(&self.chunk);
+        }
+        let length = buffer.len().min(self.chunk.len());
+        buffer[..length].copy_from_slice(&self.chunk.split_to(length));
+        Ok(length)
+    }
+}

@@ -1,0 +1,145 @@
+//! The life of an operation. Each `match` on [`Work`] here is a decision that a new kind must make.
+
+use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
+use crate::command::{AdvanceOperation, CancelOperation, DeleteVm, Milestone};
+use crate::records::operation::{End, FINISHED_MAX, Operation, OperationResult, Target, Work};
+use crate::records::vm::Vm;
+use crate::values::codes;
+use crate::values::id::{NodeId, OperationId, Revision};
+use crate::values::reply::{Kind, Outcome, Reason};
+
+impl Cx<'_> {
+    /// Begins an operation on `vm`, in place of any that is running there. The caller stores the VM.
+    pub(super) fn begin_operation(&mut self, vm: &mut Vm, work: Work) {
+        let id = Operation::id_for(vm.id.0, self.revision);
+        // The earlier operation may already have changed the VM, and cancelling this one would not undo that.
+        let is_committing = self.state.operation_on(vm).is_some_and(|earlier| earlier.is_committing);
+        self.end_operation(vm, OperationResult::Superseded { successor: id });
+        let operation = Operation {
+            id,
+            project: vm.project.clone(),
+            target: Target { kind: Kind::Vm, id: vm.id.0, name: vm.name.clone() },
+            work,
+            actor: self.actor.name.clone(),
+            node: vm.claim.as_ref().map(|claim| claim.node),
+            is_committing,
+            began: self.revision,
+            started_at: self.at,
+            end: None,
+            revision: self.revision,
+        };
+        self.state.operations.insert(id, operation);
+        vm.operation = Some(id);
+        self.event(Kind::Operation, id, &vm.name, "started", "");
+    }
+
+    /// Ends the operation that is running on `vm`, if there is one. The caller stores the VM.
+    pub(super) fn end_operation(&mut self, vm: &mut Vm, result: OperationResult) {
+        let Some(id) = vm.operation.take() else { return };
+        self.remove_old_operations();
+        self.event(Kind::Operation, id, &vm.name, result.state().as_str(), "");
+        let at = self.at;
+        self.change_operation(id).end = Some(End { at, result });
+    }
+
+    pub(super) fn advance_operation(&mut self, c: &AdvanceOperation) -> Result<Outcome, Reason> {
+        let operation = self.running_operation(c.operation, None)?;
+        if operation.node != Some(c.node) {
+            return Err(Reason::StaleReport);
+        }
+        match (c.milestone, &operation.work) {
+            (Milestone::Commit, _) => self.change_operation(c.operation).is_committing = true,
+            (Milestone::Succeed, Work::Restore(_)) => {
+                let mut vm = self.target_vm(&operation);
+                self.finish_restore(&mut vm);
+                self.put_vm(vm);
+            }
+        }
+        Ok(Outcome::Operation(c.operation))
+    }
+
+    pub(super) fn cancel_operation(&mut self, c: &CancelOperation) -> Result<Outcome, Reason> {
+        let operation = self.running_operation(c.operation, c.expected)?;
+        if !operation.can_be_undone() && !c.force {
+            return Err(wrong_state(codes::operation_committing(&operation.id, &operation.target.name)));
+        }
+        let result = match c.damaged_input {
+            true => OperationResult::DamagedInput,
+            false => OperationResult::Cancelled { by: self.actor.name.clone() },
+        };
+        let mut vm = self.target_vm(&operation);
+        let id = vm.id;
+        self.end_operation(&mut vm, result);
+        match &operation.work {
+            Work::Restore(restore) => {
+                self.event(Kind::Vm, id, &vm.name, "restore-abandoned", "");
+                self.put_vm(vm);
+                if restore.created_vm {
+                    let deleted = self.delete_vm(&DeleteVm { vm: id, expected: None });
+                    deleted.expect("a VM that exists can be deleted");
+                }
+            }
+        }
+        Ok(Outcome::Operation(c.operation))
+    }
+
+    /// Gives the operation of a VM that has been placed its node.
+    pub(super) fn place_operation(&mut self, vm: &Vm) {
+        let Some(operation) = self.state.operation_on(vm) else { return };
+        let (id, node) = (operation.id, vm.claim.as_ref().map(|claim| claim.node));
+        if operation.node != node {
+            self.change_operation(id).node = node;
+        }
+    }
+
+    /// Ends the operation of a VM whose claim on `node` has ended, and begins any work that must be done again. The caller stores
+    /// the VM.
+    pub(super) fn end_operation_on_lost_node(&mut self, vm: &mut Vm, node: NodeId) {
+        let Some(restore) = self.lose_restored_disk(vm) else { return };
+        let node = self.state.nodes.get(&node).expect("a claim is on a node that exists").name.clone();
+        let successor = Operation::id_for(vm.id.0, self.revision);
+        self.end_operation(vm, OperationResult::NodeLost { node, successor });
+        self.begin_operation(vm, Work::Restore(restore));
+    }
+
+    /// Removes the operations of a deleted project, so that a later project with its name does not see them.
+    pub(super) fn remove_operations_of(&mut self, project: &str) {
+        let operations = self.state.operations.values().filter(|operation| operation.project == project);
+        for id in operations.map(|operation| operation.id).collect::<Vec<_>>() {
+            self.state.operations.remove(&id);
+        }
+    }
+
+    pub(super) fn change_operation(&mut self, id: OperationId) -> &mut Operation {
+        let operation = self.state.operations.get_mut(&id).expect("a running operation has a record");
+        operation.revision = self.revision;
+        operation
+    }
+
+    fn running_operation(&self, id: OperationId, expected: Option<Revision>) -> Result<Operation, Reason> {
+        let operation = self.state.operations.get(&id).ok_or_else(|| not_found(Kind::Operation, id))?;
+        check_expected(expected, operation.revision)?;
+        if !operation.is_running() {
+            return Err(wrong_state(codes::operation_finished(&id, &operation.state().as_str())));
+        }
+        Ok(operation.clone())
+    }
+
+    fn target_vm(&self, operation: &Operation) -> Vm {
+        let vm = operation.vm().and_then(|vm| self.state.vms.get(&vm));
+        vm.cloned().expect("the target of a running operation exists")
+    }
+
+    /// Makes space for one more finished operation. The order is by revision, so clocks do not affect it.
+    fn remove_old_operations(&mut self) {
+        let state = &*self.state;
+        let removable =
+            state.operations.values().filter(|old| !old.is_running() && !state.is_referenced(old));
+        let mut removable: Vec<_> = removable.map(|old| (old.revision, old.id)).collect();
+        removable.sort_unstable();
+        removable.truncate((removable.len() + 1).saturating_sub(FINISHED_MAX));
+        for (_, id) in removable {
+            self.state.operations.remove(&id);
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! Invariants of operations.
+
+use crate::records::operation::{FINISHED_MAX, OperationState};
+use crate::records::vm::VmStatus;
+use crate::state::replicated::State;
+
+/// Running operations and their VMs refer to each other, and finished operations do not accumulate.
+pub fn check(state: &State) -> Result<(), String> {
+    for operation in state.operations.values() {
+        let id = operation.id;
+        if !state.has_project(&operation.project) {
+            return Err(format!("operation {id}: its project does not exist"));
+        }
+        let Some(vm) = operation.vm().filter(|_| operation.is_running()) else { continue };
+        let vm = state.vms.get(&vm).filter(|vm| vm.operation == Some(id) && vm.status != VmStatus::Deleting);
+        let vm = vm.ok_or_else(|| format!("operation {id}: its VM is deleted or does not refer to it"))?;
+        if operation.node != vm.claim.as_ref().map(|claim| claim.node) {
+            return Err(format!("operation {id}: it is not on the node of its VM"));
+        }
+    }
+    for vm in state.vms.values() {
+        let running = vm.operation.map(|id| (id, OperationState::Running));
+        let restored = vm.restored.map(|restored| (restored.operation, OperationState::Succeeded));
+        for (id, expected) in running.into_iter().chain(restored) {
+            let operation = state.operations.get(&id).filter(|operation| operation.vm() == Some(vm.id));
+            if operation.map(|operation| operation.state()) != Some(expected) {
+                return Err(format!("VM {}: operation {id} is missing or not {expected:?}", vm.name));
+            }
+        }
+    }
+    // Operations that succeeded may exceed the limit, because VMs may have referred to them.
+    let is_unsuccessful = |state| matches!(state, OperationState::Failed | OperationState::Cancelled);
+    let unsuccessful =
+        state.operations.values().filter(|operation| is_unsuccessful(operation.state())).count();
+    if unsuccessful > FINISHED_MAX {
+        return Err(format!("{unsuccessful} failed or cancelled operations are kept"));
+    }
+    Ok(())
+}

@@ -1,0 +1,176 @@
+//! An operation: a long job with progress, a result and cancellation. Its record outlives the client and the leader.
+//!
+//! ```text
+//!               Commit                Succeed
+//!   running ───────────► committing ───────────► succeeded
+//!      │                     │
+//!      ├─────────────────────┴── its VM is deleted or loses its node ──► failed
+//!      └── CancelOperation, or another operation supersedes it ────────► cancelled
+//! ```
+//!
+//! A committing operation may already have changed data, so it can be cancelled only by force. A finished operation never
+//! changes. [`Progress`] is not a part of the record, because it changes too often for the log.
+
+mod advice;
+mod progress;
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use uuid::Uuid;
+
+pub use self::progress::{Progress, Step};
+use crate::records::vm::Restore;
+use crate::values::id::{NodeId, OperationId, Revision, Timestamp, VmId};
+use crate::values::reply::Kind;
+
+/// Number of finished operations that the state keeps, besides those that a VM still refers to.
+pub const FINISHED_MAX: usize = 500;
+
+/// One operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Operation {
+    pub id: OperationId,
+    pub project: String,
+    pub target: Target,
+    pub work: Work,
+    /// The caller who began the operation.
+    pub actor: String,
+    /// The node that does the work. None while the target has no node.
+    pub node: Option<NodeId>,
+    /// Whether the node has begun a change that a cancellation cannot undo.
+    pub is_committing: bool,
+    /// The revision that began the operation. Lists are in this order.
+    pub began: Revision,
+    pub started_at: Timestamp,
+    /// None while the operation is running.
+    pub end: Option<End>,
+    pub revision: Revision,
+}
+
+/// The record that an operation works on. It may have been deleted since.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Target {
+    pub kind: Kind,
+    pub id: Uuid,
+    /// The record's name when the operation began.
+    pub name: String,
+}
+
+/// The kind of an operation, with its data.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Work {
+    Restore(Restore),
+}
+
+/// When and how an operation ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct End {
+    pub at: Timestamp,
+    pub result: OperationResult,
+}
+
+/// The result of an operation, as a code with arguments.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OperationResult {
+    Succeeded,
+    /// The caller `by` cancelled the operation.
+    Cancelled {
+        by: String,
+    },
+    /// The operation `successor` replaced this one.
+    Superseded {
+        successor: OperationId,
+    },
+    /// The client found that its input is damaged.
+    DamagedInput,
+    VmDeleted,
+    /// The VM left the node with this name. The operation `successor` does the work again.
+    NodeLost {
+        node: String,
+        successor: OperationId,
+    },
+}
+
+/// The state of an operation, as users see it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum OperationState {
+    Running,
+    Succeeded,
+    Failed,
+    Cancelled,
+}
+
+impl Operation {
+    /// The id of the operation that begins on `target` at `revision`. Apply also begins operations by itself, so it cannot take
+    /// the id from a proposer. A digest gives ids that a short prefix distinguishes.
+    pub(crate) fn id_for(target: Uuid, revision: Revision) -> OperationId {
+        let digest = Sha256::new().chain_update(target).chain_update(revision.0.to_be_bytes()).finalize();
+        let bytes = digest[..16].try_into().expect("SHA-256 has 32 bytes");
+        OperationId(uuid::Builder::from_custom_bytes(bytes).into_uuid())
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.end.is_none()
+    }
+
+    pub fn state(&self) -> OperationState {
+        self.end.as_ref().map_or(OperationState::Running, |end| end.result.state())
+    }
+
+    /// The target, if it is a VM.
+    pub fn vm(&self) -> Option<VmId> {
+        (self.target.kind == Kind::Vm).then_some(VmId(self.target.id))
+    }
+
+    /// The operation's data, if it is a restore.
+    pub fn restore(&self) -> Option<&Restore> {
+        match &self.work {
+            Work::Restore(restore) => Some(restore),
+        }
+    }
+
+    /// Whether a cancellation leaves the target as it was before the operation.
+    pub fn can_be_undone(&self) -> bool {
+        !self.is_committing || self.restore().is_some_and(|restore| restore.created_vm)
+    }
+}
+
+impl Work {
+    /// The names of all kinds.
+    pub const KINDS: &[&str] = &["restore"];
+
+    /// The name of the kind.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Restore(_) => "restore",
+        }
+    }
+}
+
+impl OperationResult {
+    pub fn state(&self) -> OperationState {
+        match self {
+            Self::Succeeded => OperationState::Succeeded,
+            Self::Cancelled { .. } | Self::Superseded { .. } => OperationState::Cancelled,
+            Self::DamagedInput | Self::VmDeleted | Self::NodeLost { .. } => OperationState::Failed,
+        }
+    }
+}
+
+impl OperationState {
+    /// Every state.
+    pub const ALL: [Self; 4] = [Self::Running, Self::Succeeded, Self::Failed, Self::Cancelled];
+
+    /// The state as users write it.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Succeeded => "succeeded",
+            Self::Failed => "failed",
+            Self::Cancelled => "cancelled",
+        }
+    }
+}

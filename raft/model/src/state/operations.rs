@@ -1,0 +1,41 @@
+//! Lookups of operations.
+
+use crate::records::operation::Operation;
+use crate::records::vm::{Restore, Vm};
+use crate::state::replicated::State;
+use crate::values::id::OperationId;
+
+impl State {
+    /// The operation that is running on `vm`.
+    pub fn operation_on(&self, vm: &Vm) -> Option<&Operation> {
+        self.operations.get(&vm.operation?)
+    }
+
+    /// The VM's restore, while its disk has not arrived.
+    pub fn awaited_restore(&self, vm: &Vm) -> Option<(&Operation, &Restore)> {
+        self.restore_with_id(vm.operation?)
+    }
+
+    /// The VM's restore, from its beginning until it is closed.
+    pub fn restore_of(&self, vm: &Vm) -> Option<(&Operation, &Restore)> {
+        self.awaited_restore(vm).or_else(|| self.restore_with_id(vm.restored?.operation))
+    }
+
+    /// Whether the VM's node holds a restored disk that the VM has not run on yet.
+    pub(crate) fn has_unused_restored_disk(&self, vm: &Vm) -> bool {
+        let unused = vm.restored.filter(|restored| restored.run == vm.power.run);
+        let restore = unused.and_then(|restored| self.restore_with_id(restored.operation));
+        restore.is_some_and(|(_, restore)| restore.request.disk_sha256.is_some())
+    }
+
+    /// Whether the VM of a finished operation still refers to it.
+    pub(crate) fn is_referenced(&self, operation: &Operation) -> bool {
+        let restored = operation.vm().and_then(|vm| self.vms.get(&vm)?.restored);
+        restored.is_some_and(|restored| restored.operation == operation.id)
+    }
+
+    fn restore_with_id(&self, id: OperationId) -> Option<(&Operation, &Restore)> {
+        let operation = self.operations.get(&id)?;
+        Some((operation, operation.restore()?))
+    }
+}
