@@ -1,6 +1,6 @@
 //! Backups of a cluster: its whole state, as of one revision, in one encrypted file. See README.md.
 
-mod age;
+mod encryption;
 pub mod passphrase;
 
 use std::io::{Read, Write};
@@ -24,21 +24,21 @@ pub struct Backup {
 /// Why a file cannot be used as a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("this is no backup of a Holm cluster")]
+    #[error("the file is not a backup of a Holm cluster")]
     Foreign,
     #[error("the passphrase is wrong")]
     Passphrase,
-    #[error("the backup is damaged or cut short: use another copy, or an earlier backup")]
+    #[error("the backup is damaged or truncated. Use another copy or an earlier backup")]
     Damaged,
     #[error("the backup cannot be read by this release")]
     State(#[from] snapshot::Error),
-    #[error("the backup has no cluster in it")]
+    #[error("the backup does not contain a cluster")]
     Empty,
 }
 
 /// Whether a file begins as a backup does.
 pub fn is_backup(file: &[u8]) -> bool {
-    file.starts_with(age::VERSION.as_bytes())
+    file.starts_with(encryption::VERSION.as_bytes())
 }
 
 impl Backup {
@@ -47,7 +47,7 @@ impl Backup {
     /// # Errors
     /// If `snapshot`, an encoded state, cannot be read back.
     pub fn seal(snapshot: &[u8], taken_at: SystemTime, passphrase: &str) -> Result<(Vec<u8>, Self), Error> {
-        Self::seal_with_work(snapshot, taken_at, passphrase, age::WORK)
+        Self::seal_with_work(snapshot, taken_at, passphrase, encryption::WORK)
     }
 
     /// As [`Backup::seal`], with another binary logarithm of scrypt's work: for tests that open a backup many times.
@@ -65,7 +65,7 @@ impl Backup {
         let mut packed = GzBuilder::new().mtime(mtime).write(Vec::new(), Compression::default());
         packed.write_all(snapshot).expect("memory takes all bytes");
         let packed = packed.finish().expect("memory takes all bytes");
-        Ok((age::encrypt(&packed, passphrase, work), Self { taken_at: at(mtime), state }))
+        Ok((encryption::encrypt(&packed, passphrase, work), Self { taken_at: at(mtime), state }))
     }
 
     /// Reads and checks a backup.
@@ -73,7 +73,7 @@ impl Backup {
     /// # Errors
     /// See [`Error`].
     pub fn open(file: &[u8], passphrase: &str) -> Result<Self, Error> {
-        let packed = age::decrypt(file, passphrase)?;
+        let packed = encryption::decrypt(file, passphrase)?;
         let mut unpacked = GzDecoder::new(&*packed);
         let mtime = unpacked.header().ok_or(Error::Foreign)?.mtime();
         let mut snapshot = Vec::new();

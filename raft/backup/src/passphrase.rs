@@ -12,7 +12,7 @@ pub const VARIABLE: &str = "HOLM_BACKUP_PASSPHRASE";
 pub enum Error {
     #[error("cannot read the passphrase in {0}")]
     File(String, #[source] io::Error),
-    #[error("there is no terminal to ask for the passphrase: set {VARIABLE}, or give --passphrase-file")]
+    #[error("cannot prompt for the passphrase without a terminal. Set {VARIABLE} or use --passphrase-file")]
     Terminal(#[source] io::Error),
     #[error("the passphrase is empty")]
     Empty,
@@ -35,7 +35,7 @@ pub fn read(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
         (None, Err(_)) => {
             let ask = |prompt| rpassword::prompt_password(prompt).map_err(Error::Terminal);
             let passphrase = ask("Passphrase of the backup: ")?;
-            if is_new && !passphrase.is_empty() && ask("The same again: ")? != passphrase {
+            if is_new && !passphrase.is_empty() && ask("Repeat the passphrase: ")? != passphrase {
                 return Err(Error::Differ);
             }
             passphrase
