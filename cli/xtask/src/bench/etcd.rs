@@ -1,5 +1,5 @@
-//! Three etcd members on this machine, for comparison: same disk, same fsync, same kind of client (JSON over HTTP),
-//! same run.
+//! Three etcd members on this machine, for comparison. They use the same disk and the same load generator as Holm, which
+//! calls etcd's native gRPC API.
 
 use std::net::TcpListener;
 use std::ops::Range;
@@ -8,12 +8,17 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::Context;
-use serde_json::json;
 
-use super::load::{Asker, Request, Server};
+use super::load::{self, Request, Script, Server, grpc};
 use crate::client::Client;
 use crate::interrupt;
 use crate::process::{self, Running};
+
+const PUT: &str = "/etcdserverpb.KV/Put";
+const DELETE_RANGE: &str = "/etcdserverpb.KV/DeleteRange";
+const RANGE: &str = "/etcdserverpb.KV/Range";
+/// Size of a written value, which is about that of a flavor.
+const VALUE_BYTES: usize = 102;
 
 /// Running members, which are ended when this is dropped.
 #[derive(Debug)]
@@ -63,54 +68,50 @@ impl Etcd {
     }
 
     /// A client for each of `numbers`, which spread them over the members.
-    pub fn writers(&self, numbers: Range<usize>) -> Vec<Asker> {
-        let writer = |n: usize| {
-            // Keys and values are sent as base64: any eight digits are valid.
-            let key = format!("{n:08}");
-            Asker {
-                server: Server::new(&self.endpoints[n % 3], None),
-                requests: vec![
-                    Request::post("/v3/kv/put", &json!({ "key": key, "value": "A".repeat(136) })),
-                    Request::post("/v3/kv/deleterange", &json!({ "key": key })),
-                ],
-            }
+    pub fn writers(&self, numbers: Range<usize>) -> Vec<Script> {
+        let writer = |n: usize| Script {
+            server: self.server(n),
+            requests: vec![put(n, VALUE_BYTES), Request::grpc(DELETE_RANGE, grpc::message(&[&key(n)]))],
         };
         numbers.map(writer).collect()
     }
 
-    /// Writes `count` keys whose values have `bytes` bytes.
+    /// Writes `count` keys whose values have `bytes` bytes, and checks that etcd returns them.
     ///
     /// # Errors
-    /// When etcd does not acknowledge a write.
+    /// When etcd does not acknowledge a write, or returns too little data.
     pub fn fill(&self, count: usize, bytes: usize) -> anyhow::Result<()> {
-        let client = Client::new(&self.endpoints[0], Duration::from_secs(10));
-        // Four letters of base64 are three bytes.
-        let value = "A".repeat(bytes.div_ceil(3) * 4);
-        for n in 0..count {
-            client.post("/v3/kv/put", &json!({ "key": format!("{n:08}"), "value": value }))?;
-        }
+        let requests = (0..count).map(|n| put(n, bytes)).chain([range(false), range(true)]).collect();
+        let sizes = load::response_sizes(&Script { server: self.server(0), requests })?;
+        anyhow::ensure!(
+            sizes[count] >= bytes && sizes[count + 1] >= count * bytes,
+            "etcd did not return the keys that were written"
+        );
         Ok(())
     }
 
     /// `count` clients that read the key of one VM, or all keys, spread over the members.
-    ///
-    /// # Errors
-    /// When etcd has none of these keys.
-    pub fn readers(&self, count: usize, all: bool) -> anyhow::Result<Vec<Asker>> {
-        let question = match all {
-            // Every key: from the first on, without an end.
-            true => json!({ "key": "AA==", "range_end": "AA==" }),
-            false => json!({ "key": "00000007" }),
-        };
-        let answer =
-            Client::new(&self.endpoints[0], Duration::from_secs(10)).post("/v3/kv/range", &question)?;
-        anyhow::ensure!(answer["count"].is_string(), "etcd found no key");
-        let reader = |n: usize| Asker {
-            server: Server::new(&self.endpoints[n % 3], None),
-            requests: vec![Request::post("/v3/kv/range", &question)],
-        };
-        Ok((0..count).map(reader).collect())
+    pub fn readers(&self, count: usize, all: bool) -> Vec<Script> {
+        (0..count).map(|n| Script { server: self.server(n), requests: vec![range(all)] }).collect()
     }
+
+    fn server(&self, client: usize) -> Server {
+        Server::grpc(&self.endpoints[client % self.endpoints.len()])
+    }
+}
+
+fn key(n: usize) -> Vec<u8> {
+    format!("{n:06}").into_bytes()
+}
+
+/// The first two fields of a `PutRequest` are the key and the value.
+fn put(n: usize, bytes: usize) -> Request {
+    Request::grpc(PUT, grpc::message(&[&key(n), &vec![b'A'; bytes]]))
+}
+
+/// The first two fields of a `RangeRequest` are the first key and the end. A zero byte in both means all keys.
+fn range(all: bool) -> Request {
+    Request::grpc(RANGE, if all { grpc::message(&[&[0], &[0]]) } else { grpc::message(&[&key(7)]) })
 }
 
 /// Ports on which no process listens now.

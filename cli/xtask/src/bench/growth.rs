@@ -7,7 +7,7 @@ use anyhow::Context;
 use serde_json::json;
 
 use super::etcd::Etcd;
-use super::load::{self, Asker, Request, Server};
+use super::load::{self, Request, Script, Server};
 use super::report::{Measurement, Report};
 use super::{creates, memory};
 use crate::client::Client;
@@ -148,10 +148,10 @@ fn restart(cluster: &DevCluster) -> anyhow::Result<f64> {
 }
 
 /// Clients that read one VM or a list of a thousand, as a quorum confirms it, spread over the nodes.
-fn readers(cluster: &DevCluster, all: bool) -> anyhow::Result<Vec<Asker>> {
+fn readers(cluster: &DevCluster, all: bool) -> anyhow::Result<Vec<Script>> {
     let nodes = cluster.nodes()?;
     let path = if all { "/v1/vms?limit=1000" } else { "/v1/vms/vm-0-1" };
-    let reader = |n: usize| Asker {
+    let reader = |n: usize| Script {
         server: Server::new(&nodes[n % nodes.len()].endpoint(), cluster.token()),
         requests: vec![Request::get(path)],
     };
@@ -168,7 +168,7 @@ fn beside_etcd(
 ) -> anyhow::Result<()> {
     let folder = tempfile::Builder::new().prefix("etcd-").tempdir_in(parent)?;
     let Some(etcd) = Etcd::start(folder.path())? else {
-        report.note("etcd is not on PATH: there is nothing to compare the reads with".to_owned());
+        report.note("etcd is not on PATH, so the reads are not compared with it".to_owned());
         return Ok(());
     };
     let client = Client::new(&cluster.leader()?.endpoint(), Duration::from_secs(30));
@@ -176,7 +176,7 @@ fn beside_etcd(
     etcd.fill(vms.min(1_000), bytes)?;
     for (what, all) in [("lists of 1,000", true), ("reads of one", false)] {
         let ours = load::run(&format!("Holm, {what}"), "reads/s", readers(cluster, all)?, time)?;
-        let theirs = load::run(&format!("etcd, {what}"), "reads/s", etcd.readers(READERS, all)?, time)?;
+        let theirs = load::run(&format!("etcd, {what}"), "reads/s", etcd.readers(READERS, all), time)?;
         let ratio = Measurement::number(&format!("Holm / etcd, {what}"), "×", ours.value / theirs.value, "");
         let note = format!("{}; values of {bytes} bytes; {}", etcd.version, theirs.note);
         report.add([ours, Measurement { note, ..theirs }, ratio]);

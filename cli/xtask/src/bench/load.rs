@@ -2,6 +2,7 @@
 //! one thread and parse no answer, so that the machine's processors are left to the servers.
 
 mod connection;
+pub mod grpc;
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +16,7 @@ use super::report::{Measurement, Sample};
 use crate::interrupt;
 
 /// A client that sends its requests in turn, again and again.
-pub struct Asker {
+pub struct Script {
     pub server: Server,
     pub requests: Vec<Request>,
 }
@@ -25,12 +26,12 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// How long the clients ask before the measurement begins.
 const WARM_UP: Duration = Duration::from_secs(1);
 
-/// Lets `askers` ask for `duration`, and reports requests a second in `unit`, and their latency in milliseconds.
+/// Runs `scripts` for `duration`, and reports requests per second in `unit`, and their latency in milliseconds.
 ///
 /// # Errors
 /// When a request failed: a rate with failures in it means nothing.
-pub fn run(name: &str, unit: &str, askers: Vec<Asker>, duration: Duration) -> anyhow::Result<Measurement> {
-    rate(name, unit, answers(askers, duration).with_context(|| name.to_owned())?.latencies_ms, duration)
+pub fn run(name: &str, unit: &str, scripts: Vec<Script>, duration: Duration) -> anyhow::Result<Measurement> {
+    rate(name, unit, answers(scripts, duration).with_context(|| name.to_owned())?.latencies_ms, duration)
 }
 
 /// The requests that were answered.
@@ -41,21 +42,36 @@ pub struct Answers {
     pub latencies_ms: Vec<f64>,
 }
 
-/// Lets `askers` ask during the warm-up, and then for `duration`.
+/// Runs `scripts` during the warm-up, and then for `duration`.
 ///
 /// # Errors
 /// When a request failed.
-pub fn answers(askers: Vec<Asker>, duration: Duration) -> anyhow::Result<Answers> {
+pub fn answers(scripts: Vec<Script>, duration: Duration) -> anyhow::Result<Answers> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let each = runtime.block_on(async {
         let start = Instant::now();
-        let clients: JoinSet<_> = askers.into_iter().map(|asker| client(asker, start, duration)).collect();
+        let clients: JoinSet<_> = scripts.into_iter().map(|script| client(script, start, duration)).collect();
         timeout(WARM_UP + duration + PATIENCE, clients.join_all()).await.context("a request got no answer")
     })?;
     let each = each.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
     Ok(Answers {
         in_warm_up: each.iter().map(|answers| answers.in_warm_up).sum(),
         latencies_ms: each.into_iter().flat_map(|answers| answers.latencies_ms).collect(),
+    })
+}
+
+/// Sends each request of `script` once, and returns the sizes of the response bodies.
+///
+/// # Errors
+/// When a request failed.
+pub fn response_sizes(script: &Script) -> anyhow::Result<Vec<usize>> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let mut connection = Connection::open(&script.server).await?;
+        let mut sizes = Vec::new();
+        for request in &script.requests {
+            sizes.push(timeout(PATIENCE, connection.send(request)).await.context("a request timed out")??);
+        }
+        Ok(sizes)
     })
 }
 
@@ -85,16 +101,16 @@ pub fn cpu_s(pid: i32) -> anyhow::Result<f64> {
     Ok((stat.utime + stat.stime) as f64 / procfs::ticks_per_second() as f64)
 }
 
-async fn client(asker: Asker, start: Instant, duration: Duration) -> anyhow::Result<Answers> {
-    let mut connection = Connection::open(&asker.server).await?;
+async fn client(script: Script, start: Instant, duration: Duration) -> anyhow::Result<Answers> {
+    let mut connection = Connection::open(&script.server).await?;
     let mut answers = Answers::default();
-    for request in asker.requests.iter().cycle() {
+    for request in script.requests.iter().cycle() {
         interrupt::check()?;
         let sent = Instant::now();
         if sent - start >= WARM_UP + duration {
             break;
         }
-        connection.ask(request).await?;
+        connection.send(request).await?;
         if sent - start >= WARM_UP {
             answers.latencies_ms.push(sent.elapsed().as_secs_f64() * 1e3);
         } else {

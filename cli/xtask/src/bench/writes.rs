@@ -10,7 +10,7 @@ use anyhow::Context;
 use serde_json::json;
 
 use super::etcd::Etcd;
-use super::load::{self, Asker, Request, Server};
+use super::load::{self, Request, Script, Server};
 use super::report::{Measurement, Report};
 use crate::dev_cluster::DevCluster;
 
@@ -31,7 +31,7 @@ pub fn measure(
     let folder = tempfile::Builder::new().prefix("etcd-").tempdir_in(parent)?;
     let etcd = Etcd::start(folder.path())?;
     if etcd.is_none() {
-        report.note("etcd is not on PATH: there is nothing to compare the writes with".to_owned());
+        report.note("etcd is not on PATH, so the writes are not compared with it".to_owned());
     }
     let daemons: Vec<i32> = cluster.nodes()?.iter().map(|node| node.process.pid).collect();
     for clients in CLIENTS {
@@ -49,7 +49,7 @@ pub fn measure(
         report.add([ours]);
         if let Some(etcd) = &etcd {
             let theirs = theirs.measurement(&format!("etcd, replicated writes, {clients} clients"), time)?;
-            let note = format!("target > 1, then 2; {}", etcd.version);
+            let note = format!("target > 1, then 2; {} through gRPC", etcd.version);
             let ratio = Measurement::number(
                 &format!("Holm / etcd, {clients} clients"),
                 "×",
@@ -72,7 +72,7 @@ struct Rounds {
 }
 
 impl Rounds {
-    fn run(&mut self, writers: Vec<Asker>, servers: &[i32], time: Duration) -> anyhow::Result<()> {
+    fn run(&mut self, writers: Vec<Script>, servers: &[i32], time: Duration) -> anyhow::Result<()> {
         let cpu_s = || servers.iter().map(|pid| load::cpu_s(*pid)).sum::<anyhow::Result<f64>>();
         let before = cpu_s()?;
         let answers = load::answers(writers, time)?;
@@ -96,7 +96,7 @@ impl Rounds {
 ///
 /// # Errors
 /// When the cluster's nodes cannot be read.
-pub fn writers(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Vec<Asker>> {
+pub fn writers(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Vec<Script>> {
     // Writers of an earlier measurement may have ended between creation and deletion.
     static MEASUREMENTS: AtomicU64 = AtomicU64::new(0);
     let measurement = MEASUREMENTS.fetch_add(1, Ordering::Relaxed);
@@ -104,7 +104,7 @@ pub fn writers(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Ve
     // A flavor is created and deleted in turn: both are writes.
     let writer = |n: usize| {
         let name = format!("load-{measurement}-{n}");
-        Asker {
+        Script {
             server: Server::new(&nodes[n % nodes.len()].endpoint(), cluster.token()),
             requests: vec![
                 Request::post("/v1/flavors", &json!({ "name": name, "vcpus": 1, "memory_mib": 16 })),

@@ -1,8 +1,8 @@
-//! One kept HTTP connection of the load, in plain text or TLS.
+//! One persistent connection of the load generator: HTTP/1.1 in plain text or TLS, or gRPC.
 
 use std::sync::Arc;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail};
 use holm_harness::http::speak;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Bytes;
@@ -16,16 +16,30 @@ use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+use super::grpc;
+
 /// A server on this machine.
 pub struct Server {
     address: String,
-    token: Option<String>,
+    protocol: Protocol,
+}
+
+enum Protocol {
+    Http,
+    Https { token: String },
+    Grpc,
 }
 
 impl Server {
     /// The server at `http://host:port`. With an access token, the connection uses TLS.
     pub fn new(endpoint: &str, token: Option<&str>) -> Self {
-        Self { address: endpoint.trim_start_matches("http://").to_owned(), token: token.map(str::to_owned) }
+        let protocol = token.map_or(Protocol::Http, |token| Protocol::Https { token: token.to_owned() });
+        Self { address: endpoint.trim_start_matches("http://").to_owned(), protocol }
+    }
+
+    /// The gRPC server at `http://host:port`.
+    pub fn grpc(endpoint: &str) -> Self {
+        Self { protocol: Protocol::Grpc, ..Self::new(endpoint, None) }
     }
 }
 
@@ -45,24 +59,33 @@ impl Request {
         Self { method: Method::POST, path: path.to_owned(), body: body.to_string().into() }
     }
 
+    /// A call of a gRPC method, with a [`grpc::message`].
+    pub fn grpc(method: &str, message: Bytes) -> Self {
+        Self { method: Method::POST, path: method.to_owned(), body: message }
+    }
+
     pub fn delete(path: &str) -> Self {
         Self { method: Method::DELETE, ..Self::get(path) }
     }
 }
 
-pub(super) struct Connection {
-    sender: SendRequest<Full<Bytes>>,
-    headers: HeaderMap,
+pub(super) enum Connection {
+    Http { sender: SendRequest<Full<Bytes>>, headers: HeaderMap },
+    Grpc(grpc::Connection),
 }
 
 impl Connection {
-    pub(super) async fn open(Server { address, token }: &Server) -> anyhow::Result<Self> {
+    pub(super) async fn open(Server { address, protocol }: &Server) -> anyhow::Result<Self> {
         let stream =
             TcpStream::connect(address).await.with_context(|| format!("cannot connect to {address}"))?;
         stream.set_nodelay(true)?;
         let mut headers =
             HeaderMap::from_iter([(HOST, address.parse()?), (CONTENT_TYPE, "application/json".parse()?)]);
-        let Some(token) = token else { return Ok(Self { sender: speak(stream).await?, headers }) };
+        let token = match protocol {
+            Protocol::Grpc => return Ok(Self::Grpc(grpc::Connection::open(stream).await?)),
+            Protocol::Http => return Ok(Self::Http { sender: speak(stream).await?, headers }),
+            Protocol::Https { token } => token,
+        };
         headers.insert(AUTHORIZATION, format!("Bearer {token}").parse()?);
         let config = ClientConfig::builder_with_provider(Arc::new(provider()))
             .with_safe_default_protocol_versions()?
@@ -70,24 +93,30 @@ impl Connection {
             .with_custom_certificate_verifier(Arc::new(AnyCertificate));
         let tls = TlsConnector::from(Arc::new(config.with_no_client_auth()));
         let stream = tls.connect(stream.peer_addr()?.ip().into(), stream).await?;
-        Ok(Self { sender: speak(stream).await?, headers })
+        Ok(Self::Http { sender: speak(stream).await?, headers })
     }
 
-    /// Sends `request` and reads the whole answer, whose status must be a success.
-    pub(super) async fn ask(&mut self, Request { method, path, body }: &Request) -> anyhow::Result<()> {
+    /// Sends `request` and reads the whole response, which must be a success. Returns the size of its body.
+    pub(super) async fn send(&mut self, Request { method, path, body }: &Request) -> anyhow::Result<usize> {
+        let (sender, headers) = match self {
+            Self::Grpc(connection) => {
+                return connection.call(path, body.clone()).await.with_context(|| path.clone());
+            }
+            Self::Http { sender, headers } => (sender, headers),
+        };
         let mut request = hyper::Request::builder().method(method).uri(path).body(Full::new(body.clone()))?;
-        *request.headers_mut() = self.headers.clone();
-        self.sender.ready().await?;
-        let (head, body) =
-            self.sender.send_request(request).await.with_context(|| path.clone())?.into_parts();
-        let body = body.collect().await.with_context(|| path.clone())?;
-        ensure!(
-            head.status.is_success(),
-            "{path}: {}: {}",
-            head.status,
-            String::from_utf8_lossy(&body.to_bytes())
-        );
-        Ok(())
+        *request.headers_mut() = headers.clone();
+        sender.ready().await?;
+        let (head, mut body) = sender.send_request(request).await.with_context(|| path.clone())?.into_parts();
+        if !head.status.is_success() {
+            let text = body.collect().await.with_context(|| path.clone())?.to_bytes();
+            bail!("{path}: {}: {}", head.status, String::from_utf8_lossy(&text));
+        }
+        let mut size = 0;
+        while let Some(frame) = body.frame().await {
+            size += frame.with_context(|| path.clone())?.data_ref().map_or(0, Bytes::len);
+        }
+        Ok(size)
     }
 }
 
