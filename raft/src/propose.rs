@@ -14,9 +14,9 @@ use tokio::time::{Instant, timeout_at};
 use crate::core::{Core, deadline_after};
 use crate::peers::rpc::{PROPOSAL_BYTES, ProposalResult};
 use crate::peers::{CallError, Lane};
+use crate::planted;
 use crate::published::{Committed, ProposeError};
 use crate::types::{Data, TypeConfig};
-use crate::{codec, planted};
 
 /// Pause before an attempt is repeated.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -32,7 +32,7 @@ impl Core {
         timeout: Duration,
     ) -> Result<Committed, ProposeError> {
         let deadline = deadline_after(timeout);
-        let bytes = Bytes::from(codec::encode(&proposal));
+        let bytes = Bytes::from(proposal.encode());
         if bytes.len() > PROPOSAL_BYTES {
             let length = bytes.len();
             return Err(ProposeError::Unavailable(format!("a proposal of {length} bytes is too large")));

@@ -52,7 +52,7 @@ pub enum UnknownEntry {
         found: u32,
         /// `None` if the entry may be decodable, but a later version may give it another meaning.
         #[source]
-        source: Option<rmp_serde::decode::Error>,
+        source: Option<holm_model::message_pack::Error>,
     },
     /// The entry can be decoded, but this binary would judge it by other rules than the leader that accepted it.
     #[error(
@@ -65,7 +65,7 @@ pub enum UnknownEntry {
 impl Data {
     /// Encodes an entry as it is stored and sent.
     pub fn encode(entry: &holm_model::Entry) -> Self {
-        let body = crate::codec::encode(entry);
+        let body = entry.encode();
         Self { version: version_of(entry.rules), body: body.into() }
     }
 
@@ -88,8 +88,7 @@ impl Data {
         if self.version > CLUSTER_VERSION {
             return Err(unknown(None));
         }
-        let entry: holm_model::Entry =
-            rmp_serde::from_slice(&self.body).map_err(|source| unknown(Some(source)))?;
+        let entry = holm_model::Entry::decode(&self.body).map_err(|source| unknown(Some(source)))?;
         match entry.rules {
             known if known <= RULES => Ok(entry),
             found => Err(UnknownEntry::Rules { found }),

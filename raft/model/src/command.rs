@@ -6,6 +6,7 @@ mod access;
 mod aggregate;
 mod cell;
 mod cluster;
+mod encoding;
 mod group;
 mod image;
 mod member;

@@ -27,6 +27,7 @@ pub use values::id::{
     NodeId, OperationId, ProjectId, Revision, Timestamp, VmId, VolumeId,
 };
 pub use values::message::Message;
+pub use values::message_pack;
 pub use values::reply::{Kind, Outcome, Reason, Reply};
 pub use values::resources::{Inventory, ResourceClass, Resources};
 pub use values::{codes, decimal, id, legacy, limits, message, reply, resources, secret, shared, version};

@@ -7,6 +7,7 @@ pub mod id;
 pub mod legacy;
 pub mod limits;
 pub mod message;
+pub mod message_pack;
 pub mod reply;
 pub mod resources;
 pub mod secret;

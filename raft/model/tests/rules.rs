@@ -312,8 +312,8 @@ fn an_entry_names_its_rules_unless_they_are_zero() {
     let proposal = Proposal { key: None, seen: Revision(1), actor, command: flavor(1, &[]) };
     for rules in [0, RULES] {
         let entry = Entry { rules, ..Entry::new(Timestamp(1), proposal.clone()) };
-        let bytes = rmp_serde::to_vec_named(&entry).unwrap();
-        assert_eq!(rmp_serde::from_slice::<Entry>(&bytes).unwrap(), entry);
+        let bytes = entry.encode();
+        assert_eq!(Entry::decode(&bytes).unwrap(), entry);
         assert_eq!(bytes.windows(5).any(|window| window == b"rules"), rules > 0);
     }
 }

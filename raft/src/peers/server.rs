@@ -281,7 +281,7 @@ impl rpc::Peer for Server {
     ) -> CallResult<ProposalResults> {
         let core = Arc::clone(self.admit_member(caller)?);
         // All are decoded first: a refusal means that none was proposed.
-        let decoded = proposals.iter().map(|proposal| rmp_serde::from_slice(proposal).map_err(failed));
+        let decoded = proposals.iter().map(|proposal| Proposal::decode(proposal).map_err(failed));
         let decoded: Vec<Proposal> = decoded.collect::<CallResult<_>>()?;
         let deadline = deadline_after(Duration::from_millis(timeout_ms).min(PROPOSAL));
         // In a task of its own, since tarpc drops this call at its deadline.

@@ -8,6 +8,7 @@ use crate::records::guest::GuestSeed;
 use crate::records::vm::Vm;
 use crate::state::port_index::PortIndex;
 use crate::state::replicated::State;
+use crate::values::message_pack;
 
 /// First field of every snapshot, which tells snapshots from other files.
 pub const MAGIC: &str = "holm-snapshot";
@@ -34,13 +35,13 @@ pub enum Error {
     )]
     Version { found: u32, known: u32 },
     #[error("the snapshot cannot be decoded")]
-    Decode(#[from] rmp_serde::decode::Error),
+    Decode(#[from] message_pack::Error),
 }
 
 /// Header and state as bytes. Equal states give equal bytes, on every binary that knows the cluster's version.
 pub fn encode(state: &State) -> Vec<u8> {
     let header = Header { magic: MAGIC.to_owned(), format: FORMAT, cluster_version: state.version() };
-    rmp_serde::to_vec_named(&(header, state)).expect("plain data always encodes into memory")
+    message_pack::encode(&(header, state))
 }
 
 /// The state that [`encode`] wrote.
@@ -48,10 +49,8 @@ pub fn encode(state: &State) -> Vec<u8> {
 /// # Errors
 /// When the bytes are not a snapshot this binary can read.
 pub fn decode(bytes: &[u8]) -> Result<State, Error> {
-    let mut reader = rmp_serde::Deserializer::new(bytes);
     // The pair is an array of two, so its first element can be read before the second is understood.
-    let header: (Header, serde::de::IgnoredAny) = Deserialize::deserialize(&mut reader)?;
-    let header = header.0;
+    let (header, _): (Header, serde::de::IgnoredAny) = message_pack::decode(bytes)?;
     if header.magic != MAGIC {
         return Err(Error::Magic(header.magic));
     }
@@ -62,7 +61,7 @@ pub fn decode(bytes: &[u8]) -> Result<State, Error> {
         let known = crate::values::version::CLUSTER_VERSION;
         return Err(Error::Version { found: header.cluster_version, known });
     }
-    let (_, mut state): (Header, State) = rmp_serde::from_slice(bytes)?;
+    let (_, mut state): (Header, State) = message_pack::decode(bytes)?;
     state.building = state.vms.values().filter_map(Vm::building).collect();
     state.group_hosts = state.seats();
     state.port_index = PortIndex::of(&state.ports);

@@ -270,9 +270,9 @@ fn reported(node: NodeId) -> ReportNode {
 fn entries_with_every_field_are_read_and_written_unchanged() {
     for (name, command) in entries().into_iter().chain(super::members::full()).chain(super::cells::full()) {
         let entry = Entry { rules: 2, ..entry(command) };
-        let bytes = rmp_serde::to_vec_named(&entry).unwrap();
+        let bytes = entry.encode();
         let committed = committed(&format!("entry-{name}.mp"), &bytes);
-        assert_eq!(rmp_serde::from_slice::<Entry>(&committed).unwrap(), entry, "{name} is read differently");
+        assert_eq!(Entry::decode(&committed).unwrap(), entry, "{name} is read differently");
         assert_eq!(bytes, committed, "{name} is written differently");
     }
 }

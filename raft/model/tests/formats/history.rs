@@ -20,7 +20,7 @@ fn replay(file: &str) {
     #[allow(clippy::disallowed_methods, reason = "a test reads its golden files")]
     let bytes = std::fs::read(golden(file)).unwrap();
     // Each entry comes with the beginning of the hash of the state after it, or with an empty text.
-    let histories: Vec<Vec<(Entry, String)>> = rmp_serde::from_slice(&bytes).unwrap();
+    let histories: Vec<Vec<(Entry, String)>> = holm_model::message_pack::decode(&bytes).unwrap();
     for history in histories {
         let mut state = State::default();
         for (entry, expected) in history {

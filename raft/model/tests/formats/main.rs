@@ -122,9 +122,9 @@ fn entries_are_read_and_written_unchanged() {
     for command in samples() {
         let name = command.name();
         let entry = entry(command);
-        let bytes = rmp_serde::to_vec_named(&entry).unwrap();
+        let bytes = entry.encode();
         let committed = committed(&format!("entry-{name}.mp"), &bytes);
-        assert_eq!(rmp_serde::from_slice::<Entry>(&committed).unwrap(), entry, "{name} is read differently");
+        assert_eq!(Entry::decode(&committed).unwrap(), entry, "{name} is read differently");
         assert_eq!(bytes, committed, "{name} is written differently");
     }
 }
@@ -136,7 +136,7 @@ fn an_unknown_command_is_an_error_that_names_it() {
         FoldSpace(u8),
     }
     let bytes = rmp_serde::to_vec_named(&Command::FoldSpace(1)).unwrap();
-    let error = rmp_serde::from_slice::<holm_model::Command>(&bytes).unwrap_err().to_string();
+    let error = holm_model::message_pack::decode::<holm_model::Command>(&bytes).unwrap_err().to_string();
     assert!(error.contains("FoldSpace"), "{error}");
 }
 

@@ -106,9 +106,9 @@ fn entries_about_guests_are_read_and_written_unchanged() {
         ("CreateNetwork-unmanaged", 7, unmanaged_lan()),
     ] {
         let entry = Entry { rules, ..entry(command) };
-        let bytes = rmp_serde::to_vec_named(&entry).unwrap();
+        let bytes = entry.encode();
         let committed = committed(&format!("entry-{name}.mp"), &bytes);
-        assert_eq!(rmp_serde::from_slice::<Entry>(&committed).unwrap(), entry, "{name} is read differently");
+        assert_eq!(Entry::decode(&committed).unwrap(), entry, "{name} is read differently");
         assert_eq!(bytes, committed, "{name} is written differently");
     }
 }

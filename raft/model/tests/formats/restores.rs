@@ -50,9 +50,9 @@ fn create(request: RestoreRequest) -> Command {
 #[test]
 fn creation_with_a_restore_is_read_and_written_unchanged() {
     let entry = Entry { rules: 7, ..entry(create(request())) };
-    let bytes = rmp_serde::to_vec_named(&entry).unwrap();
+    let bytes = entry.encode();
     let committed = committed("entry-CreateVm-restore.mp", &bytes);
-    assert_eq!(rmp_serde::from_slice::<Entry>(&committed).unwrap(), entry);
+    assert_eq!(Entry::decode(&committed).unwrap(), entry);
     assert_eq!(bytes, committed);
 }
 
