@@ -39,6 +39,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-manual", &[]),
     ("holm", &["holm-api", "holm-backup"]),
     ("xtask", &[HARNESS]),
+    ("xtask-launcher", &[]),
 ];
 const BELOW_NODE: &[&str] = &[
     "holm-model",

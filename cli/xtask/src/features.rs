@@ -2,7 +2,7 @@
 //! a build of the whole workspace as in a release. So tests run the code that users run, without hooks that only
 //! simulations want, and a release does not lack a feature that only a test's dependency turned on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
 
@@ -19,7 +19,16 @@ pub fn run() -> anyhow::Result<()> {
         process::capture(&mut workspace::cargo(&[&format, selection].concat()))
     };
     let shipped = named(&tree(&SHIPPED, "normal,build")?);
-    let tested = named(&tree(&["--workspace"], "normal,build,dev")?);
+    let with_tests = tree(&["--workspace"], "normal,build,dev")?;
+    let twice = compiled_twice(&tree(&["--workspace"], "normal,build")?, &with_tests);
+    if !twice.is_empty() {
+        bail!(
+            "tests turn on more features of {}, so the demo and the tests would each compile it. Add it with those \
+             features to the dependencies of xtask",
+            twice.join(", ")
+        );
+    }
+    let tested = named(&with_tests);
     let differences = differences(&shipped, &tested);
     differences.iter().for_each(|difference| eprintln!("{difference}"));
     if !differences.is_empty() {
@@ -27,6 +36,18 @@ pub fn run() -> anyhow::Result<()> {
     }
     println!("check-deps: {} crates have the same features in tests and in a release", shipped.len());
     Ok(())
+}
+
+/// The packages of the tree `programs` that the tree `with_tests` has only with other features.
+fn compiled_twice(programs: &str, with_tests: &str) -> Vec<String> {
+    let units = |tree: &str| -> BTreeSet<String> {
+        tree.lines()
+            .filter_map(|line| Some(line.split_once(' ')?.1.trim_end_matches(" (*)").to_owned()))
+            .collect()
+    };
+    let (programs, with_tests) = (units(programs), units(with_tests));
+    let changed = programs.difference(&with_tests).filter_map(|unit| unit.split('|').next());
+    changed.map(str::to_owned).collect()
 }
 
 /// Features of the workspace's own crates and of their direct dependencies, by name and version. Each line of `tree` has
@@ -73,6 +94,14 @@ mod tests {
             ["holm v0.1.0 (/w/cli)", "holm-api v0.1.0 (/w/api)", "serde v1.0.0", "uuid v1.0.0"]
         );
         assert_eq!(named["serde v1.0.0"], "derive");
+    }
+
+    #[test]
+    fn indirect_dependency_with_more_features_in_tests_is_named() {
+        let programs = "0 holm v0.1.0 (/w/cli)|\n1 uuid v1.0.0|v4\n2 rand v0.9.0|std\n";
+        let with_tests =
+            "0 holm v0.1.0 (/w/cli)|\n1 uuid v1.0.0|v4 (*)\n2 rand v0.9.0|os,std\n1 insta v1.0.0|\n";
+        assert_eq!(compiled_twice(programs, with_tests), ["rand v0.9.0"]);
     }
 
     #[test]

@@ -101,7 +101,14 @@ fn build(profile: &Path) -> Result<()> {
     let name = if name == "debug" { "dev" } else { name };
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     eprintln!("holm-jepsen: building {NAME}");
-    let status = Command::new(cargo)
+    let mut cargo = Command::new(cargo);
+    // These variables describe the package under test. With them, Cargo would rebuild `ring` and all that depends on it.
+    for (name, _) in std::env::vars_os() {
+        if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+            cargo.env_remove(name);
+        }
+    }
+    let status = cargo
         // Build the whole workspace, whose features tests have used for the dependencies.
         .args(["build", "--quiet", "--workspace", "--bin", NAME, "--profile", name])
         .arg("--target-dir")

@@ -21,7 +21,7 @@ use crate::app::Shared;
 /// `route!(POST, path, join, Reader, Cluster)` declares a route that is not in the OpenAPI document.
 macro_rules! route {
     ($handler:ident, $role:ident, $scope:ident) => {
-        utoipa_axum::paste! {
+        pastey::paste! {
             $crate::http::server::route::Route::documented::<[<__path_ $handler>]>(
                 $crate::http::server::route!(@rights $role, $scope),
                 |request, app| axum::handler::Handler::call($handler, request, app),
