@@ -14,7 +14,7 @@ impl Executor {
     pub async fn perform(&self, vm: VmId, step: &Step, retry: &mut RetryState) -> Result<(), Failure> {
         let hypervisor = &self.app.hypervisor;
         match step {
-            Step::Nothing | Step::Wait(_) => Ok(()),
+            Step::Nothing | Step::Wait(_) | Step::WaitForTurn => Ok(()),
             Step::Report(report) => self.report(vm, report.clone()).await,
             Step::Start { epoch, run, confirm } => self.start(vm, *epoch, *run, *confirm, retry).await,
             Step::Stop(mode) => Ok(hypervisor.stop(vm, *mode).await?),

@@ -17,7 +17,7 @@ use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState, Observation};
 
 use self::context::lags;
 pub use self::context::{PlanContext, alive, is_foreign, needs_lease};
-pub use self::step::{NOT_ITS_TURN, Report, Step};
+pub use self::step::{Report, Step};
 
 /// Decides the next step for one VM; `vm` is its record, if there is one.
 pub fn plan(on: PlanContext, vm: Option<&Vm>, observed: &Observation) -> Step {

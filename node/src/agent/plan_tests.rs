@@ -9,7 +9,7 @@ use holm_model::{BootId, ClusterId, Epoch, FlavorId, ImageId, NodeId, Resources,
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState, Observation};
 use uuid::Uuid;
 
-use super::{NOT_ITS_TURN, PlanContext, Report, Step, plan};
+use super::{PlanContext, Report, Step, plan};
 use crate::lease;
 
 #[path = "plan_tests/failover.rs"]
@@ -303,7 +303,7 @@ fn no_vm_starts_or_is_reported_stopped_while_the_host_shuts_down() {
 #[test]
 fn a_host_that_was_down_starts_its_vms_in_turn() {
     let not_yet = PlanContext { turn: false, ..on() };
-    let wait = Step::Wait(NOT_ITS_TURN);
+    let wait = Step::WaitForTurn;
     let vm = Some(active());
     for cause in [ExitCause::HostLost, ExitCause::Requested, ExitCause::LeaseEnded] {
         assert_eq!(plan(not_yet, vm.as_ref(), &last_boot(cause.clone())), wait, "{cause:?}");
@@ -392,7 +392,7 @@ fn placement_that_the_cluster_has_lost_is_left_alone() {
     assert_eq!(plan(lost, None, &running), Step::Nothing);
     for node in [ME, NodeId(2)] {
         let step = plan(lost, Some(&record(node)), &running);
-        assert!(matches!(step, Step::Nothing | Step::Wait(_)), "{step:?}");
+        assert!(matches!(step, Step::Nothing | Step::Wait(_) | Step::WaitForTurn), "{step:?}");
     }
 }
 

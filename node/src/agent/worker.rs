@@ -11,7 +11,7 @@ use tokio::sync::{Notify, watch};
 use super::adopt::Adoption;
 use super::executor::{Executor, Failure, RetryState};
 use super::orphans::{Orphans, stray};
-use super::plan::{NOT_ITS_TURN, PlanContext, Step, alive, plan};
+use super::plan::{PlanContext, Step, alive, plan};
 use super::start_order::StartOrder;
 use crate::error_chain::chain;
 use crate::{clock, lease};
@@ -106,7 +106,8 @@ impl WorkerContext {
     /// Records that VMs of higher start order need not wait for `vm`, if it runs or is not to start.
     fn note_turn(&self, vm: VmId, observed: &Observation, next: &Step) {
         let runs = matches!(observed, Observation::Known(here) if alive(&here.state));
-        let is_to_start = matches!(next, Step::Start { .. } | Step::Wait(_) | Step::Bind { .. });
+        let is_to_start =
+            matches!(next, Step::Start { .. } | Step::Wait(_) | Step::WaitForTurn | Step::Bind { .. });
         if runs || !is_to_start {
             self.had_turn(vm);
         }
@@ -161,15 +162,15 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
                 wake.notified().await;
                 continue;
             }
-            Step::Wait(why) => {
-                tracing::debug!(%vm, why, "waiting");
+            step @ (Step::Wait(_) | Step::WaitForTurn) => {
+                tracing::debug!(%vm, ?step, "waiting");
                 if let Observation::Unknown { reason } = &observed {
                     let since = *unknown_since.get_or_insert_with(Instant::now);
                     if since.elapsed() >= UNKNOWN_AFTER {
                         executor.report_unknown(vm, reason.clone()).await;
                     }
                 }
-                let pause = if why == NOT_ITS_TURN { TURN } else { BACKOFF_MAX };
+                let pause = if step == Step::WaitForTurn { TURN } else { BACKOFF_MAX };
                 tokio::select! {
                     () = wake.notified() => {}
                     _ = again.changed() => {}

@@ -4,7 +4,7 @@
 use holm_model::command::{Command, ReleaseCause, Released, ReportVms, UnfenceNode, VmReport};
 use holm_model::vm::{ObservedState, Vm, VmStatus, WantPower};
 use holm_model::{Epoch, VmId};
-use holm_node::agent::plan::{NOT_ITS_TURN, PlanContext, Report, Step, needs_lease, plan};
+use holm_node::agent::plan::{PlanContext, Report, Step, needs_lease, plan};
 use holm_node::lease;
 use holm_vmm::hypervisor::{ExitCause, Observation};
 
@@ -143,8 +143,8 @@ impl Sim {
                     self.rest(node, vm);
                 }
             }
-            Step::Wait(why) => {
-                let after = if why == NOT_ITS_TURN { 500 } else { WAIT };
+            step @ (Step::Wait(_) | Step::WaitForTurn) => {
+                let after = if step == Step::WaitForTurn { 500 } else { WAIT };
                 self.heap.push(self.now + after, Event::Work(process, vm));
             }
             step => self.perform(node, vm, step),

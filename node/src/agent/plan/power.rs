@@ -7,7 +7,7 @@ use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus};
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState};
 
 use super::context::{PlanContext, alive, lags, needs_lease};
-use super::step::{NOT_ITS_TURN, Report, Step};
+use super::step::{Report, Step};
 
 /// The next step for a VM that the record wants on.
 pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
@@ -84,7 +84,7 @@ fn start(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Ste
     }
     let host_was_down = here.run == run && (here.boot_id != Some(on.boot) || on.allowed_again);
     if host_was_down && !on.turn {
-        return Step::Wait(NOT_ITS_TURN);
+        return Step::WaitForTurn;
     }
     Step::Start { epoch, run, confirm: false }
 }

@@ -4,9 +4,6 @@ use holm_model::vm::{ObservedState, StopMode};
 use holm_model::{Epoch, Revision};
 use holm_vmm::lease::LeaseId;
 
-/// Other VMs start first; the worker asks again soon.
-pub const NOT_ITS_TURN: &str = "other VMs of this host start first";
-
 /// One step for a VM. The worker performs it, observes again and asks for the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
@@ -14,6 +11,8 @@ pub enum Step {
     Nothing,
     /// Nothing may be done yet; ask again later.
     Wait(&'static str),
+    /// Other VMs of this host start first. The worker plans again soon.
+    WaitForTurn,
     /// Report the VM to the cluster.
     Report(Report),
     /// Begin a run. `confirm`: only after a linearizable read still asks for it.

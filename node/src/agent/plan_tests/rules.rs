@@ -108,7 +108,7 @@ fn no_combination_breaks_a_rule() {
 
 /// The rule that `step` breaks.
 fn broken(on: PlanContext, vm: Option<&Vm>, observed: &Observation, step: &Step) -> Option<&'static str> {
-    if matches!(step, Step::Nothing | Step::Wait(_)) {
+    if matches!(step, Step::Nothing | Step::Wait(_) | Step::WaitForTurn) {
         return None;
     }
     let here = match observed {
