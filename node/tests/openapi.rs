@@ -49,7 +49,8 @@ fn every_documented_operation_states_its_role() {
     let reviewed = include_str!("route_rights.txt");
     for (path, item) in document["paths"].as_object().unwrap() {
         for (method, operation) in item.as_object().unwrap() {
-            let [role, scope] = ["x-holm-role", "x-holm-scope"].map(|key| operation[key].as_str().unwrap());
+            let [role, scope] =
+                ["role", "scope"].map(|key| operation["x-holm-rights"][key].as_str().unwrap());
             let rights = format!("{} {path} {role} {scope}", method.to_uppercase());
             assert!(reviewed.lines().any(|line| line.starts_with(&rights)), "{rights}");
         }

@@ -100,7 +100,7 @@ fn complete(operation: &mut Operation) {
     operation.responses.responses.insert("default".to_owned(), RefOr::T(problem));
 }
 
-/// States the rights in the description, and in `x-holm-role` and `x-holm-scope` for programs.
+/// States the rights in the description, and in `x-holm-rights` for programs.
 fn add_rights(operation: &mut Operation, rights: Rights) {
     let role = rights.role.as_str();
     let sentence = match rights.scope {
@@ -113,9 +113,9 @@ fn add_rights(operation: &mut Operation, rights: Rights) {
         Some(description) => format!("{description}\n\n{sentence}"),
         None => sentence,
     });
-    let extensions = operation.extensions.get_or_insert_default();
-    extensions.insert("x-holm-role".to_owned(), role.into());
-    extensions.insert("x-holm-scope".to_owned(), rights.scope.as_str().into());
+    // One extension, because several would appear in random order.
+    let declared = serde_json::json!({ "role": role, "scope": rights.scope.as_str() });
+    operation.extensions.get_or_insert_default().insert("x-holm-rights".to_owned(), declared);
 }
 
 fn reason(status: &str) -> &'static str {

@@ -33,7 +33,7 @@ fn named(headers: &HeaderMap) -> Result<Option<String>> {
     let Ok(name) = value.to_str() else { return bad(format!("`{HEADER}` is not text")) };
     match limits::name(HEADER, name) {
         Ok(()) => Ok(Some(name.to_owned())),
-        Err(reason) => bad(format!("{}. The header must contain the name of a project", reason.worded())),
+        Err(reason) => bad(reason.worded()),
     }
 }
 

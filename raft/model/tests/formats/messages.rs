@@ -10,7 +10,7 @@ use super::committed;
 fn a_text_is_encoded_as_a_plain_string() {
     let bytes = rmp_serde::to_vec_named(&"no disk").unwrap();
     assert_eq!(rmp_serde::to_vec_named(&Message::from("no disk")).unwrap(), bytes);
-    assert_eq!(rmp_serde::from_slice::<Message>(&bytes).unwrap(), Message::from("no disk"));
+    assert_eq!(holm_model::message_pack::decode::<Message>(&bytes).unwrap(), Message::from("no disk"));
 }
 
 #[test]
@@ -22,7 +22,7 @@ fn codes_are_read_and_written_unchanged() {
     ];
     let bytes = rmp_serde::to_vec_named(&messages).unwrap();
     assert_eq!(bytes, committed("messages.bin", &bytes));
-    assert_eq!(rmp_serde::from_slice::<Vec<Message>>(&bytes).unwrap(), messages);
+    assert_eq!(holm_model::message_pack::decode::<Vec<Message>>(&bytes).unwrap(), messages);
 }
 
 #[test]
