@@ -1,9 +1,14 @@
 //! JSON shapes of all responses. A changed snapshot is a changed API. This file has the samples that several modules use.
 
+mod access;
+mod backup;
 mod cluster;
+mod keeping;
 mod placement;
 mod problems;
+mod requests;
 mod vms;
+mod volumes;
 
 use holm_api::*;
 use uuid::Uuid;

@@ -1,0 +1,6 @@
+//! The simulations and searches, in one program so that their shared code is compiled and linked once.
+
+mod cells;
+mod cluster;
+mod interleavings;
+mod rules;
