@@ -50,6 +50,8 @@ pub struct Restore {
     pub place: Option<String>,
     /// Whether the restore created the VM.
     pub created_vm: bool,
+    /// Whether the VM has lost its node during the restore, and with it the disk that it had before.
+    pub lost_disk: bool,
     /// Whether the disk is still missing. Until it arrives, the VM cannot be started or backed up.
     pub awaits_disk: bool,
     /// How to continue or abandon the restore, while the disk is missing.

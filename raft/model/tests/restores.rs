@@ -283,6 +283,35 @@ fn operation_fails_when_its_vm_loses_its_node_or_is_deleted() {
 }
 
 #[test]
+fn restore_remembers_that_the_previous_disk_was_lost() {
+    let mut cluster = Cluster::replacing();
+    let lost_disk = |cluster: &Cluster| cluster.0.awaited_restore(cluster.vm()).unwrap().1.lost_disk;
+    assert!(!lost_disk(&cluster));
+    cluster.evacuate();
+    assert!(lost_disk(&cluster));
+    cluster.done(begin());
+    assert!(lost_disk(&cluster), "a repeated command does not bring the disk back");
+}
+
+#[test]
+fn restore_does_not_finish_on_a_node_that_the_vm_is_leaving() {
+    let mut cluster = Cluster::replacing();
+    let vacate =
+        vm::Vacate { since: Timestamp(1), reason: Message::default(), stop: StopMode::default(), to: None };
+    cluster.0.vms.get_mut(&VM).unwrap().recovery.vacate = Some(vacate);
+    for milestone in [Milestone::Commit, Milestone::Succeed] {
+        let actor = Actor { name: "n1".into(), project: "default".into() };
+        let proposal =
+            Proposal { key: None, seen: cluster.0.revision, actor, command: cluster.advance(milestone) };
+        let reply = apply(&mut cluster.0, &Entry::new(Timestamp(1), proposal)).reply;
+        assert_eq!(
+            reply,
+            Reply::Rejected(Reason::WrongState { message: codes::restore_while_leaving(&"till") })
+        );
+    }
+}
+
+#[test]
 fn committing_replacement_is_cancelled_only_by_force() {
     let mut cluster = Cluster::replacing();
     let operation = cluster.operation();

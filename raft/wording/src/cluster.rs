@@ -17,6 +17,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("freeze_leases_ended", "all leases that the freeze extended have ended"),
     ("generation_began", "generation {generation}, from {source} at revision {revision}"),
     ("node_named", "node `{name}`"),
+    ("backup_of", "the backup of {taken_at}"),
     ("vm_runs_as_orphan_v4", "VM `{vm}` already runs on node `{node}`. Shut it down there first"),
     (
         "vm_may_run_elsewhere_v4",

@@ -23,6 +23,10 @@ pub const TEXTS: &[(&str, &str)] = &[
         "the restored disk of VM `{vm}` is on a fenced node, so the VM would start without its data. Start that node, or run \
          `holm vm delete {vm}` and restore it again",
     ),
+    (
+        "restore_while_leaving",
+        "VM `{vm}` is leaving its node, so its disk cannot be restored there. Repeat the restore when it has moved",
+    ),
     ("not_a_disk_digest", "must be 64 hexadecimal digits, or `none`"),
     (
         "restore_advice",

@@ -72,12 +72,24 @@ impl<'a> Renderer<'a> {
         self.state.nodes.get(&operation.node?).filter(|node| !node.up).map(|node| node.name.as_str())
     }
 
+    /// Whether the VM has lost its node and is not waiting for another. Only a start would place it, which the restore forbids.
+    fn stays_without_node(&self, operation: &Operation) -> bool {
+        operation.node.is_none()
+            && operation.restore().is_some_and(|restore| restore.lost_disk)
+            && operation.vm().is_some_and(|vm| !self.state.waiting.contains(&vm))
+    }
+
     fn next_step_for_node(&self, operation: &Operation) -> Option<String> {
         let Operation { id, target, node, .. } =
             Some(operation).filter(|operation| operation.is_running())?;
         let cancel = format!("or give up with `holm operation cancel {id}`");
         match self.down_node(operation) {
             Some(node) => Some(format!("Node `{node}` is down. Start it, {cancel}")),
+            None if self.stays_without_node(operation) => Some(format!(
+                "The VM has lost its node and its disk. Delete it with `holm vm delete {}`, and then run `holm vm restore` \
+                 without --replace-disk",
+                target.id
+            )),
             None if node.is_none() => Some(format!(
                 "The VM has no node. Check the reason with `holm vm explain {}`, {cancel}",
                 target.id
@@ -148,6 +160,9 @@ pub(super) fn result_message(operation: &Operation, result: &OperationResult) ->
             "has its restored disk",
             match (restore.created_vm, operation.is_committing) {
                 (true, _) => "had no data yet, and was deleted",
+                _ if restore.lost_disk => {
+                    "has lost its disk with its node. If you start it, it gets a new disk from its image"
+                }
                 (false, false) => "keeps the disk that it had",
                 (false, true) => "has either its previous disk or the restored one",
             },
@@ -160,7 +175,9 @@ pub(super) fn result_message(operation: &Operation, result: &OperationResult) ->
         OperationResult::DamagedInput => format!("The backup is damaged. VM {name} {undone}"),
         OperationResult::VmDeleted => format!("VM {name} was deleted"),
         OperationResult::NodeLost { node, successor } => {
-            format!("VM {name} left node `{node}`. Operation {successor} continues the work")
+            format!(
+                "VM {name} left node `{node}` and lost its disk. `holm operation show {successor}` shows the next step"
+            )
         }
     }
 }

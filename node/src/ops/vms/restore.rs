@@ -82,6 +82,7 @@ pub fn shown_restore(state: &State, vm: &vm::Vm) -> Option<api::Restore> {
         taken_at: holm_api::Timestamp(restore.request.taken_at.clone()),
         place: restore.request.place.clone(),
         created_vm: restore.created_vm,
+        lost_disk: restore.lost_disk,
         awaits_disk: operation.is_running(),
         next_step: advice(state, vm),
     })

@@ -48,6 +48,10 @@ impl Cx<'_> {
             return Err(Reason::StaleReport);
         }
         match (c.milestone, &operation.work) {
+            // The node deletes the disk of a leaving VM, so a restore must not succeed there.
+            (_, Work::Restore(_)) if self.target_vm(&operation).recovery.vacate.is_some() => {
+                return Err(wrong_state(codes::restore_while_leaving(&operation.target.name)));
+            }
             (Milestone::Commit, _) => self.change_operation(c.operation).is_committing = true,
             (Milestone::Succeed, Work::Restore(_)) => {
                 let mut vm = self.target_vm(&operation);

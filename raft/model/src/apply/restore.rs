@@ -37,7 +37,8 @@ impl Cx<'_> {
 
     /// Begins or continues the operation for a checked request on a VM that is off. The caller stores the VM.
     pub(super) fn open_restore(&mut self, vm: &mut Vm, request: &RestoreRequest, created_vm: bool) {
-        let work = Work::Restore(Restore { request: request.clone(), created_vm });
+        let lost_disk = self.state.awaited_restore(vm).is_some_and(|(_, restore)| restore.lost_disk);
+        let work = Work::Restore(Restore { request: request.clone(), created_vm, lost_disk });
         let awaited =
             self.state.awaited_restore(vm).filter(|(_, awaited)| request.continues(&awaited.request));
         if let Some(id) = awaited.map(|(operation, _)| operation.id) {
@@ -95,7 +96,7 @@ impl Cx<'_> {
         vm.restored = None;
         // The next disk is made from the image, and needs its first boot.
         vm.origin.iter_mut().for_each(|origin| origin.skips_user_data = false);
-        needed
+        needed.map(|restore| Restore { lost_disk: true, ..restore })
     }
 
     /// Refuses to start a VM that would run without the data of its restore.

@@ -100,6 +100,22 @@ codes! {
     cell_move_failed(cell, reason);
     moved_with_changes(cell, changes);
     cell_move_lost();
+    move_image_failed(image, reason);
+    move_vm_deleted();
+    move_vm_deleting();
+    move_target_down();
+    move_copy_deleted();
+    move_vm_changed();
+    move_vm_started();
+    move_networks_changed();
+    move_image_differs();
+    move_has_volumes(volumes);
+    move_vm_unplaced(status);
+    move_node_down(node);
+    move_vm_status(status);
+    move_copy_status(status);
+    move_image_response(status);
+    move_disk_failed(reason);
     too_many_cell_vms(max);
     vm_not_waiting_for_cell(vm);
     managed_by_top(record, top);
@@ -145,6 +161,7 @@ codes! {
     freeze_leases_ended();
     generation_began(generation, source, revision);
     node_named(name);
+    backup_of(taken_at);
     vm_runs_as_orphan_v4(vm, node);
     vm_may_run_elsewhere_v4(vm, nodes);
     placement_uncertain();
@@ -358,6 +375,7 @@ codes! {
     restoring_from(source);
     restore_unfinished(vm, advice);
     restore_created_vm(vm);
+    restore_while_leaving(vm);
     restored_disk_fenced(vm);
     not_a_disk_digest();
     restore_advice(command, vm, project);

@@ -38,7 +38,13 @@ pub async fn run(cx: &Context, name: &str) -> Result<(), Error> {
             .done(&deleted, &format!("restore abandoned: VM {name} had no data yet, and was deleted"));
     }
     let vm = reread(cx, &vm).await?;
-    cx.output.done(&vm, &format!("restore abandoned: VM {name} is {}, and can be started again", vm.status))
+    let outcome = match restore.lost_disk {
+        true => {
+            "has lost its disk with its node. If you start it, it gets a new disk from its image".to_owned()
+        }
+        false => format!("is {}, and can be started again", vm.status),
+    };
+    cx.output.done(&vm, &format!("restore abandoned: VM {name} {outcome}"))
 }
 
 /// Cancels the restore's operation. If that deletes the VM, waits until its name is free.

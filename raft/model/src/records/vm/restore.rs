@@ -21,6 +21,8 @@ pub struct Restore {
     pub request: RestoreRequest,
     /// Whether the restore created the VM, which then has no earlier disk to return to.
     pub created_vm: bool,
+    /// Whether the VM has lost its node during the restore, and with it the disk that it had before.
+    pub lost_disk: bool,
 }
 
 /// A VM's reference to a restore that has succeeded and was not closed.

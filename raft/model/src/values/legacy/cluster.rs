@@ -16,6 +16,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("freeze_leases_ended", "every lease that was longer for it has ended"),
     ("generation_began", "generation {generation}, from {source} at revision {revision}"),
     ("node_named", "node `{name}`"),
+    ("backup_of", "the backup of {taken_at}"),
     (
         "vm_runs_as_orphan_v4",
         "VM `{vm}` runs on node `{node}` already, placed there by a change that this cluster has lost: see `holm node \
