@@ -16,7 +16,7 @@ use holm_api::{Problem, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellPort, CellVm, MovePhase};
 use holm_model::command::{CellVmReport, MoveStep};
 use holm_model::vm::{VmStatus, WantPower};
-use holm_model::{NetworkId, Revision, State};
+use holm_model::{Message, NetworkId, Revision, State, codes};
 use hyper::Method;
 use hyper::header::IF_MATCH;
 use serde::de::IgnoredAny;
@@ -27,10 +27,8 @@ use super::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_fina
 use super::exchange::{Release, Released, TakeBack, TakenBack, VM};
 use super::outcome::TaskOutcome;
 
-const DELETED: &str = "the VM was deleted in its cell";
-
-fn abandoning(message: impl Into<String>) -> MoveStep {
-    MoveStep::Phase(MovePhase::Abandoning { message: holm_model::Message::Text(message.into()) })
+fn abandoning(state: &State, message: Message) -> MoveStep {
+    MoveStep::Phase(MovePhase::Abandoning { message: holm_wording::for_cluster(state, message) })
 }
 
 impl CellClient {
@@ -43,13 +41,13 @@ impl CellClient {
         let Some(moving) = vm.move_under_way() else { return Ok(TaskOutcome::Done) };
         let there = self.to(moving.to);
         let step = match &moving.phase {
-            MovePhase::Copying { .. } if vm.delete_asked => abandoning("the VM is being deleted"),
+            MovePhase::Copying { .. } if vm.delete_asked => abandoning(state, codes::move_vm_deleting()),
             MovePhase::Copying { .. } if !state.cells.cells.get(&moving.to).is_some_and(|cell| cell.up) => {
-                abandoning("the target cell does not respond")
+                abandoning(state, codes::move_target_down())
             }
             MovePhase::Copying { .. } => match self.copy(&there, state, vm, moving).await {
                 Ok(step) => step,
-                Err(MoveError::Abandon(why)) => abandoning(why),
+                Err(MoveError::Abandon(why)) => abandoning(state, why),
                 Err(MoveError::Retry(error)) => return Err(error),
             },
             MovePhase::Switching { copied } => self.switch(&there, state, vm, moving, *copied).await?,
@@ -72,7 +70,7 @@ impl CellClient {
         let path = format!("/v1/vms/{}", vm.id);
         let record = self.movable_vm(&path).await?;
         let recipe = self.find::<VmBackup>(&format!("{VM}/{}", vm.id)).await?;
-        let recipe = recipe.ok_or_else(|| MoveError::abandon(DELETED))?;
+        let recipe = recipe.ok_or_else(|| MoveError::abandon(codes::move_vm_deleted()))?;
         let (changes, restore) = self.prepare(there, state, vm, moving, &record, &recipe).await?;
         if moving.is_preparing {
             // The top's own list may be behind the cell, so only the cell knows whether the VM is on.
@@ -86,25 +84,22 @@ impl CellClient {
         let record = self.shut_down(&path, moving).await?;
         self.copy_disk(there, &path, restore)
             .await
-            .map_err(|error| error.about("the VM's disk cannot be copied"))?;
+            .map_err(|error| error.about(|why| codes::move_disk_failed(why)))?;
         Ok(MoveStep::Phase(MovePhase::Switching { copied: Revision(record.revision) }))
     }
 
     /// The VM's record in its cell, if a node there can stop it and send its disk.
     async fn movable_vm(&self, path: &str) -> Result<Vm, MoveError> {
         let record = self.find::<Vm>(path).await?.filter(|record| record.status != VmStatus::Deleting);
-        let record = record.ok_or_else(|| MoveError::abandon(DELETED))?;
+        let record = record.ok_or_else(|| MoveError::abandon(codes::move_vm_deleted()))?;
         if !record.volumes.is_empty() {
-            let names = record.volumes.join(", ");
-            return Err(MoveError::abandon(format!(
-                "the VM has shared volumes, which cannot leave their cell: {names}"
-            )));
+            return Err(MoveError::abandon(codes::move_has_volumes(&record.volumes)));
         }
         match &record.node {
-            None => Err(MoveError::abandon(format!("the VM is {} and has no node", record.status))),
-            Some(node) if record.node_up == Some(false) => Err(MoveError::abandon(format!(
-                "the VM's node {node} is down. Repeat the move when the node is back"
-            ))),
+            None => Err(MoveError::abandon(codes::move_vm_unplaced(&record.status.to_string()))),
+            Some(node) if record.node_up == Some(false) => {
+                Err(MoveError::abandon(codes::move_node_down(node)))
+            }
             Some(_) => Ok(record),
         }
     }
@@ -116,12 +111,12 @@ impl CellClient {
             match (record.power, record.task_state) {
                 // The move would stop it and never start it again.
                 (WantPower::On, _) if !moving.was_on => {
-                    return Err(MoveError::abandon("the VM was started as the move began. Repeat the move"));
+                    return Err(MoveError::abandon(codes::move_vm_started()));
                 }
                 (WantPower::On, None) => drop(self.set_power(&format!("{path}/stop"), None).await?),
                 (WantPower::Off, None) if record.status == VmStatus::Shutoff => return Ok(record),
                 (WantPower::Off, None) => {
-                    return Err(MoveError::abandon(format!("the VM is {}", record.status)));
+                    return Err(MoveError::abandon(codes::move_vm_status(&record.status.to_string())));
                 }
                 (_, Some(_)) => {}
             }
@@ -141,15 +136,15 @@ impl CellClient {
         let path = format!("/v1/vms/{}", vm.id);
         // Hours may have passed since the copy was made, and the original must not be deleted without it.
         if there.find::<Vm>(&path).await?.is_none_or(|copy| copy.status == VmStatus::Deleting) {
-            return Ok(abandoning("the copy of the VM was deleted in the target cell"));
+            return Ok(abandoning(state, codes::move_copy_deleted()));
         }
         let headers = [(holm::PROJECT, vm.project().to_owned()), (holm::CALLER, self.caller())];
         let release = Release { key: key("switch", vm, moving), seen: moving.seen_here, copied };
         let target = format!("{VM}/{}/release", vm.id);
         match self.request(Method::POST, &target, &headers, Some(&release), TIMEOUT).await? {
             Released::Released => {}
-            Released::Changed => return Ok(abandoning("the VM was changed in its cell during the move")),
-            Released::Deleted => return Ok(abandoning(DELETED)),
+            Released::Changed => return Ok(abandoning(state, codes::move_vm_changed())),
+            Released::Deleted => return Ok(abandoning(state, codes::move_vm_deleted())),
         }
         let refusal = match moving.was_on && !vm.delete_asked {
             true => there.set_power(&format!("{path}/start"), Some(key("start", vm, moving))).await?,

@@ -79,7 +79,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
             "\nThe backup does not contain images. Import the same files under the same names with `holm image import`."
         }
     };
-    holm_raft::restore_cluster(first, state, &format!("the backup of {taken_at}"))?;
+    holm_raft::restore_cluster(first, state, &taken_at.to_string())?;
     finish(node, &|next| {
         format!(
             "Cluster `{name}` is restored as of {taken_at} (revision {revision}), with node `{}`.\nNext: {}\nTo add other \

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use holm_model::command::AddNode;
-use holm_model::{ClusterId, Reason, State};
+use holm_model::{ClusterId, Reason, State, codes};
 use holm_trust::Members;
 use holm_wording::Worded;
 use uuid::Uuid;
@@ -35,11 +35,11 @@ pub fn forget_unstarted(data_dir: &Path) -> io::Result<()> {
     durable::sync_parent(&data_dir.join(identity::FILE))
 }
 
-/// Makes `node` the first one of the cluster in `state`. `source` says where that came from.
+/// Makes `node` the first one of the cluster in `state`. `taken_at` is the time of its backup.
 ///
 /// # Errors
 /// If a name is not allowed or taken, the data directory already holds a node, or it cannot be written.
-pub fn restore_cluster(node: NewNode<'_>, mut state: State, source: &str) -> Result<Identity, plan::Error> {
+pub fn restore_cluster(node: NewNode<'_>, mut state: State, taken_at: &str) -> Result<Identity, plan::Error> {
     node.check()?;
     prepare(node.data_dir)?;
     let credentials = Credentials::make(node.data_dir)?;
@@ -49,15 +49,17 @@ pub fn restore_cluster(node: NewNode<'_>, mut state: State, source: &str) -> Res
         api_addr: node.api_addr.to_owned(),
     };
     let key = credentials.key().map(|key| key.digest());
-    let id = holm_model::restore(&mut state, wall(), &source.into(), &add, key).map_err(|reason| {
-        let hint = match reason {
-            Reason::NameTaken { .. } => {
-                ". The nodes in the backup keep their names, so choose another name with --name"
-            }
-            _ => "",
-        };
-        Error::Invalid { field: "first node", message: reason.worded() + hint }
-    })?;
+    let id = holm_model::restore(&mut state, wall(), &codes::backup_of(&taken_at), &add, key).map_err(
+        |reason| {
+            let hint = match reason {
+                Reason::NameTaken { .. } => {
+                    ". The nodes in the backup keep their names, so choose another name with --name"
+                }
+                _ => "",
+            };
+            Error::Invalid { field: "first node", message: reason.worded() + hint }
+        },
+    )?;
     let cluster = state.cluster.as_ref().map(|cluster| cluster.id).unwrap_or_default();
     if let Some(members) = Members::of(&state) {
         credentials.save_members(&members)?;

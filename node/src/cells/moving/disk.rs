@@ -73,7 +73,7 @@ impl CellClient {
         let failure = Arc::new(OnceLock::new());
         let source = Source { body, parts: BackupParts::default(), failure: failure.clone() };
         self.send_disk(there, path, source, restore).await.map_err(|error| match failure.get() {
-            Some(why) => MoveError::abandon(why),
+            Some(why) => MoveError::abandon(why.as_str()),
             None => error.into(),
         })
     }

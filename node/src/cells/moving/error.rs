@@ -1,19 +1,20 @@
 //! Failures of a move, and whether the move is repeated or abandoned.
 
 use holm_api::Code;
+use holm_model::Message;
 
 use crate::cells::client::{RequestError, describe_refusal, is_final};
 
 /// Why the copy of a VM was not completed.
 pub enum MoveError {
     /// The VM stays in its cell, for this reason.
-    Abandon(String),
+    Abandon(Message),
     /// The step is repeated.
     Retry(RequestError),
 }
 
 impl MoveError {
-    pub fn abandon(why: impl Into<String>) -> Self {
+    pub fn abandon(why: impl Into<Message>) -> Self {
         Self::Abandon(why.into())
     }
 
@@ -21,10 +22,10 @@ impl MoveError {
         Self::Retry(RequestError::Unreachable(why.into()))
     }
 
-    /// Begins the reason for abandoning with the step that failed.
-    pub fn about(self, what: &str) -> Self {
+    /// Wraps the reason for abandoning in a message about the step that failed.
+    pub fn about(self, step: impl FnOnce(&Message) -> Message) -> Self {
         match self {
-            Self::Abandon(why) => Self::Abandon(format!("{what}: {why}")),
+            Self::Abandon(why) => Self::Abandon(step(&why)),
             retry => retry,
         }
     }
@@ -37,7 +38,7 @@ impl From<RequestError> for MoveError {
             RequestError::Refused(problem)
                 if is_final(&problem) || matches!(problem.code, Code::StorageFull | Code::Internal) =>
             {
-                Self::Abandon(describe_refusal(&problem))
+                Self::abandon(describe_refusal(&problem))
             }
             error => Self::Retry(error),
         }

@@ -7,7 +7,7 @@ use axum::body::Body;
 use futures::TryStreamExt;
 use holm_api::{BackupImage, Code, CreateImageQuery, Image, List, Upload, header as holm, list};
 use holm_model::secret::Digest;
-use holm_model::{State, limits};
+use holm_model::{State, codes, limits};
 use hyper::header::RANGE;
 use hyper::{Method, StatusCode};
 use uuid::Uuid;
@@ -41,8 +41,7 @@ impl CellClient {
         }
         let is_free = |name: &String| present.iter().all(|other| other.name != *name);
         let name = [image.name.clone(), second_name(image)].into_iter().find(is_free);
-        let name =
-            name.ok_or_else(|| MoveError::abandon("the target cell has a different image with this name"))?;
+        let name = name.ok_or_else(|| MoveError::abandon(codes::move_image_differs()))?;
         self.copied.total.store(image.size_bytes, Ordering::Relaxed);
         let image = BackupImage { name, ..image.clone() };
         match self.fetch_from_top(there, state, project, &image).await? {
@@ -168,10 +167,7 @@ impl CellClient {
             match self.open(Method::GET, &format!("/v1/images/{id}/data"), &range, Body::empty()).await {
                 Ok(response) if response.status() == StatusCode::PARTIAL_CONTENT => response,
                 Ok(response) => {
-                    return Err(MoveError::abandon(format!(
-                        "the VM's cell responded with {}",
-                        response.status()
-                    )));
+                    return Err(MoveError::abandon(codes::move_image_response(&response.status().as_u16())));
                 }
                 // This includes an image whose bytes no node of the cell has any more.
                 Err(RequestError::Refused(problem)) => {

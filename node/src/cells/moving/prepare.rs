@@ -9,9 +9,9 @@ use holm_api::vm::OnNoHost;
 use holm_api::{
     BeginRestore, Code, CreateVm, Port, PortRequest, SetVmNetworks, Vm, VmBackup, header as holm,
 };
-use holm_model::State;
 use holm_model::cell_vm::{CellMove, CellVm};
 use holm_model::vm::VmStatus;
+use holm_model::{State, codes};
 use hyper::Method;
 use serde::de::IgnoredAny;
 
@@ -135,7 +135,7 @@ impl CellClient {
         let mut changes = there.add_network_settings(&path, &record.ports, copy.ports.clone()).await?;
         changes.extend(other_changes(record, &copy));
         let copy =
-            there.find::<Vm>(&path).await?.ok_or_else(|| MoveError::abandon("the copy was deleted"))?;
+            there.find::<Vm>(&path).await?.ok_or_else(|| MoveError::abandon(codes::move_copy_deleted()))?;
         changes.extend(arrival.change(&copy));
         Ok((changes, arrival.restore(&copy)))
     }
@@ -151,8 +151,9 @@ impl CellClient {
         let mut images = Vec::new();
         for (image, here) in recipe.images.iter().zip([&record.image].into_iter().chain(&record.kernel)) {
             let brought = self.bring_image(there, state, &record.project, image, here.id).await;
-            let what = format!("image `{}` cannot be copied", image.name);
-            images.push(brought.map_err(|error| error.about(&what))?.to_string());
+            let brought =
+                brought.map_err(|error| error.about(|why| codes::move_image_failed(&image.name, why)));
+            images.push(brought?.to_string());
         }
         let mut images = images.into_iter();
         // A flavor of its former cell alone is not known there; the sizes are in the request.
@@ -220,15 +221,17 @@ impl CellClient {
         let begin = Instant::now();
         loop {
             let copy =
-                self.find::<Vm>(path).await?.ok_or_else(|| MoveError::abandon("the copy was deleted"))?;
+                self.find::<Vm>(path).await?.ok_or_else(|| MoveError::abandon(codes::move_copy_deleted()))?;
             match copy.status {
                 VmStatus::Shutoff if copy.task_state.is_none() => return Ok(copy),
                 VmStatus::Build | VmStatus::Shutoff if begin.elapsed() < PLACEMENT_TIMEOUT => {
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
                 status => {
-                    let why =
-                        copy.fault.map_or_else(|| format!("the copy is {status}"), |fault| fault.message);
+                    let why = copy.fault.map_or_else(
+                        || codes::move_copy_status(&status.to_string()),
+                        |fault| fault.message.into(),
+                    );
                     return Err(MoveError::Abandon(why));
                 }
             }
@@ -243,9 +246,7 @@ impl CellClient {
         mut present: Vec<Port>,
     ) -> Result<Vec<String>, MoveError> {
         if !wanted.iter().map(|port| &port.network).eq(present.iter().map(|port| &port.network)) {
-            return Err(MoveError::abandon(
-                "the VM's networks were changed during the move. Repeat the move",
-            ));
+            return Err(MoveError::abandon(codes::move_networks_changed()));
         }
         let (path, headers) = (format!("{path}/networks"), [(holm::CALLER, self.caller())]);
         let mut losses = Vec::new();

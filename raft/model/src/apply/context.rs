@@ -115,12 +115,12 @@ pub fn not_found(kind: Kind, id: impl ToString) -> Reason {
     Reason::NotFound { kind, id: id.to_string() }
 }
 
-pub fn invalid(field: &str, message: impl Into<Message>) -> Reason {
-    Reason::Invalid { field: field.to_owned(), message: message.into() }
+pub fn invalid(field: &str, message: Message) -> Reason {
+    Reason::Invalid { field: field.to_owned(), message }
 }
 
-pub fn wrong_state(message: impl Into<Message>) -> Reason {
-    Reason::WrongState { message: message.into() }
+pub fn wrong_state(message: Message) -> Reason {
+    Reason::WrongState { message }
 }
 
 /// At most ten names, then the number of further names: a refusal that lists users stays short.
