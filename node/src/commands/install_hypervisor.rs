@@ -73,7 +73,7 @@ pub fn install_missing(from: Option<&Path>) -> Result<bool> {
 impl ReleaseFile {
     fn install(&self, from: Option<&Path>) -> Result<()> {
         let target = Path::new(self.target);
-        let (partial, is_replaced) = (target.with_extension("partial"), target.exists());
+        let (partial, old) = (target.with_extension("partial"), target.with_extension("old"));
         let dir = target.parent().expect("the target is an absolute path");
         fs::create_dir_all(dir)
             .and_then(|()| File::create(&partial).map(drop))
@@ -82,6 +82,10 @@ impl ReleaseFile {
             fs::set_permissions(&partial, Permissions::from_mode(self.mode))?;
             (self.validate)(&partial)?;
             File::open(&partial)?.sync_all()?;
+            if target.exists() {
+                fs::rename(target, &old)?;
+                print(&format!("Renamed the previous file to {}.", old.display()));
+            }
             fs::rename(&partial, target)?;
             Ok(File::open(dir)?.sync_all()?)
         });
@@ -89,7 +93,7 @@ impl ReleaseFile {
             let _ = fs::remove_file(&partial);
         }
         installed.with_context(|| format!("cannot install {}", self.target))?;
-        print(&format!("{} {}.", if is_replaced { "Replaced" } else { "Installed" }, self.target));
+        print(&format!("Installed {}.", self.target));
         Ok(())
     }
 
