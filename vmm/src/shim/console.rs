@@ -192,7 +192,8 @@ impl Reader {
     fn tell_read_only(&mut self) {
         if !self.told_read_only {
             self.told_read_only = true;
-            self.queue.offer(b"\r\n[holm: another session types on this console; this one only reads]\r\n");
+            self.queue
+                .offer(b"\r\n[holm: another session is using this console, so this one is read-only]\r\n");
         }
     }
 }

@@ -82,7 +82,7 @@ async fn first_client_that_types_is_the_only_writer_until_it_leaves() {
     read_until(&mut first, "one").await;
     read_until(&mut second, "one").await;
     second.write_all(b"two").await.expect("typed");
-    read_until(&mut second, "this one only reads]").await;
+    read_until(&mut second, "this one is read-only]").await;
     drop(first);
     // The shim learns at its next poll that the first client left, before it reads later input.
     let log = loop {

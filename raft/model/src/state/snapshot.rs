@@ -26,12 +26,14 @@ pub struct Header {
 /// A snapshot that cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("not a Holm snapshot (magic is `{0}`)")]
+    #[error("the data is not a Holm snapshot. It begins with `{0}`")]
     Magic(String),
-    #[error("snapshot format {0} is newer than this binary's {FORMAT}: install the version that wrote it")]
+    #[error(
+        "the snapshot has format {0}, but this release supports only format {FORMAT}. Install the release that wrote it"
+    )]
     Format(u32),
     #[error(
-        "the snapshot is of cluster version {found}, this binary knows {known}: install the version that wrote it"
+        "the snapshot has cluster version {found}, but this release supports only version {known}. Install the release that wrote it"
     )]
     Version { found: u32, known: u32 },
     #[error("the snapshot cannot be decoded")]

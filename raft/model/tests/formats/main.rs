@@ -179,7 +179,7 @@ fn a_snapshot_of_another_kind_is_refused_with_the_next_step() {
     };
     let error = |bytes: &[u8]| snapshot::decode(bytes).unwrap_err().to_string();
     assert!(error(&header("tar", 1, 1)).contains("not a Holm snapshot"));
-    assert!(error(&header(snapshot::MAGIC, 2, 1)).contains("install the version that wrote it"));
-    assert!(error(&header(snapshot::MAGIC, 1, version::LATER)).contains("install the version that wrote it"));
+    assert!(error(&header(snapshot::MAGIC, 2, 1)).contains("Install the release that wrote it"));
+    assert!(error(&header(snapshot::MAGIC, 1, version::LATER)).contains("Install the release that wrote it"));
     assert!(error(b"").contains("cannot be decoded"));
 }
