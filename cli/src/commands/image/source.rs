@@ -43,7 +43,7 @@ enum Origin {
     Input,
     Address(Arc<Download>),
     /// A file beside backups, and the error with which reading it has failed.
-    Kept(Arc<dyn Store>, String, Arc<Mutex<Option<String>>>),
+    Stored(Arc<dyn Store>, String, Arc<Mutex<Option<String>>>),
 }
 
 /// Whether the argument is a web address.
@@ -112,7 +112,7 @@ impl Source {
         reader.by_ref().take(kind::LOOKED_AT as u64).read_to_end(&mut head)?;
         let size_bytes = Some(size_bytes);
         Ok(Self {
-            origin: Origin::Kept(store, name, Arc::default()),
+            origin: Origin::Stored(store, name, Arc::default()),
             name: None,
             size_bytes,
             head,
@@ -150,7 +150,7 @@ impl Source {
                  image to a file, and import that file",
             )),
             Origin::Address(download) => Ok(Box::new(download.body_from(from))),
-            Origin::Kept(store, name, _) => {
+            Origin::Stored(store, name, _) => {
                 let mut reader = store.open(name)?;
                 io::copy(&mut reader.by_ref().take(from), &mut io::sink())?;
                 Ok(reader)
@@ -174,7 +174,7 @@ impl Source {
         }
         let kept_failure = match &self.origin {
             // The store has retried already.
-            Origin::Kept(store, name, failure) => match failure.lock().take() {
+            Origin::Stored(store, name, failure) => match failure.lock().take() {
                 Some(error) => {
                     return Err(Error::failed(format!("cannot read {}: {error}", store.show(name))));
                 }

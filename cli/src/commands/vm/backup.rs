@@ -9,8 +9,8 @@
 pub mod catalog;
 pub mod images;
 mod interrupt;
-pub mod kept;
 mod receive;
+pub mod record;
 mod retention;
 #[cfg(test)]
 mod tests;
@@ -22,8 +22,8 @@ use holm_api::{Vm, VmListQuery, VmStatus};
 
 use self::catalog::Catalog;
 use self::interrupt::Signals;
-use self::kept::{Kept, group_of};
 use self::receive::Received;
+use self::record::{BackupRecord, group_of};
 use crate::args::vm_backup::Backup;
 use crate::client::path;
 use crate::commands::Context;
@@ -143,7 +143,7 @@ fn commit(store: &dyn Store, received: Received, keep: Option<u32>) -> Result<Pr
     let group = group_of(&backup);
     // Only backups that existed before this one can be deleted, so two commands never delete each other's result.
     let earlier = Catalog::read(store, &group).map_err(cannot("read", store, &group))?;
-    let kept = Kept { backup, disk, order: Some(earlier.next_order()) };
+    let kept = BackupRecord { backup, disk, order: Some(earlier.next_order()) };
     let files = store.list(&folder).map_err(cannot("read", store, &folder))?;
     if let Some(damage) = catalog::damage(&kept, &folder, &files) {
         let hint = Some("check the store, and run the command again".to_owned());

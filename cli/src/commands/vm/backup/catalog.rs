@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, SystemTime};
 
-use super::kept::{DISK, Kept, Order, RECORD, join};
+use super::record::{BackupRecord, DISK, Order, RECORD, join};
 use crate::store::{File, Store};
 
 /// A date further ahead of this machine's clock is considered wrong.
@@ -18,7 +18,7 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(24 * 3600);
 pub struct Entry {
     /// Relative to the store. Empty if the store itself is the backup.
     pub folder: String,
-    pub kept: Kept,
+    pub kept: BackupRecord,
     /// Why the disk cannot be restored, as far as a listing shows it.
     pub damage: Option<String>,
     /// The backup has no number and an implausible date, so it was sorted before the others.
@@ -72,7 +72,7 @@ impl Catalog {
         files: &[File],
         stored: Option<SystemTime>,
     ) -> io::Result<()> {
-        match Kept::read(store, &folder) {
+        match BackupRecord::read(store, &folder) {
             Ok(kept) => {
                 let damage = damage(&kept, &folder, files);
                 self.backups.push(Entry {
@@ -141,7 +141,7 @@ impl Catalog {
 }
 
 /// Compares the record with the `files` of its folder.
-pub fn damage(kept: &Kept, folder: &str, files: &[File]) -> Option<String> {
+pub fn damage(kept: &BackupRecord, folder: &str, files: &[File]) -> Option<String> {
     let (expected, name) = (kept.disk.as_ref()?.bytes, join(folder, DISK));
     match files.iter().find(|file| file.name == name) {
         None => Some(format!("{DISK} is missing")),

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use super::kept::{DISK, KeptDisk, group_of, new_folder};
+use super::record::{DISK, DiskFile, group_of, new_folder};
 use super::{blocking, cannot};
 use crate::client::body::{cut_off, next_bytes};
 use crate::error::Error;
@@ -24,7 +24,7 @@ const AHEAD: usize = 4;
 pub struct Received {
     pub backup: VmBackup,
     pub folder: String,
-    pub disk: Option<KeptDisk>,
+    pub disk: Option<DiskFile>,
 }
 
 /// Receives the whole backup of `vm`. Its record is the caller's to write.
@@ -107,7 +107,7 @@ enum Chunk {
 /// Writes a file in a thread of its own, which may wait.
 pub struct Writer {
     chunks: mpsc::Sender<Chunk>,
-    thread: JoinHandle<io::Result<Option<KeptDisk>>>,
+    thread: JoinHandle<io::Result<Option<DiskFile>>>,
     store: Arc<dyn Store>,
     name: String,
 }
@@ -126,7 +126,7 @@ impl Writer {
     }
 
     /// Waits for the thread. A file that `is_whole` gets its name, any other is removed.
-    pub async fn end(self, is_whole: bool) -> Result<Option<KeptDisk>, Error> {
+    pub async fn end(self, is_whole: bool) -> Result<Option<DiskFile>, Error> {
         let Self { chunks, thread, store, name } = self;
         if is_whole {
             let _ = chunks.send(Chunk::End).await;
@@ -137,7 +137,7 @@ impl Writer {
     }
 }
 
-fn write(mut file: Box<dyn Upload>, mut chunks: mpsc::Receiver<Chunk>) -> io::Result<Option<KeptDisk>> {
+fn write(mut file: Box<dyn Upload>, mut chunks: mpsc::Receiver<Chunk>) -> io::Result<Option<DiskFile>> {
     let (mut digest, mut length) = (Sha256::new(), 0);
     while let Some(chunk) = chunks.blocking_recv() {
         match chunk {
@@ -149,7 +149,7 @@ fn write(mut file: Box<dyn Upload>, mut chunks: mpsc::Receiver<Chunk>) -> io::Re
             Chunk::End => {
                 file.finish()?;
                 let sha256 = digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
-                return Ok(Some(KeptDisk { bytes: length, sha256 }));
+                return Ok(Some(DiskFile { bytes: length, sha256 }));
             }
         }
     }

@@ -7,7 +7,7 @@ use std::io;
 
 use super::catalog::{Catalog, Entry, split};
 use super::images::{self, Stored};
-use super::kept::{DISK, Kept, RECORD, is_same_vm};
+use super::record::{BackupRecord, DISK, RECORD, is_same_vm};
 use crate::output;
 use crate::store::{File, Store, is_abandoned};
 
@@ -16,7 +16,7 @@ use crate::store::{File, Store, is_abandoned};
 pub fn prune(
     store: &dyn Store,
     earlier: &Catalog,
-    new: &Kept,
+    new: &BackupRecord,
     folder: &str,
     keep: usize,
     deleted: &mut Vec<String>,
@@ -50,11 +50,12 @@ pub fn prune(
 }
 
 /// The backups of the VM that are older than its `keep` latest restorable ones.
-fn expired<'a>(earlier: &'a [Entry], new: &Kept, images: &Stored, keep: usize) -> Vec<&'a Entry> {
-    let has_images = |kept: &Kept| kept.backup.images.iter().all(|image| images.has(image));
+fn expired<'a>(earlier: &'a [Entry], new: &BackupRecord, images: &Stored, keep: usize) -> Vec<&'a Entry> {
+    let has_images = |kept: &BackupRecord| kept.backup.images.iter().all(|image| images.has(image));
     // A backup without a disk cannot replace one with a disk, so the two kinds are counted separately.
-    let is_same_kind =
-        |kept: &Kept| is_same_vm(&kept.backup, &new.backup) && kept.disk.is_some() == new.disk.is_some();
+    let is_same_kind = |kept: &BackupRecord| {
+        is_same_vm(&kept.backup, &new.backup) && kept.disk.is_some() == new.disk.is_some()
+    };
     let mut restorable = usize::from(has_images(new));
     let newest_first = earlier.iter().rev().filter(|entry| is_same_kind(&entry.kept));
     let expired = newest_first.skip_while(|entry| {

@@ -8,7 +8,7 @@ use holm_api::{CreateVm, VmBackup};
 use serde_json::json;
 use uuid::Uuid;
 
-use super::kept::{DISK, KeptDisk, RECORD, new_folder};
+use super::record::{DISK, DiskFile, RECORD, new_folder};
 use super::*;
 use crate::store::{ABANDONED_AFTER, Directory};
 
@@ -48,7 +48,7 @@ impl Share {
         let folder = new_folder(&self.store, &backup).unwrap();
         let disk = backup.disk_bytes.map(|bytes| {
             self.put(&format!("{folder}/{DISK}"), "disk");
-            KeptDisk { bytes, sha256: String::new() }
+            DiskFile { bytes, sha256: String::new() }
         });
         Received { backup, folder, disk }
     }
@@ -72,7 +72,7 @@ impl Share {
 
     fn save_unnumbered(&self, year: u32) {
         let Received { backup, folder, disk } = self.receive(web(year));
-        Kept { backup, disk, order: None }.write(&self.store, &folder).unwrap();
+        BackupRecord { backup, disk, order: None }.write(&self.store, &folder).unwrap();
     }
 
     fn catalog(&self) -> Catalog {

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use super::source::Source;
 use crate::args::vm_backup::Restore;
 use crate::commands::vm::backup::catalog::Entry;
-use crate::commands::vm::backup::kept::is_same_vm;
+use crate::commands::vm::backup::record::is_same_vm;
 use crate::error::Error;
 use crate::output::record::DEFAULT_PROJECT;
 use crate::output::text;

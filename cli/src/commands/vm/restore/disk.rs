@@ -14,7 +14,7 @@ use super::source::Source;
 use crate::client::path;
 use crate::client::upload::counted;
 use crate::commands::Context;
-use crate::commands::vm::backup::kept::{DISK, KeptDisk, join};
+use crate::commands::vm::backup::record::{DISK, DiskFile, join};
 use crate::commands::vm::backup::{blocking, cannot};
 use crate::error::Error;
 use crate::progress::Progress;
@@ -29,7 +29,7 @@ pub async fn send(
     cx: &Context,
     source: &Source,
     folder: &str,
-    disk: &KeptDisk,
+    disk: &DiskFile,
     vm: &Vm,
     operation: Option<Uuid>,
 ) -> Result<(), Error> {

@@ -9,15 +9,15 @@ use uuid::Uuid;
 
 use super::choose::Destination;
 use super::warn;
-use crate::commands::vm::backup::kept::Kept;
+use crate::commands::vm::backup::record::BackupRecord;
 
 /// Whether cloud-init may have set the guest up before the backup.
-pub fn has_booted(kept: &Kept) -> bool {
+pub fn has_booted(kept: &BackupRecord) -> bool {
     kept.disk.is_some() || kept.backup.was_on
 }
 
 /// The origin of the VM that `body` creates. `is_copy` states that the VM of the backup still exists in this cluster.
-pub fn for_new_vm(kept: &Kept, body: &CreateVm, here: &Destination, is_copy: bool) -> Origin {
+pub fn for_new_vm(kept: &BackupRecord, body: &CreateVm, here: &Destination, is_copy: bool) -> Origin {
     let backup = &kept.backup;
     let fits = body
         .networks
@@ -50,13 +50,13 @@ fn fits(backup: &VmBackup, vm: &Vm) -> bool {
 }
 
 /// Warns if `vm` cannot keep the instance id of the backup.
-pub fn warn_if_new_machine(kept: &Kept, vm: &Vm) {
+pub fn warn_if_new_machine(kept: &BackupRecord, vm: &Vm) {
     if !fits(&kept.backup, vm) {
         warn_new_machine(kept, &vm.name, "has different MAC addresses from the backup");
     }
 }
 
-pub fn warn_new_machine(kept: &Kept, name: &str, cause: &str) {
+pub fn warn_new_machine(kept: &BackupRecord, name: &str, cause: &str) {
     if has_booted(kept) {
         warn(&format!(
             "VM {name} {cause}, so cloud-init treats it as a new machine. It configures the network, creates new SSH host keys \

@@ -18,7 +18,7 @@ const RECORD_MAX: u64 = 1 << 20;
 
 /// The disk as it was written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeptDisk {
+pub struct DiskFile {
     pub bytes: u64,
     /// In lower-case hex.
     pub sha256: String,
@@ -26,11 +26,11 @@ pub struct KeptDisk {
 
 /// The record of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept {
+pub struct BackupRecord {
     #[serde(flatten)]
     pub backup: VmBackup,
     /// The file beside the record.
-    pub disk: Option<KeptDisk>,
+    pub disk: Option<DiskFile>,
     /// Missing in the backups of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<Order>,
@@ -63,7 +63,7 @@ pub fn new_folder(store: &dyn Store, backup: &VmBackup) -> io::Result<String> {
     Ok(folder)
 }
 
-impl Kept {
+impl BackupRecord {
     /// Writes the record, which makes the folder a backup.
     pub fn write(&self, store: &dyn Store, folder: &str) -> io::Result<()> {
         let mut file = store.create(&format!("{folder}/{RECORD}"), RECORD_MAX)?;
