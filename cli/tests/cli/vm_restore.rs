@@ -136,7 +136,7 @@ fn instance_id_survives_repeated_restores_and_a_copy_gets_no_user_data() {
 
     let messages = site.restore(&[&group, "--name", "copy"]);
     assert!(
-        messages.contains("other MAC addresses") && messages.contains("user data is not run again"),
+        messages.contains("different MAC addresses") && messages.contains("user data is not run again"),
         "{messages}"
     );
     site.assert_disk("copy", "third life");

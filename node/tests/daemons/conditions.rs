@@ -193,11 +193,11 @@ async fn condition_of_a_host_shows_since_when_and_ends_with_its_cause() {
     kill(guest.vmm, Signal::SIGSTOP).expect("it lives");
     let told = until_told(&daemon, &CAUSED).await;
     for (name, words) in [
-        ("NicDown", "uplink, which has 10.178.0.1, has no carrier"),
+        ("NicDown", "uplink with the address 10.178.0.1 has no carrier"),
         ("KvmMissing", "/dev/kvm"),
-        ("InventoryBelowAllocations", "claimed, 176 there"),
+        ("InventoryBelowAllocations", "claimed, 176 available"),
         ("WatchdogUnfit", "cannot reset the host"),
-        ("WatchdogUnfit", "60 s after"),
+        ("WatchdogUnfit", "up to 60 s"),
     ] {
         let message = told[name]["message"].as_str().unwrap_or_default();
         assert!(message.contains(words), "{name}: {message}");

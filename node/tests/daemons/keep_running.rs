@@ -128,7 +128,7 @@ async fn leases_have_bounds_and_network_work_is_announced() {
         (json!(20_000), json!(true))
     );
     let refused = n2.patch("/v1/policy", json!({"lease_ttl_ms": 8_000})).await.expect(422).json;
-    assert_eq!(refused["detail"], "lease_ttl_ms: is 8000, must be 8400 to 600000");
+    assert_eq!(refused["detail"], "lease_ttl_ms: must be between 8400 and 600000, but is 8000");
     let tight =
         n2.patch("/v1/policy", json!({"lease_ttl_ms": 9_000, "margin_ms": 2_000})).await.expect(200).json;
     assert_eq!(tight["lease_ttl_ms"]["value"], 9_000);

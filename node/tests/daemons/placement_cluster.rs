@@ -193,7 +193,7 @@ async fn sixty_vms_obey_every_rule_and_a_lost_node_does_what_was_predicted() {
     let hindrance = text(&one_more["hindrances"][0]);
     assert!(
         hindrance
-            .starts_with("would lose its quorum, with only 1 of 3 voters left. No VM would start elsewhere"),
+            .starts_with("the cluster would lose its quorum, with only 1 of 3 voters left. No VM would start elsewhere"),
         "{one_more}"
     );
     assert!(items(&one_more["vms"]).iter().all(|vm| vm["by_itself"] == false), "{one_more}");

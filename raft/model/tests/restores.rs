@@ -297,7 +297,7 @@ fn restore_remembers_that_the_previous_disk_was_lost() {
 fn restore_does_not_finish_on_a_node_that_the_vm_is_leaving() {
     let mut cluster = Cluster::replacing();
     let vacate =
-        vm::Vacate { since: Timestamp(1), reason: Message::default(), stop: StopMode::default(), to: None };
+        vm::Vacate { since: Timestamp(1), reason: Message::default(), stop: StopMode::Force, to: None };
     cluster.0.vms.get_mut(&VM).unwrap().recovery.vacate = Some(vacate);
     for milestone in [Milestone::Commit, Milestone::Succeed] {
         let actor = Actor { name: "n1".into(), project: "default".into() };

@@ -78,7 +78,7 @@ async fn host_without_a_valid_token_does_not_join_a_closed_cluster() {
     })
     .await;
     let refused = refusal(cluster.join_invited(&short).await);
-    assert!(refused.contains("may have expired"), "{refused}");
+    assert!(refused.contains("expired"), "{refused}");
 
     let place = Place::new(quick());
     let (addr, seeds) = (place.addr.to_string(), [cluster.places[0].addr.to_string()]);

@@ -56,7 +56,7 @@ async fn with_room_for_six_of_ten_all_fail_or_wait_until_all_fit_and_go_in_one_e
     }
     let explained = n1.get("/v1/vms/wait-1/explain").await.expect(200).json;
     let summary = explained["summary"].as_str().unwrap_or_default();
-    assert!(summary.starts_with("waiting with its batch: 6 of the 10"), "{summary}");
+    assert!(summary.starts_with("waiting with its batch: only 6 of the 10"), "{summary}");
     // A VM outside the batch is placed before it.
     n1.post("/v1/vms", vm("small", json!({}))).await.expect(202);
     n1.until_status("small", "ACTIVE").await;

@@ -256,8 +256,8 @@ mod tests {
     #[test]
     fn a_bad_query_names_the_parameter() {
         for (query, field, says) in [
-            ("", "flavor", "name a `flavor`"),
-            ("flavor=a&resources=VCPU:1", "resources", "not both"),
+            ("", "flavor", "is required"),
+            ("flavor=a&resources=VCPU:1", "resources", "cannot be combined"),
             ("resources=", "resources", "CLASS:AMOUNT"),
             ("resources=VCPU", "resources", "CLASS:AMOUNT"),
             ("resources=VCPU:1,", "resources", "CLASS:AMOUNT"),
@@ -284,8 +284,8 @@ mod tests {
             ("flavor=a&member_of=a,b", "member_of", "in:A,B"),
             ("flavor=a&member_of=in:a,,b", "member_of", "no aggregate"),
             ("flavor=a&member_of=!!a", "member_of", "no aggregate"),
-            ("flavor=a&limit=0", "limit", "must be 1 to 1000"),
-            ("flavor=a&limit=1001", "limit", "must be 1 to 1000"),
+            ("flavor=a&limit=0", "limit", "must be between 1 and 1000"),
+            ("flavor=a&limit=1001", "limit", "must be between 1 and 1000"),
         ] {
             let Err(failure) = read(query) else { panic!("{query} is taken") };
             assert_eq!(
