@@ -12,7 +12,7 @@ use super::value::duration;
 pub enum Verb {
     /// List running and recently finished operations, oldest first.
     List(List),
-    /// Show an operation with its progress or its result.
+    /// Show an operation with its progress or its result, and the command that continues it.
     Show(Target),
     /// Wait until an operation has finished, and show its progress.
     ///

@@ -119,8 +119,8 @@ impl FailureLog {
                  To use another node, add --endpoint HOST:PORT"
             }
             [_] => {
-                "check that holmd is running at that address, or choose another node with --endpoint or \
-                 HOLM_ENDPOINTS"
+                "check that holmd is running at that address (`systemctl status holmd`), or choose another node with \
+                 --endpoint or HOLM_ENDPOINTS"
             }
             _ => {
                 "check that holmd is running on these nodes, and check the addresses in --endpoint or \

@@ -23,8 +23,8 @@ pub struct Directory {
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Error> {
         let shown = path.display();
-        let hint =
-            "the backup directory must already exist. Check its path, and check that its disk is mounted";
+        let hint = "the backup directory must already exist. Give its path, such as /mnt/backup to save a VM or /mnt/backup/web \
+             to restore VM `web`, and check that its disk is mounted";
         match fs::canonicalize(path).and_then(|path| Ok((fs::metadata(&path)?.is_dir(), path))) {
             Ok((true, path)) => Ok(Self { root: path, requires_mount: false, begun: Mutex::default() }),
             Ok((false, _)) => Err(Error::usage(format!("{shown} is not a directory"), hint)),

@@ -211,6 +211,7 @@ fn failed_installation_step_creates_no_node_and_names_the_fix() {
     };
     fails("holmd init --start --data-dir /var/lib/holm/other", "--start cannot be combined with --data-dir");
     fails("holmd init --address 0.0.0.0", "--address results in the address 0.0.0.0:7461");
+    fails("holmd init --address 10.0.0.99", "--address is 10.0.0.99, which is not an address of this host");
     fails("holmd init --name a/b", "--name is \"a/b\", which is not a valid name");
     fails("rm /etc/systemd/system/holmd.service; holmd init --start", "which are not installed");
     fails("rmdir /run/systemd/system; holmd init --start", "--start needs systemd");

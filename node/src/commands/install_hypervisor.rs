@@ -53,7 +53,9 @@ pub fn run(args: &InstallHypervisor) -> Result<()> {
 pub fn install_missing(from: Option<&Path>) -> Result<bool> {
     match firmware::find(None) {
         Ok(path) => print(&format!("The firmware is already installed as {}.", path.display())),
-        Err(_) => FIRMWARE.install(from)?,
+        Err(_) => {
+            FIRMWARE.install(from).context("neither Cloud Hypervisor nor its firmware was installed")?
+        }
     }
     if let Some(path) =
         [PROGRAM.target, PACKAGED_PROGRAM].map(Path::new).into_iter().find(|path| path.is_file())

@@ -1,5 +1,7 @@
 //! The steps that `holmd init` and `holmd join` share.
 
+use std::io::ErrorKind;
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
@@ -65,6 +67,13 @@ pub fn prepare(node: &Node, config: &Config, is_closed: bool) -> Result<()> {
         ("run_dir", "--run-dir"),
     ];
     config.check(is_closed).map_err(|error| error.naming(&options))?;
+    if let Some(address) = node.address
+        && TcpListener::bind((address, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+    {
+        bail!(
+            "--address is {address}, which is not an address of this host. Choose one that `ip address` lists"
+        );
+    }
     let data_dir = &node.data_dir;
     if Identity::exists(data_dir) && !holm_raft::join::is_under_way(data_dir) {
         bail!(

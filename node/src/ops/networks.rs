@@ -57,6 +57,7 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<
             Ok(Ok(accepted)) => {
                 let mut warnings = conflicts::unchecked(&hosts);
                 if let Some(NetworkKind::Bridge(bridge)) = &wanted {
+                    warnings.extend(conflicts::missing_device(bridge, &hosts));
                     warnings.extend(conflicts::managed_vlans(bridge, &hosts));
                 }
                 return Ok((accepted, warnings));

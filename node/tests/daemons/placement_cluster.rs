@@ -192,8 +192,9 @@ async fn sixty_vms_obey_every_rule_and_a_lost_node_does_what_was_predicted() {
     let one_more = n2.get("/v1/what-if?lose=n3").await.expect(200).json;
     let hindrance = text(&one_more["hindrances"][0]);
     assert!(
-        hindrance
-            .starts_with("the cluster would lose its quorum, with only 1 of 3 voters left. No VM would start elsewhere"),
+        hindrance.starts_with(
+            "the cluster would lose its quorum, with only 1 of 3 voters left. No VM would start elsewhere"
+        ),
         "{one_more}"
     );
     assert!(items(&one_more["vms"]).iter().all(|vm| vm["by_itself"] == false), "{one_more}");

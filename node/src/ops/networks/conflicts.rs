@@ -99,6 +99,23 @@ pub fn managed_vlans(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Ve
     hosts.iter().filter(|host| !host.node.witness).filter_map(warning).collect()
 }
 
+/// A warning for each node whose host lacks the network's device. It is not a refusal, because the device can be added later.
+pub fn missing_device(Bridge { device, .. }: &Bridge, hosts: &[Host]) -> Vec<String> {
+    let warning = |host: &Host| {
+        let names = host.interfaces.as_ref().ok()?.iter().map(|interface| interface.name.as_str());
+        let names: Vec<_> = names.collect();
+        (!names.contains(&device.as_str())).then(|| {
+            format!(
+                "node `{}` has no interface {device}, so VMs on this network have no connection there until you add it. Its \
+                 interfaces are {}",
+                host.node.name,
+                names.join(", ")
+            )
+        })
+    };
+    hosts.iter().filter(|host| !host.node.witness).filter_map(warning).collect()
+}
+
 /// A warning for each node whose interfaces could not be checked.
 pub fn unchecked(hosts: &[Host]) -> Vec<String> {
     let warning = |host: &Host| {

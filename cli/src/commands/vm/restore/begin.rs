@@ -266,7 +266,10 @@ fn check_can_take_disk(vm: &Vm, entry: &Entry) -> Result<(), Error> {
         return Ok(());
     }
     let hint = Some(format!("stop it first with `holm vm stop {name}`"));
-    Err(Error::Failed { detail: format!("VM `{name}` is {}, so its disk cannot be replaced", vm.status), hint })
+    Err(Error::Failed {
+        detail: format!("VM `{name}` is {}, so its disk cannot be replaced", vm.status),
+        hint,
+    })
 }
 
 fn check_has_node(vm: &Vm) -> Result<(), Error> {
