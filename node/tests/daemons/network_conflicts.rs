@@ -133,6 +133,9 @@ async fn network_that_conflicts_with_any_host_is_refused() {
     assert!(refused["hint"].as_str().expect("a hint").ends_with(config.expect("a configuration")));
     first.post("/v1/networks", with(with(lan.clone(), "name", "office"), "vlan", 5)).await.expect(201);
     first.post("/v1/networks", with(lan, "force", true)).await.expect(201);
+    let absent = json!({"name": "absent", "kind": "bridge", "device": "none0"});
+    let warnings = first.post("/v1/networks", absent).await.expect(201).json["warnings"].to_string();
+    assert!(warnings.contains("node `n2` has no interface none0"), "{warnings}");
     let range = json!({"name": "r", "kind": "bridge", "device": "lan1", "subnet": "10.87.3.0/24", "range": "10.87.3.2-10.87.3.9"});
     assert_eq!(first.post("/v1/networks", range).await.expect(422).json["field"], "range");
 

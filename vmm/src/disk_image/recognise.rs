@@ -237,7 +237,7 @@ mod tests {
             (b"LUKS\xba\xbe".to_vec(), "LUKS-encrypted"),
         ] {
             let message = outcome(&bytes).expect_err(what);
-            assert!(message.contains(what) && message.contains(": "), "{message:?} should say {what:?}");
+            assert!(message.contains(what) && message.contains(". "), "{message:?} should say {what:?}");
         }
     }
 }

@@ -153,7 +153,7 @@ mod tests {
         ];
         for (bad, field) in cases {
             let message = validate(&bad).expect_err(field);
-            assert!(message.starts_with(field), "{message}");
+            assert!(message.contains(field), "{message}");
         }
     }
 }

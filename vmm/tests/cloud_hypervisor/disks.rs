@@ -235,8 +235,9 @@ async fn shared_volumes_are_opened_and_a_refusal_names_the_volume() {
 
     let late = with(vec![volume("late", false, false)]);
     let error = rig.driver.start(late.clone()).await.expect_err("not there yet");
-    let words = "volume `late`: there is no";
-    assert!(matches!(&error, Error::NotYet(reason) if reason.contains(words)), "{error}");
+    let is_named =
+        |reason: &str| reason.contains("volume `late`: ") && reason.contains("does not exist on this node");
+    assert!(matches!(&error, Error::NotYet(reason) if is_named(reason)), "{error}");
     assert!(!rig.run_dir(late.vm).exists(), "no run was begun");
     std::fs::write(rig.path().join("late"), vec![0; 1 << 20]).expect("connected");
     boots(&rig, &late).await;

@@ -243,7 +243,7 @@ async fn a_missing_an_old_and_a_foreign_binary_are_reported_with_the_next_step()
     assert!(matches!(refused, Err(Error::BuildFailed(_))), "{refused:?}");
 
     let cases = [
-        ("echo cloud-hypervisor v38.0.0", "is v38.0.0; Holm needs v53.0 or later"),
+        ("echo cloud-hypervisor v38.0.0", "is v38.0.0, but Holm needs v53.0 or later"),
         ("echo bash 5.2", "instead of a Cloud Hypervisor version"),
         ("echo no libc >&2; exit 127", "no libc"),
     ];

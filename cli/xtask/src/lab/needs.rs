@@ -56,6 +56,6 @@ mod tests {
         let needs = Needs::of("#!/bin/bash\n# needs: systemd real-time\n").expect("two needs");
         assert_eq!(needs, Needs { systemd: true, real_time: true, old_kernel: false });
         let error = Needs::of("# needs: windows\n").expect_err("there is none").to_string();
-        assert!(error.contains("no `windows`"), "{error}");
+        assert!(error.contains("`windows`, which the lab does not provide"), "{error}");
     }
 }
