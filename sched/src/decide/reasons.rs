@@ -44,10 +44,14 @@ impl Reasons {
     /// Whether the record of `vm` has other reasons, or other counts of hosts. Numbers within a message are not compared,
     /// because free amounts change with every placement. `explain` has the current numbers.
     pub(crate) fn differ_from_record(&self, state: &State, vm: &Vm) -> bool {
+        let rules = rules_of(state.version());
+        // Before version 6 the record holds sentences, and each release words them differently.
+        let has_sentences = rules < legacy::FIRST_CODED_RULES;
         let is_same = |(a, b): (&HostReason, &HostReason)| {
-            (a.node, &a.by) == (b.node, &b.by) && a.message.equals_except_numbers(&b.message)
+            (a.node, &a.by) == (b.node, &b.by)
+                && (has_sentences || a.message.equals_except_numbers(&b.message))
         };
-        let summary = || legacy::stored(self.message(), rules_of(state.version()));
+        let summary = || legacy::stored(self.message(), rules);
         self.refusals.len() != vm.refusals.len()
             || !self.refusals.iter().zip(&vm.refusals).all(is_same)
             || vm.fault.as_ref().is_none_or(|fault| fault.message != summary())

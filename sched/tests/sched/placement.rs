@@ -91,6 +91,20 @@ fn refusals_are_recorded_once_and_again_when_another_rule_refuses() {
 }
 
 #[test]
+fn refusals_in_the_words_of_another_release_are_not_recorded_again() {
+    let mut cluster = Cluster::of(&[MEDIUM; 2]);
+    let vm = cluster.vm(TOO_BIG);
+    let commands = decide(&cluster);
+    cluster.carry_out(commands);
+    cluster.state.cluster.as_mut().unwrap().version = 5;
+    let record = cluster.state.vms.get_mut(&vm).unwrap();
+    record.refusals.iter_mut().for_each(|refusal| refusal.message = "earlier words".into());
+    let fault = record.fault.as_mut().unwrap();
+    fault.message = holm_model::legacy::stored(fault.message.clone(), 6);
+    assert_eq!(decide(&cluster), []);
+}
+
+#[test]
 fn a_vm_that_would_not_wait_goes_to_error_at_once() {
     let mut cluster = Cluster::of(&[MEDIUM]);
     let vm = cluster.vm_with(TOO_BIG, None, OnNoHost::Fail);
