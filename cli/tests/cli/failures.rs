@@ -14,7 +14,7 @@ async fn an_unreachable_server_is_reported_with_the_next_step() {
         stderr(&output),
         format!(
             "error: cannot reach Holm (http://{address}: connection refused)\n  hint: check that holmd is \
-             running at that address, or choose another node with --endpoint or HOLM_ENDPOINTS\n"
+             running at that address (`systemctl status holmd`), or choose another node with --endpoint or HOLM_ENDPOINTS\n"
         )
     );
 }

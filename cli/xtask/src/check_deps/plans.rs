@@ -108,7 +108,7 @@ pub const PLANS: &[Plan] = &[
         module: &["http"],
         layers: &[
             &["server"],
-            &["images", "networks", "placement", "volumes"],
+            &["images", "networks", "operations", "placement", "volumes"],
             &["nodes"],
             &["access", "cluster", "vms"],
             &["cells"],
