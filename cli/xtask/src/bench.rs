@@ -152,8 +152,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 /// Runs this program again as a release build: a slow client would measure itself.
 fn run_as_release(arguments: &Arguments) -> anyhow::Result<()> {
-    let mut again =
-        workspace::cargo(&["run", "--quiet", "--profile=dist", "--package", "xtask", "--", "bench"]);
+    let mut again = workspace::cargo(&["run", "--quiet", "--release", "--package", "xtask", "--", "bench"]);
     if arguments.quick {
         again.arg("--quick");
     }

@@ -76,7 +76,7 @@ pub async fn taken_names(app: &App, caller: &Caller, body: Names) -> Result<Name
 pub async fn remove_caller(app: &App, intent: &Intent) -> Result<Accepted> {
     let cell = calling_cell(&intent.caller)?;
     let remove = RemoveCell { cell, confirm_cell_gone: false, expected: None };
-    perform(&app.raft, intent, Basis::Local, |_| Ok(Command::RemoveCell(remove.clone()))).await
+    perform(&app.raft, intent, Basis::Local, |_| Ok(Command::RemoveCell(remove))).await
 }
 
 pub fn calling_cell(caller: &Caller) -> Result<ClusterId> {

@@ -37,14 +37,14 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let from = typed.from.clone().expect("the parser requires a backup without --abandon");
     let source = blocking(move || Source::open(&from)).await?;
     check_project(cx, typed, source.newest())?;
-    let begun = begin::run(cx, typed, &source).await?;
+    let begun = Box::pin(begin::run(cx, typed, &source)).await?;
     let backup = &begun.entry.kept.backup;
     if let Some(restore) = &begun.vm.restore {
         output::note(&format!("the restore of VM {} is operation {}", begun.vm.name, restore.operation));
     }
     let mut vm = match give_disk(cx, typed, &source, &begun).await {
         Ok(vm) => vm,
-        Err(error) => return Err(abandon::after_failure(cx, &begun, error).await),
+        Err(error) => return Err(Box::pin(abandon::after_failure(cx, &begun, error)).await),
     };
     if !typed.off && backup.was_on {
         vm = start(cx, vm).await?;

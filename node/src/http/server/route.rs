@@ -46,6 +46,7 @@ macro_rules! route {
 pub(crate) use route;
 
 type Handler = fn(Request, Shared) -> BoxFuture<'static, Response>;
+type Describe = fn(&mut Schemas) -> (Vec<HttpMethod>, Operation);
 /// The named schemas that operations refer to.
 pub type Schemas = Vec<(String, RefOr<Schema>)>;
 
@@ -57,7 +58,7 @@ pub struct Route {
     pub rights: Rights,
     pub handler: Handler,
     /// Builds the route's part of the OpenAPI document.
-    pub describe: Option<fn(&mut Schemas) -> (Vec<HttpMethod>, Operation)>,
+    pub describe: Option<Describe>,
 }
 
 impl Route {

@@ -119,7 +119,7 @@ fn scheduling(state: &Model, project: &Project, body: &CreateVm) -> Result<Sched
 
 /// The state in which the names of the request must be looked up.
 pub fn basis(project: &Project, body: &CreateVm) -> Basis {
-    match Basis::of_all(named(&body)) {
+    match Basis::of_all(named(body)) {
         // A batch whose names are outdated is not refused as a whole: each of its VMs is.
         Basis::Names if body.count.is_some() => Basis::Fresh,
         // The project may have got an image or a network with the name of a shared one, which apply would still find.

@@ -86,7 +86,7 @@ impl<'de> Visitor<'de> for ValueVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Value, A::Error> {
-        let entry: Option<(String, Arguments<Vec<(Name, Value)>>)> = map.next_entry()?;
+        let entry = map.next_entry::<String, Arguments<Vec<_>>>()?;
         let (code, Arguments(arguments)) = entry.ok_or_else(|| A::Error::custom("the code is missing"))?;
         Ok(Value::Message(Message::Coded(Arc::new(Coded { code: Cow::Owned(code), arguments }))))
     }
