@@ -15,6 +15,7 @@ pub mod image_check;
 pub mod image_store;
 mod last_run;
 pub mod lease;
+pub mod link;
 mod nic;
 pub mod packed_disk;
 pub mod pci;
