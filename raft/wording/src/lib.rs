@@ -21,6 +21,7 @@ mod snapshots;
 mod styles;
 #[cfg(test)]
 mod tests;
+mod transfers;
 mod vms;
 mod volumes;
 
@@ -48,6 +49,7 @@ const TEMPLATES: Templates = Templates {
         resources::TEXTS,
         scheduling::TEXTS,
         snapshots::TEXTS,
+        transfers::TEXTS,
         vms::TEXTS,
         volumes::TEXTS,
     ],

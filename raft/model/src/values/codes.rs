@@ -18,6 +18,7 @@ mod copies;
 mod disks;
 mod filters;
 mod snapshots;
+mod transfers;
 mod volumes;
 
 pub use self::actions::*;
@@ -25,6 +26,7 @@ pub use self::copies::*;
 pub use self::disks::*;
 pub use self::filters::*;
 pub use self::snapshots::*;
+pub use self::transfers::*;
 pub use self::volumes::*;
 
 /// Every code, with the names of its arguments.
@@ -34,6 +36,7 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     all.extend(copies::TABLE);
     all.extend(disks::TABLE);
     all.extend(filters::TABLE);
+    all.extend(transfers::TABLE);
     all.extend(volumes::TABLE);
     all.extend(snapshots::TABLE);
     all
