@@ -78,8 +78,4 @@ pub const TEXTS: &[(&str, &str)] = &[
         "transfer_hand_over_refused",
         "the cluster refused to hand the VM over to {node}: {cause}. Run `holm vm migrate {vm}` again",
     ),
-    (
-        "orphan_of_migration",
-        "received at epoch {epoch} in a migration, which a change that this cluster has lost may have completed",
-    ),
 ];

@@ -17,5 +17,4 @@ codes! {
     transfer_guest_reset(vm, node);
     transfer_guest_stopped(vm, node);
     transfer_hand_over_refused(vm, node, cause);
-    orphan_of_migration(epoch);
 }
