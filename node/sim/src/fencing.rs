@@ -4,6 +4,7 @@
 //!
 //! - [`Rule`], [`Rules`]: the switches;
 //! - [`World`]: one state of the whole model; [`Action`]: one step of the adversary;
+//! - [`MigrationStep`]: the steps of a live or cold migration;
 //! - [`interleaving`]: known interleavings, one for each rule; [`walk`]: many random walks, and the shrinking of their
 //!   findings;
 //! - [`search`]: breadth first through every state within bounds;
@@ -13,6 +14,9 @@ mod action;
 pub mod interleaving;
 pub mod leader_death;
 mod leader_steps;
+mod migration;
+mod migration_interleaving;
+mod migration_steps;
 mod node;
 mod node_steps;
 pub mod piece;
@@ -26,6 +30,7 @@ pub mod walk;
 mod world;
 
 pub use action::Action;
+pub use migration::{MigrationStep, Mode};
 pub use replicated::Availability;
 pub use rule::{Rule, Rules};
 pub use world::{Disabled, Step, Violation, World};

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::migration::MigrationStep;
 use super::replicated::{Availability, NodeIndex};
 
 /// One step. Nodes are numbered 0 and 1.
@@ -51,6 +52,7 @@ pub enum Action {
     ResumeShim(NodeIndex),
     FreezeMachine(NodeIndex),
     ThawMachine(NodeIndex),
+    Migrate(NodeIndex, MigrationStep),
 }
 
 impl Action {
@@ -108,6 +110,7 @@ impl Action {
         ];
         let mut all: Vec<Action> = plain.iter().map(|action| action(node)).collect();
         all.push(Self::ThawMachine(node));
+        all.extend(MigrationStep::ALL.map(|step| Self::Migrate(node, step)));
         all.extend([0, 1, 2, 4, 8].map(|back| Self::Restart(node, back)));
         for other in 0..2 {
             all.extend([
@@ -142,6 +145,10 @@ impl Action {
                 | Self::MarkReleased(_)
                 | Self::ProposeBuildFailed(_)
                 | Self::Elect(_)
+                | Self::Migrate(
+                    _,
+                    MigrationStep::Reserve(_) | MigrationStep::Cancel | MigrationStep::CloseRelay
+                )
         )
     }
 }
@@ -203,6 +210,7 @@ impl fmt::Display for Action {
             Self::ResumeShim(a) => write!(f, "{}'s shim goes on", n(a)),
             Self::FreezeMachine(a) => write!(f, "{} stands still as a whole", n(a)),
             Self::ThawMachine(a) => write!(f, "{} goes on as a whole", n(a)),
+            Self::Migrate(a, step) => write!(f, "{} {step}", n(a)),
         }
     }
 }

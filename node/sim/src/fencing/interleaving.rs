@@ -2,13 +2,14 @@
 //! these, changed at random, and so searches near the weak points.
 
 use super::action::Action;
+use super::migration_interleaving;
 use super::piece::{
     beat, catch_up, commit, fence, grant, lead, lease, place, run, start, ticks, to_failover, unfence,
 };
 use super::replicated::{Availability, NodeIndex};
 
-const A: NodeIndex = 0;
-const B: NodeIndex = 1;
+pub(super) const A: NodeIndex = 0;
+pub(super) const B: NodeIndex = 1;
 
 /// The rules that must be left out, the VM's requested availability, and the steps; impossible steps are skipped.
 pub type Interleaving = (&'static str, Availability, Vec<Action>);
@@ -58,7 +59,8 @@ pub fn every() -> Vec<Interleaving> {
     ];
     let of = |availability| move |(rules, steps)| (rules, availability, steps);
     let failover = failover.into_iter().map(of(Availability::Failover));
-    failover.chain(pinned.into_iter().map(of(Availability::Pinned))).collect()
+    let pinned = pinned.into_iter().map(of(Availability::Pinned));
+    failover.chain(pinned).chain(migration_interleaving::every()).collect()
 }
 
 /// A fences B, and runs the VM itself.
@@ -79,7 +81,7 @@ fn given_back() -> Vec<Action> {
     [lead(A), place(B, A), lease(B, A), catch_up(B), release, commit(), catch_up(A)].concat()
 }
 
-fn set_back(node: NodeIndex, entries: u8) -> Vec<Action> {
+pub(super) fn set_back(node: NodeIndex, entries: u8) -> Vec<Action> {
     vec![Action::Crash(node), Action::Restart(node, entries)]
 }
 

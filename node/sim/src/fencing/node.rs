@@ -1,6 +1,7 @@
 //! One node of the model: its daemon, the VM's directory, the shim, and the lease file; and the effects of a tick of
 //! the clock on them.
 
+use super::migration::{Departure, Guest, Transfer};
 use super::replicated::{Availability, ReplicatedState};
 use super::rule::{Rule, Rules};
 use super::time::Timing;
@@ -19,6 +20,19 @@ pub struct Directory {
     pub released: bool,
     /// Whether a run from this directory needs a lease, whatever the replica says; durable.
     pub bound: bool,
+    /// The reservation for which the epoch is sealed; durable.
+    pub sealed_for: Option<u8>,
+    /// The state of the transfer, if a migration created the directory.
+    pub transfer: Option<Transfer>,
+    /// Whether the disk contains every write that the guest has flushed.
+    pub is_current: bool,
+}
+
+impl Directory {
+    /// The directory of a new placement, whose disk comes from the image.
+    pub fn new(epoch: u8) -> Self {
+        Self { epoch, released: false, bound: false, sealed_for: None, transfer: None, is_current: true }
+    }
 }
 
 /// The shim of the VM and its VMM.
@@ -34,6 +48,23 @@ pub struct Shim {
     pub armed: Option<u8>,
     /// Ticks until the VMM is dead, once its lease has ended.
     pub doom: Option<u8>,
+    /// The state of the guest, once the VMM runs.
+    pub guest: Guest,
+}
+
+impl Shim {
+    /// A shim directly after its exec.
+    pub fn new(epoch: u8, armed: Option<u8>) -> Self {
+        Self {
+            epoch,
+            running: false,
+            orphaned: false,
+            paused: false,
+            armed,
+            doom: None,
+            guest: Guest::Running,
+        }
+    }
 }
 
 /// The lease file.
@@ -66,6 +97,7 @@ pub struct Node {
     pub starting: Option<PendingStart>,
     /// The epoch that this process is giving back.
     pub releasing: Option<u8>,
+    pub departure: Option<Departure>,
     pub lease: Option<Lease>,
     pub next_lease: u8,
     pub directory: Option<Directory>,
@@ -88,6 +120,7 @@ impl Default for Node {
             read_index: None,
             starting: None,
             releasing: None,
+            departure: None,
             lease: None,
             next_lease: 1,
             directory: None,
@@ -103,9 +136,24 @@ impl Node {
         self.on && self.up && !self.paused && !self.frozen
     }
 
-    /// Whether the VM runs here. A frozen machine runs nothing.
-    pub fn vmm_alive(&self) -> bool {
-        !self.frozen && self.shim.is_some_and(|shim| shim.running)
+    /// The state of the guest, if the node has a VMM.
+    pub fn guest(&self) -> Option<Guest> {
+        self.shim.filter(|shim| shim.running).map(|shim| shim.guest)
+    }
+
+    /// Whether the guest runs here. A frozen machine runs nothing.
+    pub fn guest_runs(&self) -> bool {
+        !self.frozen && self.guest() == Some(Guest::Running)
+    }
+
+    /// The VM's directory, if it belongs to `epoch`.
+    pub fn directory_of(&self, epoch: u8) -> Option<Directory> {
+        self.directory.filter(|directory| directory.epoch == epoch)
+    }
+
+    /// Whether the directory is newer than `epoch`, so that the agent waits for its replica.
+    pub fn is_beyond(&self, epoch: u8, rules: Rules) -> bool {
+        self.directory.is_some_and(|directory| directory.epoch > epoch) && rules.on(Rule::NewerEpochWaits)
     }
 
     /// The lease in the file, if its deadline has not passed.

@@ -64,8 +64,10 @@ impl World {
     fn may_start(&self, n: NodeIndex, rules: Rules, timing: &Timing) -> Result<(u8, Option<u8>), Disabled> {
         let (node, record) = (&self.nodes[n], self.replica(n));
         let epoch = record.epoch_on(n).ok_or(Disabled)?;
-        possible(node.daemon_runs() && node.seen_absent(rules))?;
-        let here = node.directory.filter(|directory| directory.epoch == epoch);
+        possible(node.daemon_runs() && node.seen_absent(rules) && !node.is_beyond(epoch, rules))?;
+        let here = node.directory_of(epoch);
+        let sealed = here.is_some_and(|directory| directory.sealed_for.is_some());
+        possible(!sealed || !rules.on(Rule::SealedNeverStarts))?;
         let released = here.is_some_and(|directory| directory.released) || node.releasing == Some(epoch);
         possible(!released || !rules.on(Rule::ReleasedNeverStarts))?;
         if node.must_arm(record, rules) {
@@ -105,9 +107,9 @@ impl World {
         let node = &mut self.nodes[n];
         possible(node.shim.is_none())?;
         let epoch = starting.epoch;
-        let here = node.directory.filter(|directory| directory.epoch == epoch);
-        node.directory = Some(here.unwrap_or(Directory { epoch, released: false, bound: armed.is_some() }));
-        node.shim = Some(Shim { epoch, running: false, orphaned: false, paused: false, armed, doom: None });
+        let new = Directory { bound: armed.is_some(), ..Directory::new(epoch) };
+        node.directory = Some(node.directory_of(epoch).unwrap_or(new));
+        node.shim = Some(Shim::new(epoch, armed));
         Ok(())
     }
 
@@ -115,7 +117,7 @@ impl World {
     pub(super) fn stop(&mut self, n: NodeIndex, rules: Rules) -> Step {
         let node = &self.nodes[n];
         let shim = node.shim.filter(|shim| shim.running).ok_or(Disabled)?;
-        possible(node.daemon_runs() && self.replica(n).epoch_on(n) != Some(shim.epoch))?;
+        possible(node.daemon_runs() && !self.replica(n).keeps(n, shim.epoch, rules))?;
         possible(shim.epoch <= node.applied || !rules.on(Rule::NewerEpochWaits))?;
         if self.truth().epoch_on(n) == Some(shim.epoch) {
             self.violation.get_or_insert(Violation::OwnedVmmStopped { node: n });
@@ -130,11 +132,10 @@ impl World {
         let epoch = record.epoch_on(n).ok_or(Disabled)?;
         possible(node.daemon_runs() && node.seen_absent(rules) && node.starting.is_none())?;
         possible(rules.on(Rule::MarkBeforeProposal) || node.releasing == Some(epoch))?;
-        let here = node.directory.filter(|directory| directory.epoch == epoch);
-        let bound = here.is_some_and(|directory| directory.bound);
-        possible(here.is_none_or(|directory| !directory.released))?;
+        let here = node.directory_of(epoch).unwrap_or(Directory::new(epoch));
+        possible(!here.released && !node.is_beyond(epoch, rules))?;
         let node = &mut self.nodes[n];
-        node.directory = Some(Directory { epoch, released: true, bound });
+        node.directory = Some(Directory { released: true, ..here });
         node.releasing = Some(epoch);
         Ok(())
     }
@@ -182,7 +183,7 @@ impl World {
         let node = &self.nodes[n];
         let directory = node.directory.ok_or(Disabled)?;
         possible(node.daemon_runs() && node.starting.is_none())?;
-        possible(self.replica(n).epoch_on(n) != Some(directory.epoch))?;
+        possible(!self.replica(n).keeps(n, directory.epoch, rules))?;
         if rules.on(Rule::DeleteAfterEnd) {
             possible(directory.epoch <= node.applied && node.seen_absent(rules))?;
         }

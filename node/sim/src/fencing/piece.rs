@@ -2,6 +2,7 @@
 //! skipped, so a sequence need not know in which slot a message is.
 
 use super::action::Action;
+use super::migration::{MigrationStep, Mode};
 use super::replicated::{Availability, NodeIndex};
 use super::world::{MESSAGES, PROPOSALS};
 
@@ -68,6 +69,49 @@ pub fn to_failover(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     let request = vec![Action::Request(Availability::Failover)];
     let report = vec![Action::Arm(node), Action::ReportFailover(node)];
     [request, catch_up(node), lease(node, leader), report].concat()
+}
+
+/// `node` is reserved as the destination, and both nodes learn of it.
+pub fn reserve(node: NodeIndex, leader: NodeIndex, mode: Mode) -> Vec<Action> {
+    let reserve = vec![Action::Migrate(node, MigrationStep::Reserve(mode))];
+    [reserve, lease(node, leader), catch_up(node), catch_up(1 - node)].concat()
+}
+
+/// `source` sends the VM to the other node, and proposes `HandOver`.
+pub fn transfer(source: NodeIndex, mode: Mode) -> Vec<Action> {
+    let here = |step| Action::Migrate(source, step);
+    let there = |step| Action::Migrate(1 - source, step);
+    vec![
+        here(MigrationStep::Depart),
+        here(MigrationStep::SendRound),
+        there(MigrationStep::StoreRound),
+        there(MigrationStep::StartReceiver),
+        here(MigrationStep::Seal),
+        if mode == Mode::Live { here(MigrationStep::HoldGuest) } else { Action::VmmExits(source) },
+        here(MigrationStep::SendLastRound),
+        there(MigrationStep::StoreLastRound),
+        there(MigrationStep::SyncDisks),
+        here(MigrationStep::ReadConfirmation),
+        here(MigrationStep::StopVmm),
+        here(MigrationStep::ProposeHandOver),
+    ]
+}
+
+/// `node` resumes the guest, or boots it if there is no receiver.
+pub fn arrive(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
+    let resume = vec![Action::Migrate(node, MigrationStep::ResumeGuest)];
+    [lease(node, leader), catch_up(node), resume, start(node)].concat()
+}
+
+/// The VM migrates from `source` to the other node.
+pub fn migrate(source: NodeIndex, leader: NodeIndex, mode: Mode) -> Vec<Action> {
+    [reserve(1 - source, leader, mode), transfer(source, mode), commit(), arrive(1 - source, leader)].concat()
+}
+
+/// `node` ends its part in a migration as its replica requires. It continues with the VM, or removes its copy.
+pub fn settle(node: NodeIndex) -> Vec<Action> {
+    let end = [MigrationStep::CloseRelay, MigrationStep::Unseal].map(|step| Action::Migrate(node, step));
+    [end, [Action::Stop(node), Action::DeleteDirectory(node)]].concat()
 }
 
 /// Time passes.

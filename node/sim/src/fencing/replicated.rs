@@ -1,6 +1,7 @@
 //! The replicated state of the model: one record of the one VM, and the commands that change it. Revision and log index
 //! are the same here: the number of entries up to and including this one.
 
+use super::migration::Mode;
 use super::rule::{Rule, Rules};
 
 /// One of the two nodes, 0 or 1; printed as A and B.
@@ -28,6 +29,10 @@ pub struct ReplicatedState {
     /// The revision of the latest `BeginLeadership`.
     pub leadership: u8,
     pub claim: Option<Claim>,
+    /// Whether the claim began with a hand-over, so that its disk must come from the previous node.
+    pub was_handed_over: bool,
+    /// The destination of a migration.
+    pub reservation: Option<(Claim, Mode)>,
     /// The availability that the user asked for last, and the entry that did.
     pub requested: Availability,
     pub request: u8,
@@ -68,6 +73,18 @@ pub enum Command {
         node: NodeIndex,
     },
     Freeze,
+    Reserve {
+        node: NodeIndex,
+        mode: Mode,
+    },
+    /// Ends the reservation, as `CancelOperation` and `FailMigration` do.
+    Cancel {
+        node: NodeIndex,
+    },
+    HandOver {
+        from: Claim,
+        to: u8,
+    },
 }
 
 impl ReplicatedState {
@@ -77,6 +94,8 @@ impl ReplicatedState {
             revision: 0,
             leadership: 0,
             claim: None,
+            was_handed_over: false,
+            reservation: None,
             requested: availability,
             request: 0,
             effective: availability,
@@ -128,7 +147,21 @@ impl ReplicatedState {
                     next.effective = availability;
                 }
             }
+            Command::Reserve { node, mode } => {
+                next.reservation = Some((Claim { node, epoch: next.revision }, mode));
+            }
+            Command::Cancel { .. } => next.reservation = None,
+            Command::HandOver { from, to } => {
+                let node = 1 - from.node;
+                let is_reserved =
+                    self.reserved_on(node) == Some(to) || !rules.on(Rule::HandOverNeedsReservation);
+                if self.claim == Some(from) && is_reserved {
+                    next.claim = Some(Claim { node, epoch: to });
+                    (next.reservation, next.was_handed_over) = (None, true);
+                }
+            }
             Command::Evacuate { node } => {
+                next.reservation = None;
                 if self.claim.is_some_and(|claim| claim.node == node) {
                     next.end_claim();
                 }
@@ -142,12 +175,34 @@ impl ReplicatedState {
         self.claim.filter(|claim| claim.node == node).map(|claim| claim.epoch)
     }
 
+    /// The epoch of the VM's reservation on `node`.
+    pub fn reserved_on(&self, node: NodeIndex) -> Option<u8> {
+        self.reservation.filter(|(claim, _)| claim.node == node).map(|(claim, _)| claim.epoch)
+    }
+
+    /// Whether `node` must keep the VMM and the files of `epoch`.
+    pub fn keeps(&self, node: NodeIndex, epoch: u8, rules: Rules) -> bool {
+        let reserved = self.reserved_on(node).filter(|_| rules.on(Rule::ReservationKeepsFiles));
+        self.epoch_on(node).or(reserved) == Some(epoch)
+    }
+
+    /// Whether a migration to `node` can begin.
+    pub fn can_reserve(&self, node: NodeIndex) -> bool {
+        self.epoch_on(1 - node).is_some() && self.reservation.is_none() && self.fenced == [None, None]
+    }
+
+    /// Whether the user may change the availability.
+    pub fn allows_request(&self, rules: Rules) -> bool {
+        self.reservation.is_none() || !rules.on(Rule::AvailabilityFixed)
+    }
+
     fn decided_now(&self, leadership: u8, rules: Rules) -> bool {
         leadership == self.leadership || !rules.on(Rule::CommandsCarryLeadership)
     }
 
     fn fence(&mut self, node: NodeIndex, rules: Rules) {
         self.fenced[node] = Some(self.revision);
+        self.reservation = None;
         let spared = self.effective == Availability::Pinned && rules.on(Rule::FenceSparesPinned);
         if self.epoch_on(node).is_some() && !spared {
             self.end_claim();
@@ -156,7 +211,7 @@ impl ReplicatedState {
 
     /// Ends the claim: the VM has no node, so the requested availability comes into force.
     fn end_claim(&mut self) {
-        self.claim = None;
+        (self.claim, self.reservation, self.was_handed_over) = (None, None, false);
         self.effective = self.requested;
     }
 }

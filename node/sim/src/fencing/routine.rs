@@ -3,14 +3,15 @@
 //! staying near its start.
 
 use super::action::Action;
-use super::interleaving;
+use super::interleaving::Interleaving;
+use super::migration::{MigrationStep, Mode};
 use super::piece;
 use super::replicated::{Availability, NodeIndex};
 use super::world::World;
 use crate::rng::Rng;
 
 /// Number of kinds of routines.
-pub const KINDS: u64 = 17;
+pub const KINDS: u64 = 21;
 
 /// The steps of routine number `kind`, mostly about the node that has the VM and the process that leads. Steps that
 /// turn out to be impossible have to be skipped.
@@ -36,12 +37,45 @@ pub fn draw(kind: u64, world: &World, rng: &mut Rng) -> Vec<Action> {
         13 => failover(node, leader, rng),
         14 => believers.iter().flat_map(|leader| piece::lease(node, *leader)).collect(),
         15 => there_and_back(node, leader),
+        16 | 17 => migration(node, leader, rng),
+        18 => [vec![Action::Migrate(1 - node, MigrationStep::Cancel)], settle(node, rng)].concat(),
+        19 => [settle(any, rng), piece::arrive(any, leader)].concat(),
         _ => recover(any, rng),
     };
     if rng.percent(25) && !steps.is_empty() {
         steps.truncate(1 + rng.below(steps.len() as u64) as usize);
     }
     steps
+}
+
+/// A migration from `source`, whole or from one of its phases on, often with one fault of either node at any step.
+fn migration(source: NodeIndex, leader: NodeIndex, rng: &mut Rng) -> Vec<Action> {
+    let mode = if rng.percent(60) { Mode::Live } else { Mode::Cold };
+    let phases = [
+        piece::reserve(1 - source, leader, mode),
+        piece::transfer(source, mode),
+        piece::commit(),
+        piece::arrive(1 - source, leader),
+        settle(source, rng),
+    ];
+    let mut phases = phases[usize::from(rng.percent(25))..].to_vec();
+    let victim = rng.below(2) as NodeIndex;
+    let fault = match rng.below(8) {
+        0 | 1 => restart(victim, rng),
+        2 => vec![Action::Migrate(source, MigrationStep::CloseRelay)],
+        3 => [vec![Action::Migrate(1 - source, MigrationStep::Cancel)], settle(victim, rng)].concat(),
+        4 => failover(victim, leader, rng),
+        5 => vec![Action::ShimDies(victim)],
+        _ => Vec::new(),
+    };
+    let index = if rng.percent(60) { phases.len() - 4 } else { rng.below(phases.len() as u64) as usize };
+    let at = rng.below(phases[index].len() as u64 + 1) as usize;
+    phases[index].splice(at..at, fault);
+    phases.concat()
+}
+
+fn settle(node: NodeIndex, rng: &mut Rng) -> Vec<Action> {
+    [catch_up(node, rng), piece::settle(node)].concat()
 }
 
 /// Ends every fault of `node`.
@@ -117,8 +151,7 @@ fn restart(node: NodeIndex, rng: &mut Rng) -> Vec<Action> {
 
 /// The opening of a walk: an interleaving that breaks the protocol without some rule, with steps removed, repeated and
 /// inserted; or a leader and a running VM.
-pub fn opening(every: &[Action], rng: &mut Rng) -> (Availability, Vec<Action>) {
-    let known = interleaving::every();
+pub fn opening(every: &[Action], known: &[Interleaving], rng: &mut Rng) -> (Availability, Vec<Action>) {
     if rng.percent(40) {
         let availability = if rng.percent(60) { Availability::Failover } else { Availability::Pinned };
         let (leader, node) = (rng.below(2) as NodeIndex, rng.below(2) as NodeIndex);

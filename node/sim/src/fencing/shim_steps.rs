@@ -1,6 +1,7 @@
 //! Steps of shims, and faults of a machine: starts, exits, kills, pauses, crashes, power cuts.
 
 use super::leader_steps::possible;
+use super::migration::Transfer;
 use super::replicated::{Command, NodeIndex};
 use super::rule::{Rule, Rules};
 use super::time::Timing;
@@ -20,6 +21,7 @@ impl World {
         if self.truth().epoch_on(n) != Some(shim.epoch) {
             self.violation.get_or_insert(Violation::EndedEpochStarted { node: n, epoch: shim.epoch });
         }
+        self.take_volume(shim.epoch, rules);
         if let Some(shim) = self.nodes[n].shim.as_mut() {
             shim.running = true;
         }
@@ -75,6 +77,10 @@ impl World {
         node.up = false;
         node.frozen = false;
         node.shim = None;
+        if let Some(directory) = node.directory.as_mut().filter(|it| it.transfer == Some(Transfer::Unsynced))
+        {
+            (directory.transfer, directory.is_current) = (Some(Transfer::Partial), false);
+        }
         if rules.on(Rule::LeaseFileOfThisBoot) {
             node.lease = None;
         }
@@ -97,7 +103,7 @@ impl World {
 
     /// The operator correctly confirms that a machine is off.
     pub(super) fn evacuate(&mut self, n: NodeIndex, rules: Rules) -> Step {
-        possible(!self.nodes[n].on && self.truth().epoch_on(n).is_some())?;
+        possible(!self.nodes[n].on && self.truth().epoch_on(n).or(self.truth().reserved_on(n)).is_some())?;
         possible(self.elected.is_some_and(|leader| leader != n && self.nodes[leader].daemon_runs()))?;
         self.nodes[n].evacuated = true;
         self.commit(Command::Evacuate { node: n }, rules);
@@ -157,6 +163,7 @@ impl World {
         node.starting = None;
         node.releasing = None;
         node.read_index = None;
+        node.close_relay();
         self.leads[n] = None;
         for proposal in &mut self.proposals {
             proposal.orphan |= proposal.controller == Some(n);

@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 
 use super::action::Action;
+use super::interleaving;
 use super::replicated::Availability;
 use super::routine;
 use super::rule::Rules;
@@ -27,11 +28,11 @@ pub struct Counterexample {
 
 /// Makes `steps` steps in all, in walks that follow from `seed`; returns the first violation, if there is one.
 pub fn walk(rules: Rules, seed: u64, steps: u64) -> Option<Counterexample> {
-    let every = Action::every();
+    let (every, known) = (Action::every(), interleaving::every());
     let mut rng = Rng::new(seed);
     let mut taken = 0;
     while taken < steps {
-        let (availability, opening) = routine::opening(&every, &mut rng);
+        let (availability, opening) = routine::opening(&every, &known, &mut rng);
         let one = one_walk(rules, availability, opening, &every, &mut rng);
         taken += one.0.len() as u64;
         if let (actions, Some(violation)) = one {
@@ -49,7 +50,8 @@ fn one_walk(
     rng: &mut Rng,
 ) -> (Vec<Action>, Option<Violation>) {
     let bag = WeightedSteps::draw(every, rng);
-    let mut walk = Walk { rules, world: World::new(availability), actions: Vec::new(), misses: 0 };
+    let mut walk =
+        Walk { rules, world: World::new(availability), actions: Vec::new(), misses: 0, missed: None };
     for action in opening {
         if let Some(violation) = walk.try_step(action) {
             return (walk.actions, Some(violation));
@@ -80,6 +82,8 @@ struct Walk {
     world: World,
     actions: Vec<Action>,
     misses: u32,
+    /// The step that was last found impossible in the current state. Routines repeat steps, and a copy is expensive.
+    missed: Option<Action>,
 }
 
 impl Walk {
@@ -89,12 +93,14 @@ impl Walk {
 
     /// Takes a step on a copy if it is possible, because an impossible step leaves a state half changed.
     fn try_step(&mut self, action: Action) -> Option<Violation> {
-        let mut next = self.world.clone();
-        if next.step(action, self.rules).is_err() {
+        let copy = (self.missed != Some(action)).then(|| self.world.clone());
+        let Some(next) = copy.and_then(|mut next| next.step(action, self.rules).is_ok().then_some(next))
+        else {
             self.misses += 1;
+            self.missed = Some(action);
             return None;
-        }
-        self.world = next;
+        };
+        (self.world, self.missed) = (next, None);
         self.actions.push(action);
         self.world.violation()
     }

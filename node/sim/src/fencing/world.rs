@@ -7,6 +7,7 @@
 //! node's replica may be any prefix of the log.
 
 use super::action::Action;
+use super::migration::Rounds;
 use super::node::Node;
 use super::replicated::{Availability, Command, NodeIndex, ReplicatedState};
 use super::rule::{Rule, Rules};
@@ -81,12 +82,16 @@ pub struct LeaderState {
 pub enum Violation {
     /// The VM runs on two nodes.
     TwoVmms,
-    /// A VMM was started for a claim that had ended.
+    /// A guest was started or resumed without a valid claim.
     EndedEpochStarted { node: NodeIndex, epoch: u8 },
     /// A disk was deleted while its claim stood or its VMM ran.
     DiskDeleted { node: NodeIndex },
     /// A VMM whose claim stands was stopped as if the claim had ended.
     OwnedVmmStopped { node: NodeIndex },
+    /// The VM was handed over to a node whose disk lacks a flushed write.
+    WriteLost { node: NodeIndex },
+    /// The guest runs under a valid claim, but another epoch holds its shared volume.
+    OwnerLockedOut { node: NodeIndex },
 }
 
 /// The step is not possible in this state.
@@ -108,6 +113,9 @@ pub struct World {
     pub(super) proposals: Vec<Proposal>,
     pub(super) heartbeats: [Vec<Heartbeat>; 2],
     pub(super) grants: [Vec<Grant>; 2],
+    pub(super) rounds: [Rounds; 2],
+    /// The epoch that holds the SCSI reservation of the shared volume.
+    pub(super) volume_holder: Option<u8>,
     pub(super) violation: Option<Violation>,
 }
 
@@ -122,6 +130,8 @@ impl World {
             proposals: Vec::new(),
             heartbeats: [Vec::new(), Vec::new()],
             grants: [Vec::new(), Vec::new()],
+            rounds: Default::default(),
+            volume_holder: None,
             violation: None,
         }
     }
@@ -129,6 +139,11 @@ impl World {
     /// The violation of the last step, if there was one.
     pub fn violation(&self) -> Option<Violation> {
         self.violation
+    }
+
+    /// The node on which the guest runs.
+    pub fn running_on(&self) -> Option<NodeIndex> {
+        self.nodes.iter().position(Node::guest_runs)
     }
 
     /// Number of committed entries.
@@ -170,9 +185,9 @@ impl World {
         Ok(())
     }
 
-    /// Records a violation if a second VMM runs.
+    /// Records a violation if a second guest runs.
     pub(super) fn look_for_two(&mut self) {
-        if self.nodes.iter().all(Node::vmm_alive) {
+        if self.nodes.iter().all(Node::guest_runs) {
             self.violation.get_or_insert(Violation::TwoVmms);
         }
     }
@@ -280,18 +295,23 @@ impl World {
             Action::ResumeShim(n) => self.resume_shim(n, rules, timing)?,
             Action::FreezeMachine(n) => self.freeze_machine(n)?,
             Action::ThawMachine(n) => self.thaw_machine(n, rules, timing)?,
+            Action::Migrate(n, step) => self.migrate(n, step, rules)?,
         }
         self.look_for_two();
+        self.write_and_check_data();
         Ok(())
     }
 
     /// A write of a user or operator, which any leader commits at once.
-    fn user(&mut self, command: Command, rules: Rules) -> Step {
+    pub(super) fn user(&mut self, command: Command, rules: Rules) -> Step {
         let leader = self.elected.ok_or(Disabled)?;
         let begun = self.leads[leader].as_ref().is_some_and(|lead| lead.begun);
+        let state = self.truth();
         let changes = match command {
-            Command::Request(availability) => self.truth().requested != availability,
-            _ => self.truth().freeze.is_none(),
+            Command::Request(availability) => state.requested != availability && state.allows_request(rules),
+            Command::Reserve { node, .. } => state.can_reserve(node),
+            Command::Cancel { node } => state.reserved_on(node).is_some(),
+            _ => state.freeze.is_none(),
         };
         if !begun || !changes || !self.nodes[leader].daemon_runs() {
             return Err(Disabled);

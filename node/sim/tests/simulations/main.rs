@@ -3,4 +3,5 @@
 mod cells;
 mod cluster;
 mod interleavings;
+mod migration;
 mod rules;
