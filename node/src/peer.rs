@@ -1,6 +1,7 @@
 //! HTTP requests to other daemons: to nodes of this cluster, from a cell to its top, and from a top to its cells. Raft has its own
 //! connections.
 
+pub mod bulk;
 mod client;
 mod image;
 mod json;

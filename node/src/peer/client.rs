@@ -86,7 +86,7 @@ impl Peer<'_> {
 }
 
 /// Closes the connection after the other end has been unreachable for 30 seconds.
-fn detect_dead_link(stream: &TcpStream) -> nix::Result<()> {
+pub(super) fn detect_dead_link(stream: &TcpStream) -> nix::Result<()> {
     setsockopt(stream, sockopt::TcpUserTimeout, &30_000)?;
     setsockopt(stream, sockopt::KeepAlive, &true)?;
     setsockopt(stream, sockopt::TcpKeepIdle, &10)?;
