@@ -61,6 +61,7 @@ pub fn record(node: NodeId) -> Vm {
         origin: None,
         pending: None,
         clone_of: None,
+        destination: None,
         rescue: None,
         id: VmId(Uuid::from_u128(7)),
         project: "default".into(),

@@ -33,6 +33,7 @@ pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -
             margin_ms: body.margin_ms,
             autostart_wait_ms: body.autostart_wait_ms,
             expected: intent.expected,
+            ..Default::default()
         }))
     })
     .await

@@ -74,7 +74,7 @@ async fn top_performs_each_new_action_or_names_the_command_for_the_cell() {
             Resume => VmPhase::Paused,
             Unrescue => VmPhase::Rescued,
             Pause | Rename | Set | Resize | Attach | Detach | Snapshot | RestoreSnapshot | Clone
-            | CreateImage | Rebuild | Rescue => VmPhase::Running,
+            | CreateImage | Rebuild | Rescue | Migrate => VmPhase::Running,
         };
         site.bring_into(phase, &[row.name]).await;
         let listed = format!("/v1/vms?name={}", row.name);

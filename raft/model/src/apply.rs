@@ -30,6 +30,7 @@ mod inventory;
 mod job;
 mod local_volume;
 mod member;
+mod migration;
 mod moving;
 mod network;
 mod node;
@@ -250,6 +251,11 @@ impl Cx<'_> {
             Command::AdvanceOperation(c) => self.advance_operation(c),
             Command::CancelOperation(c) => self.cancel_operation(c),
             Command::FinishJob(c) => self.finish_job(c),
+            Command::BeginMigration(c) => self.begin_migration(c),
+            Command::ReserveMigration(c) => self.reserve_migration(c),
+            Command::HandOver(c) => self.hand_over(c),
+            Command::FailMigration(c) => self.fail_migration(c),
+            Command::FinishMigration(c) => self.finish_migration(c),
             Command::CloneVm(c) => self.clone_vm(c),
             Command::CreateVmImage(c) => self.create_vm_image(c),
             Command::VmImageStored(c) => self.vm_image_stored(c),

@@ -12,6 +12,7 @@ mod encoding;
 mod group;
 mod image;
 mod member;
+mod migration;
 mod network;
 mod node;
 mod operation;
@@ -46,6 +47,7 @@ pub use self::disk_snapshot::{
 pub use self::group::{CreateGroup, DeleteGroup, UpdateGroup};
 pub use self::image::{CreateImage, ReportImage};
 pub use self::member::{AddMember, Admission, RecordVoters};
+pub use self::migration::{BeginMigration, FailMigration, FinishMigration, HandOver, ReserveMigration};
 pub use self::network::{
     CreateKeypair, CreateNetwork, DeleteKeypair, DeleteNetwork, NewGuest, NewPort, SetVmPorts,
 };
@@ -253,6 +255,11 @@ pub enum Command {
     VmImageStored(VmImageStored),
     RebuildVm(RebuildVm),
     SetVmRescue(SetVmRescue),
+    BeginMigration(BeginMigration),
+    ReserveMigration(ReserveMigration),
+    HandOver(HandOver),
+    FailMigration(FailMigration),
+    FinishMigration(FinishMigration),
 }
 
 impl Command {
@@ -363,6 +370,11 @@ impl Command {
             Self::AdvanceOperation(_) => "AdvanceOperation",
             Self::CancelOperation(_) => "CancelOperation",
             Self::FinishJob(_) => "FinishJob",
+            Self::BeginMigration(_) => "BeginMigration",
+            Self::ReserveMigration(_) => "ReserveMigration",
+            Self::HandOver(_) => "HandOver",
+            Self::FailMigration(_) => "FailMigration",
+            Self::FinishMigration(_) => "FinishMigration",
             Self::CloneVm(_) => "CloneVm",
             Self::CreateVmImage(_) => "CreateVmImage",
             Self::VmImageStored(_) => "VmImageStored",

@@ -2,6 +2,7 @@
 
 mod copies;
 mod disks;
+mod migrations;
 mod operations;
 mod snapshots;
 mod volumes;
@@ -29,6 +30,9 @@ pub fn check(state: &State) -> Result<(), String> {
         if let Some(claim) = &vm.claim {
             claimed.entry(claim.node).or_default().add(&claim.resources);
             on_node.entry(claim.node).or_default().insert(vm.id);
+        }
+        if let Some(reserved) = &vm.destination {
+            claimed.entry(reserved.node).or_default().add(&reserved.resources);
         }
     }
     for space in state.stored_space() {
@@ -76,6 +80,7 @@ pub fn check(state: &State) -> Result<(), String> {
     check_parts(state)?;
     copies::check(state)?;
     disks::check(state)?;
+    migrations::check(state)?;
     operations::check(state)?;
     snapshots::check(state)?;
     if state.waiting.iter().any(|id| !state.vms.contains_key(id)) {
@@ -88,7 +93,7 @@ pub fn check(state: &State) -> Result<(), String> {
 fn check_parts(state: &State) -> Result<(), String> {
     for node in state.nodes.values() {
         let (mut cpus, mut devices) = (BTreeSet::new(), BTreeSet::new());
-        for claim in state.vms_on(node.id).filter_map(|vm| vm.claim.as_ref()) {
+        for claim in state.claims_and_reservations_on(node.id) {
             if let Some(twice) = claim.parts.cpus.iter().find(|cpu| !cpus.insert(**cpu)) {
                 return Err(format!("node {}: CPU {twice} is held twice", node.id));
             }

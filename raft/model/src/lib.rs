@@ -19,7 +19,7 @@ pub use records::{
     group, guest, host_devices, image, network, node, operation, policy, port, project, scheduling,
     token_expiry, vm, volume,
 };
-pub use rules::{actions, extra_specs, feasible, names, quota, required_node, resize};
+pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
 pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{

@@ -4,6 +4,7 @@ pub mod actions;
 pub(crate) mod device_choice;
 pub mod extra_specs;
 pub mod feasible;
+pub mod migration;
 pub mod names;
 pub mod quota;
 pub mod required_node;

@@ -14,6 +14,7 @@ pub mod generation;
 mod group_hosts;
 pub(crate) mod host_names;
 mod lookup;
+mod migrations;
 pub mod node_summary;
 pub mod nodes;
 mod operations;

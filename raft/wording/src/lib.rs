@@ -10,6 +10,7 @@ mod copies;
 mod disks;
 mod fields;
 mod filters;
+mod migrations;
 mod networks;
 mod nodes;
 mod operations;
@@ -42,6 +43,7 @@ const TEMPLATES: Templates = Templates {
         disks::TEXTS,
         fields::TEXTS,
         filters::TEXTS,
+        migrations::TEXTS,
         networks::TEXTS,
         nodes::TEXTS,
         operations::TEXTS,

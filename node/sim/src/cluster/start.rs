@@ -66,7 +66,7 @@ pub fn entries() -> Vec<Entry> {
         lease_ttl_ms: Some(8_400),
         margin_ms: Some(2_000),
         autostart_wait_ms: Some(5_000),
-        expected: None,
+        ..SetClusterPolicy::default()
     }));
     commands.into_iter().map(|command| entry(0, Revision(0), "admin", command)).collect()
 }

@@ -104,6 +104,7 @@ fn shown(state: &Model) -> ClusterPolicy {
         autostart_wait_ms,
         longest_ttl_ms,
         revision,
+        ..
     } = state.policy;
     let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {

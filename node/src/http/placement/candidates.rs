@@ -224,6 +224,7 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         origin: None,
         pending: None,
         clone_of: None,
+        destination: None,
         rescue: None,
         created_at: Timestamp(u64::MAX),
         updated_at: Timestamp(0),

@@ -65,7 +65,7 @@ impl<'a> Renderer<'a> {
         let idle = match operation.work {
             _ if !self.progress.covers(node) => Step::Unknown,
             Work::Restore(_) => Step::WaitingForClient,
-            Work::Job(_) => Step::WaitingForNode,
+            Work::Job(_) | Work::Migration(_) => Step::WaitingForNode,
         };
         self.progress.get(node, operation.id).unwrap_or(Progress::at(idle))
     }
@@ -113,6 +113,10 @@ fn render_progress(operation: &Operation, progress: Progress) -> api::OperationP
         Step::CopyingDisks => ("copying_disks", "copying the disks"),
         Step::FetchingImage => ("fetching_image", "fetching the image"),
         Step::StoringImage => ("storing_image", "storing the image"),
+        Step::Queued => ("queued", "waiting for its turn"),
+        Step::CopyingMemory => ("copying_memory", "copying the memory"),
+        Step::HandingOver => ("handing_over", "handing the VM over"),
+        Step::Reconnecting => ("reconnecting", "reconnecting to the destination"),
         Step::Unknown => ("unknown", "not reported yet"),
     };
     let Progress { done_bytes, total_bytes, .. } = progress;
@@ -125,6 +129,7 @@ fn description(operation: &Operation) -> String {
         Work::Restore(restore) if restore.request.place.is_none() => format!("Receive the disk of VM {name}"),
         Work::Restore(restore) => format!("Restore VM {name} as of {}", restore.request.taken_at),
         Work::Job(job) => jobs::description(job, name),
+        Work::Migration(_) => format!("Migrate VM {name}"),
     }
 }
 
@@ -137,6 +142,7 @@ fn details(work: &Work) -> BTreeMap<String, String> {
             ("created_vm", Some(restore.created_vm.to_string())),
         ],
         Work::Job(job) => jobs::details(job),
+        Work::Migration(migration) => vec![("pause_ms", migration.pause_ms.map(|ms| ms.to_string()))],
     };
     details.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
 }
@@ -151,6 +157,10 @@ fn result(operation: &Operation, result: &OperationResult) -> api::OperationResu
         OperationResult::DamagedInput => ("damaged_input", vec![]),
         OperationResult::VmDeleted => ("vm_deleted", vec![]),
         OperationResult::Failed { reason } => ("failed", vec![("reason", reason.clone())]),
+        OperationResult::MigrationFailed { reason } => {
+            ("migration_failed", vec![("reason", reason.worded())])
+        }
+        OperationResult::GuestRestarted { node } => ("guest_restarted", vec![("node", node.clone())]),
         OperationResult::Recovered => ("recovered", vec![]),
         OperationResult::SourceLeftNode { node } => ("source_left_node", vec![("node", node.clone())]),
         OperationResult::LeftNode { node } => ("left_node", vec![("node", node.clone())]),
@@ -181,6 +191,7 @@ pub(super) fn result_message(operation: &Operation, result: &OperationResult) ->
             },
         ),
         Work::Job(job) => jobs::outcomes(job, operation.is_committing),
+        Work::Migration(_) => ("was migrated", "stays on its node"),
     };
     match result {
         OperationResult::Succeeded => format!("VM {name} {done}"),
@@ -189,6 +200,14 @@ pub(super) fn result_message(operation: &Operation, result: &OperationResult) ->
         OperationResult::DamagedInput => format!("The backup is damaged. VM {name} {undone}"),
         OperationResult::VmDeleted => format!("VM {name} was deleted"),
         OperationResult::Failed { reason } => format!("The node reported: {reason}. VM {name} {undone}"),
+        OperationResult::MigrationFailed { reason } => {
+            format!("VM {name} {undone}, because {}", reason.worded())
+        }
+        OperationResult::GuestRestarted { node } => {
+            format!(
+                "VM {name} is on node `{node}` with its disks, but its memory was lost and the guest was restarted"
+            )
+        }
         OperationResult::Recovered => format!(
             "The cluster was recovered, and the result of the operation was lost. Check the data of VM {name} before you repeat it"
         ),

@@ -84,6 +84,7 @@ impl<'a> Site<'a> {
             }
             VmPhase::Copying => self.hold_and(VmAction::Snapshot, names).await,
             VmPhase::Replacing => self.hold_and(VmAction::Rebuild, names).await,
+            VmPhase::Migrating => self.hold_and(VmAction::Migrate, names).await,
         }
         self.until(names, phase.as_str(), |vm| vm["phase"] == phase.as_str()).await;
     }

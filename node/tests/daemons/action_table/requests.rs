@@ -28,6 +28,7 @@ fn request(action: VmAction, vm: &str) -> (Method, &'static str, Value) {
         VmAction::Stop => post("/stop", json!({"force": true})),
         VmAction::Reboot => post("/reboot", json!({})),
         VmAction::Pause => post("/pause", json!({})),
+        VmAction::Migrate => post("/migrate", json!({})),
         VmAction::Resume => post("/resume", json!({})),
         VmAction::Delete => (Method::DELETE, "", Value::Null),
         VmAction::Rename => post("/rename", new_name),

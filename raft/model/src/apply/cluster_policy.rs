@@ -1,12 +1,13 @@
-//! The operator's settings for leases, and announced network work (FENCING.md, rules 9 and 10).
+//! The operator's settings for leases and migrations, and announced network work (FENCING.md, rules 9 and 10).
 
 use std::collections::BTreeSet;
 
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
+use crate::apply::migration::check_rate;
 use crate::command::{EndFreeze, SetClusterPolicy, SetFreeze, SettleLeaseTtl, ShortenLease};
 use crate::records::cluster_policy::{
     AUTOSTART_WAIT_MS_MAX, FREEZE_MS_MAX, Freeze, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, MARGIN_MS_MAX,
-    MARGIN_MS_MIN,
+    MARGIN_MS_MIN, MIGRATIONS_PER_NODE_MAX,
 };
 use crate::values::codes;
 use crate::values::limits;
@@ -32,6 +33,18 @@ impl Cx<'_> {
                 return Err(invalid(field, codes::out_of_range(&given, &least, &most)));
             }
             *value = given;
+        }
+        if let Some(count) = c.migrations_per_node {
+            if !(1..=MIGRATIONS_PER_NODE_MAX).contains(&count) {
+                let message = codes::out_of_range(&count, &1, &MIGRATIONS_PER_NODE_MAX);
+                return Err(invalid("migrations_per_node", message));
+            }
+            policy.migrations_per_node = count;
+        }
+        if let Some(rate) = c.migration_rate_bytes_per_s {
+            let limit = Some(rate).filter(|rate| *rate > 0);
+            limit.map_or(Ok(()), |rate| check_rate("migration_bandwidth_bytes_per_s", rate))?;
+            policy.migration_rate_bytes_per_s = limit;
         }
         // Leases of the longer ttl may still be held, also leases that no later leader knows of.
         policy.longest_ttl_ms = policy.longest_ttl_ms.max(policy.lease_ttl_ms);

@@ -153,6 +153,7 @@ impl Cx<'_> {
         if let Some(operation) = vm.operation.filter(|_| snapshot.state == SnapshotState::Creating) {
             return Err(wrong_state(codes::snapshot_being_taken(&snapshot.name, &operation)));
         }
+        self.check_not_migrating(&vm)?;
         if let Some(reader) = self.state.reader_of(snapshot.id) {
             return Err(wrong_state(codes::snapshot_being_read(&snapshot.name, &reader.id)));
         }

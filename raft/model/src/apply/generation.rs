@@ -42,7 +42,15 @@ pub fn begin_generation(
     state.revision = revision;
     state.window.evict(revision);
     let unseen = state.nodes.keys().copied().filter(|node| !is_complete && !off.contains(node)).collect();
-    state.generations.push(Generation { number, kept, began: revision, at, is_complete, unseen });
+    state.generations.push(Generation {
+        number,
+        kept,
+        began: revision,
+        at,
+        is_complete,
+        unseen,
+        reservations: BTreeSet::new(),
+    });
     let rules = rules_of(state.version());
     let mut cx = Cx { state, at, actor: &actor, seen: kept, revision, rules, events: Vec::new() };
     if let Some(from) = cx.state.recorded_time() {
@@ -51,6 +59,7 @@ pub fn begin_generation(
     }
     cx.tell(number, source, kept);
     cx.mark_down(off);
+    cx.fail_migrations_after_recovery();
     if !is_complete {
         // Lost entries may have admitted nodes, whose ids are never used again.
         cx.state.last_node_id.0 += LOST_NODES;

@@ -11,26 +11,34 @@ use crate::values::reply::{Kind, Outcome, Reason};
 impl Cx<'_> {
     /// Begins `job` on a VM that has no running operation. The caller stores the VM.
     pub(super) fn begin_job(&mut self, vm: &mut Vm, job: Job) -> OperationId {
-        let stops = job.needs_vm_off() && vm.power.want == WantPower::On;
+        let stops = job.needs_vm_off();
         self.begin_operation(vm, Work::Job(job));
         let id = vm.operation.expect("the operation has just begun");
         if stops {
-            self.change_operation(id).starts_vm = true;
-            vm.power.want = WantPower::Off;
-            vm.recovery.next_restart_at = None;
-            if vm.claim.is_some() {
-                vm.power.stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
-                vm.task_state = Some(TaskState::PoweringOff);
-                self.event(Kind::Vm, vm.id, &vm.name, "stopping", "");
-            }
+            self.stop_for_operation(vm, id);
         }
         id
     }
 
-    /// The operation whose job keeps the VM off.
+    /// Stops a running VM until the operation ends. The caller stores the VM.
+    pub(super) fn stop_for_operation(&mut self, vm: &mut Vm, id: OperationId) {
+        if vm.power.want == WantPower::Off {
+            return;
+        }
+        self.change_operation(id).starts_vm = true;
+        vm.power.want = WantPower::Off;
+        vm.recovery.next_restart_at = None;
+        if vm.claim.is_some() {
+            vm.power.stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
+            vm.task_state = Some(TaskState::PoweringOff);
+            self.event(Kind::Vm, vm.id, &vm.name, "stopping", "");
+        }
+    }
+
+    /// The operation that keeps the VM off.
     pub(super) fn job_that_keeps_off(&self, vm: &Vm) -> Option<OperationId> {
         let operation = self.state.operation_on(vm)?;
-        operation.job().is_some_and(Job::needs_vm_off).then_some(operation.id)
+        operation.keeps_vm_off().then_some(operation.id)
     }
 
     pub(super) fn finish_job(&mut self, c: &FinishJob) -> Result<Outcome, Reason> {
@@ -50,7 +58,7 @@ impl Cx<'_> {
         Ok(Outcome::Operation(c.operation))
     }
 
-    /// Ends a job whose VM still has its node, and stores the VM.
+    /// Ends a job or a migration whose VM still has its node, and stores the VM.
     pub(super) fn end_job(&mut self, operation: &Operation, result: OperationResult) {
         let mut vm = self.target_vm(operation);
         let is_useless = !result.may_have_succeeded() && operation.job().is_some_and(Job::creates_vm);

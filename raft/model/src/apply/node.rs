@@ -286,6 +286,7 @@ impl Cx<'_> {
 
     /// Removes a node with everything that refers to it.
     pub(super) fn take_out(&mut self, node: &Node) {
+        self.fail_migrations_to(node);
         let held: Vec<_> = self.state.vms_on(node.id).map(|vm| vm.id).collect();
         for id in held {
             self.lose_vm(id, node);

@@ -37,6 +37,7 @@ impl Cx<'_> {
     /// Ends the operation that is running on `vm`, if there is one. The caller stores the VM.
     pub(super) fn end_operation(&mut self, vm: &mut Vm, result: OperationResult) {
         let Some(id) = vm.operation.take() else { return };
+        self.end_reservation(vm);
         self.remove_old_operations();
         self.event(Kind::Operation, id, &vm.name, result.state().as_str(), "");
         if let Some(job) = self.state.operations.get(&id).and_then(Operation::job).cloned() {
@@ -56,6 +57,8 @@ impl Cx<'_> {
             (_, Work::Restore(_)) if self.target_vm(&operation).recovery.vacate.is_some() => {
                 return Err(wrong_state(codes::restore_while_leaving(&operation.target.name)));
             }
+            // A migration has its own commands.
+            (_, Work::Migration(_)) => return Err(Reason::StaleReport),
             (Milestone::Commit, _) => self.change_operation(c.operation).is_committing = true,
             (Milestone::Succeed, Work::Restore(_)) => {
                 let mut vm = self.target_vm(&operation);
@@ -70,6 +73,9 @@ impl Cx<'_> {
 
     pub(super) fn cancel_operation(&mut self, c: &CancelOperation) -> Result<Outcome, Reason> {
         let operation = self.running_operation(c.operation, c.expected)?;
+        if operation.is_committing && operation.migration().is_some() {
+            return Err(wrong_state(codes::migration_handed_over(&operation.id, &operation.target.name)));
+        }
         if !operation.can_be_undone() && !c.force {
             return Err(wrong_state(codes::operation_committing(&operation.id, &operation.target.name)));
         }
@@ -78,7 +84,7 @@ impl Cx<'_> {
             false => OperationResult::Cancelled { by: self.actor.name.clone() },
         };
         match &operation.work {
-            Work::Job(_) => self.end_job(&operation, result),
+            Work::Job(_) | Work::Migration(_) => self.end_job(&operation, result),
             Work::Restore(restore) => {
                 let mut vm = self.target_vm(&operation);
                 let id = vm.id;
@@ -107,7 +113,7 @@ impl Cx<'_> {
     /// the VM.
     pub(super) fn end_operation_on_lost_node(&mut self, vm: &mut Vm, node: NodeId) {
         let node = self.state.nodes.get(&node).expect("a claim is on a node that exists").name.clone();
-        if let Some(job) = self.state.operation_on(vm).filter(|operation| operation.job().is_some()) {
+        if let Some(job) = self.state.operation_on(vm).filter(|operation| operation.restore().is_none()) {
             if job.starts_vm && vm.power.want == WantPower::Off {
                 (vm.power.want, vm.power.run) = (WantPower::On, vm.power.run + 1);
             }

@@ -1,4 +1,4 @@
-//! The leader's decisions: a claim begins here and nowhere else (FENCING.md, rule 1).
+//! The leader's decisions: a claim begins here, or with the hand-over of a migration (FENCING.md, rule 1).
 
 use std::collections::{BTreeMap, BTreeSet};
 

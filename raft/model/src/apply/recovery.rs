@@ -50,6 +50,9 @@ impl Cx<'_> {
         if vm.recovery.vacate.is_some() && c.disk_loss == Some(DiskLoss::Refuse) {
             return Err(invalid("disk_loss", codes::disk_loss_while_leaving()));
         }
+        if c.availability.is_some_and(|wanted| wanted != vm.spec.availability) {
+            self.check_not_migrating(&vm)?;
+        }
         let change = c.metadata.as_deref().filter(|_| self.knows(7));
         let metadata = change.map(|change| changed_metadata(&vm.metadata, change)).transpose()?;
         let former_spec = vm.spec.clone();

@@ -3,11 +3,12 @@
 use crate::apply::context::{Cx, wrong_state};
 use crate::apply::policy::subtract;
 use crate::command::{ReleaseCause, Released};
-use crate::records::vm::{Fault, HostReason, MAX_BUILD_HOSTS, TaskState, Vm, VmStatus, WantPower};
+use crate::records::vm::{Claim, Fault, HostReason, MAX_BUILD_HOSTS, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::quota::usage_of;
 use crate::rules::required_node::required_node;
 use crate::state::host_names;
 use crate::values::codes;
+use crate::values::id::VmId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 
@@ -94,13 +95,27 @@ impl Cx<'_> {
             vm.power.want = WantPower::On;
             vm.power.run += 1;
         }
+        self.uncount_claim(vm.id, &claim);
+    }
+
+    /// Adds a claim to the sums and the list of its node.
+    pub(super) fn count_claim(&mut self, vm: VmId, claim: &Claim) {
+        let mut node = self.state.nodes.get(&claim.node).cloned().expect("a claim is on a node that exists");
+        node.add_claim(&claim.resources, &claim.parts);
+        node.compare_inventory(self.at, self.rules);
+        self.state.nodes.insert(node.id, node);
+        self.state.vms_by_node.entry(claim.node).or_default().insert(vm);
+    }
+
+    /// Removes a claim from the sums and the list of its node.
+    pub(super) fn uncount_claim(&mut self, vm: VmId, claim: &Claim) {
         let mut node = self.state.nodes.get(&claim.node).cloned().expect("a claim is on a node that exists");
         node.end_claim(&claim.resources, &claim.parts);
         node.compare_inventory(self.at, self.rules);
         self.state.nodes.insert(node.id, node);
         let mut on_node =
             self.state.vms_by_node.get(&claim.node).cloned().expect("a claim is listed under its node");
-        on_node.remove(&vm.id);
+        on_node.remove(&vm);
         if on_node.is_empty() {
             self.state.vms_by_node.remove(&claim.node);
         } else {
@@ -117,6 +132,7 @@ impl Cx<'_> {
             self.state.building.remove(&building);
         }
         self.state.move_seat(before.as_deref().and_then(Vm::seat), None);
+        self.state.move_seat(before.as_deref().and_then(Vm::reserved_seat), None);
         self.state.vm_names.remove(&(vm.project.clone(), vm.name.clone()));
         if let Some(entry) = host_names::entry(vm) {
             self.state.odd_host_names.remove(&entry);
@@ -134,6 +150,7 @@ impl Cx<'_> {
     }
 
     pub(super) fn put_vm(&mut self, mut vm: Vm) {
+        self.fail_interrupted_migration(&mut vm);
         vm.forget_spent_restore();
         vm.forget_spent_pause();
         self.place_operation(&vm);
@@ -145,9 +162,10 @@ impl Cx<'_> {
             vm.recovery.task_since = vm.task_state.map(|_| self.at);
         }
         vm.batch = vm.batch.filter(|_| self.state.waiting.contains(&vm.id));
-        let (building, seat) = (vm.building(), vm.seat());
+        let (building, seat, reserved_seat) = (vm.building(), vm.seat(), vm.reserved_seat());
         let before = self.state.vms.insert(vm.id, vm);
         self.state.move_seat(before.as_deref().and_then(Vm::seat), seat);
+        self.state.move_seat(before.as_deref().and_then(Vm::reserved_seat), reserved_seat);
         let before = before.as_deref().and_then(Vm::building);
         if before == building {
             return;

@@ -85,6 +85,7 @@ impl Cx<'_> {
             origin: None,
             pending: None,
             clone_of: None,
+            destination: None,
             rescue: None,
             created_at: self.at,
             updated_at: self.at,

@@ -20,6 +20,11 @@ pub struct SetClusterPolicy {
     pub margin_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub autostart_wait_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migrations_per_node: Option<u32>,
+    /// Zero removes the limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration_rate_bytes_per_s: Option<u64>,
     #[serde(default)]
     pub expected: Option<Revision>,
 }

@@ -17,6 +17,16 @@ impl Command {
                 6
             }
             Self::SetAgreedClock(_) => 6,
+            Self::BeginMigration(_)
+            | Self::ReserveMigration(_)
+            | Self::HandOver(_)
+            | Self::FailMigration(_)
+            | Self::FinishMigration(_) => 6,
+            Self::SetClusterPolicy(policy)
+                if policy.migrations_per_node.is_some() || policy.migration_rate_bytes_per_s.is_some() =>
+            {
+                6
+            }
             Self::CreateVolumeFromImage(_) => 6,
             Self::CreateLocalVolume(_) | Self::ResizeVolume(_) | Self::DeleteVolumeData(_) => 6,
             Self::AttachVolume(_) | Self::DetachVolume(_) | Self::ReportVolume(_) => 6,

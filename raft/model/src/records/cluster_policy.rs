@@ -16,6 +16,7 @@ pub const LEASE_TTL_MS_MAX: u64 = 600_000;
 pub const MARGIN_MS_MIN: u64 = 2_000;
 pub const MARGIN_MS_MAX: u64 = 120_000;
 pub const AUTOSTART_WAIT_MS_MAX: u64 = 3_600_000;
+pub const MIGRATIONS_PER_NODE_MAX: u32 = 16;
 /// Longest announced network work.
 pub const FREEZE_MS_MAX: u64 = 24 * 3_600_000;
 /// Failover needs a majority that outlives the loss of any one node (rule 9).
@@ -35,6 +36,20 @@ pub struct ClusterPolicy {
     pub longest_ttl_ms: u64,
     /// Revision at which the policy was set; 0 for the default.
     pub revision: Revision,
+    /// The number of migrations in which a node takes part at a time, as source or destination.
+    #[serde(default = "one", skip_serializing_if = "is_one")]
+    pub migrations_per_node: u32,
+    /// The bandwidth limit of each migration.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration_rate_bytes_per_s: Option<u64>,
+}
+
+fn one() -> u32 {
+    1
+}
+
+fn is_one(count: &u32) -> bool {
+    *count == 1
 }
 
 impl ClusterPolicy {
@@ -52,6 +67,8 @@ impl Default for ClusterPolicy {
             autostart_wait_ms: 60_000,
             longest_ttl_ms: 15_000,
             revision: Revision::default(),
+            migrations_per_node: 1,
+            migration_rate_bytes_per_s: None,
         }
     }
 }

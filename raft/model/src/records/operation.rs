@@ -14,6 +14,7 @@
 mod advice;
 mod copy;
 mod job;
+mod migration;
 mod progress;
 
 use serde::{Deserialize, Serialize};
@@ -22,9 +23,14 @@ use uuid::Uuid;
 
 pub use self::copy::{CaptureImage, CloneDisks, CopiedDisk, RebuildRoot, SourceSnapshot};
 pub use self::job::{Job, JobResult};
+pub use self::migration::{
+    Arrival, COLD_RETRY_MS, DEFAULT_MAX_PAUSE_MS, MAX_PAUSE_MS_MAX, Migration, MigrationCause,
+    MigrationRequest, RATE_BYTES_PER_S_MIN,
+};
 pub use self::progress::{Progress, Step};
 use crate::records::vm::Restore;
 use crate::values::id::{NodeId, OperationId, Revision, Timestamp, VmId};
+use crate::values::message::Message;
 use crate::values::reply::Kind;
 
 /// Number of finished operations that the state keeps, besides those that a VM still refers to.
@@ -68,6 +74,7 @@ pub struct Target {
 pub enum Work {
     Restore(Restore),
     Job(Job),
+    Migration(Migration),
 }
 
 /// When and how an operation ended.
@@ -112,6 +119,14 @@ pub enum OperationResult {
     },
     /// The cluster was recovered from a state in which the job was running. The job may have finished.
     Recovered,
+    /// A migration was given up before the hand-over. The VM is still on its source.
+    MigrationFailed {
+        reason: Message,
+    },
+    /// A live migration moved the VM to the node with this name, but the guest's memory was lost and it had to boot again.
+    GuestRestarted {
+        node: String,
+    },
 }
 
 /// The state of an operation, as users see it.
@@ -151,16 +166,30 @@ impl Operation {
     pub fn restore(&self) -> Option<&Restore> {
         match &self.work {
             Work::Restore(restore) => Some(restore),
-            Work::Job(_) => None,
+            _ => None,
         }
     }
 
     /// The operation's data, if it is a job.
     pub fn job(&self) -> Option<&Job> {
         match &self.work {
-            Work::Restore(_) => None,
             Work::Job(job) => Some(job),
+            _ => None,
         }
+    }
+
+    /// The operation's data, if it is a migration.
+    pub fn migration(&self) -> Option<&Migration> {
+        match &self.work {
+            Work::Migration(migration) => Some(migration),
+            _ => None,
+        }
+    }
+
+    /// Whether the VM must not run until the operation ends.
+    pub fn keeps_vm_off(&self) -> bool {
+        self.job().is_some_and(Job::needs_vm_off)
+            || self.migration().is_some_and(|migration| !migration.is_live && migration.to.is_some())
     }
 
     /// Whether a cancellation leaves the target as it was before the operation.
@@ -173,13 +202,15 @@ impl Operation {
 
 impl Work {
     /// The names of all kinds.
-    pub const KINDS: &[&str] = &["restore", "snapshot", "snapshot-restore", "clone", "rebuild", "image"];
+    pub const KINDS: &[&str] =
+        &["restore", "snapshot", "snapshot-restore", "clone", "rebuild", "image", "migration"];
 
     /// The name of the kind.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Restore(_) => "restore",
             Self::Job(job) => job.kind(),
+            Self::Migration(_) => "migration",
         }
     }
 }
@@ -200,6 +231,8 @@ impl OperationResult {
             | Self::Failed { .. }
             | Self::LeftNode { .. }
             | Self::Recovered
+            | Self::MigrationFailed { .. }
+            | Self::GuestRestarted { .. }
             | Self::SourceLeftNode { .. } => OperationState::Failed,
         }
     }

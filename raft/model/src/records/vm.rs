@@ -13,7 +13,7 @@
 //!   any ── DeleteVm ──► DELETING ── Released(Deleted), at once where there is no claim ──► (none)
 //! ```
 //!
-//! A claim begins with `PlaceVms` and ends only by its own node's `Released`, by a fence (failover VMs
+//! A claim begins with `PlaceVms` or `HandOver`. It ends only by its own node's `Released` or `HandOver`, by a fence (failover VMs
 //! only) or by an operator's statement that the node is off (FENCING.md, rule 1): no status frees it.
 
 mod decision;
@@ -68,6 +68,10 @@ pub struct Vm {
     /// Why the status is what it is, if that is not plain: the last error, or what the VM waits for.
     pub fault: Option<Fault>,
     pub claim: Option<Claim>,
+    /// While the VM migrates: the reservation that the hand-over turns into its claim. The resources include the space of
+    /// snapshots and local volumes. A reservation does not allow the VM to run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub destination: Option<Box<Claim>>,
     /// The latest report of the node that holds the claim.
     pub observed: Option<Observed>,
     /// Hosts where this VM failed to build, and why. After [`MAX_BUILD_HOSTS`] in a round the VM goes to ERROR; a VM
@@ -139,6 +143,11 @@ impl Vm {
     /// The VM's server group, and the node that its claim is on.
     pub fn seat(&self) -> Option<(GroupId, NodeId)> {
         Some((self.spec.scheduling.group?, self.claim.as_ref()?.node))
+    }
+
+    /// The VM's server group, and the node that its reservation is on.
+    pub fn reserved_seat(&self) -> Option<(GroupId, NodeId)> {
+        Some((self.spec.scheduling.group?, self.destination.as_ref()?.node))
     }
 
     /// Whether the VM is in the queue, [`crate::State::waiting`].

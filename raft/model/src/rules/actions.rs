@@ -178,7 +178,7 @@ const TRANSITIONS: [(VmAction, VmPhase); 3] = [
 fn next_step(state: &State, row: &Row, vm: &Vm, phase: VmPhase, name: &str) -> Message {
     let settled = if vm.power.want == WantPower::On { VmPhase::Running } else { VmPhase::Stopped };
     match (phase, vm.operation) {
-        (VmPhase::Copying | VmPhase::Replacing, Some(operation)) => {
+        (VmPhase::Copying | VmPhase::Replacing | VmPhase::Migrating, Some(operation)) => {
             codes::next_wait_for_operation(&operation)
         }
         (VmPhase::Rescued, _) => codes::next_run(&VmAction::Unrescue.as_str(), &name),

@@ -220,8 +220,8 @@ pub fn fits_group(group: &ServerGroup, members: Members) -> bool {
 /// slow.
 pub fn group_members<'a>(state: &'a State, node: NodeId, vm: &Vm) -> Option<(&'a ServerGroup, Members)> {
     let group = state.groups.get(&vm.spec.scheduling.group?)?;
-    let seat = vm.seat();
-    let others = |of: &(GroupId, NodeId), members: u32| members - u32::from(seat == Some(*of));
+    let own = [vm.seat(), vm.reserved_seat()];
+    let others = |of: &(GroupId, NodeId), members: u32| members - u32::from(own.contains(&Some(*of)));
     let hosts = || state.group_hosts.range((group.id, NodeId(0))..=(group.id, NodeId(u64::MAX)));
     let placed = match group.policy {
         GroupPolicy::Affinity => hosts().map(|(of, members)| others(of, *members)).sum(),

@@ -20,7 +20,7 @@ impl State {
     pub(crate) fn free_capacity_of(&self, id: NodeId) -> FreeCapacity {
         let mut free = FreeCapacity::default();
         let Some(node) = self.nodes.get(&id) else { return free };
-        for claim in self.vms_on(id).filter_map(|vm| vm.claim.as_ref()) {
+        for claim in self.claims_and_reservations_on(id) {
             free.vms += 1;
             free.devices.take(&claim.parts, node.offer());
         }

@@ -35,6 +35,9 @@ pub struct Generation {
     /// VMs there.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unseen: BTreeSet<NodeId>,
+    /// The epochs of the migrations that were copying. A lost entry may have handed each of them over.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub reservations: BTreeSet<Epoch>,
 }
 
 impl State {
@@ -50,7 +53,9 @@ impl State {
 
     /// Whether an entry that was lost with an earlier generation made this epoch: nothing is known of that placement.
     pub fn is_lost(&self, epoch: Epoch) -> bool {
-        self.generations.iter().any(|lost| lost.kept < epoch.0 && epoch.0 < lost.began)
+        self.generations
+            .iter()
+            .any(|lost| lost.kept < epoch.0 && epoch.0 < lost.began || lost.reservations.contains(&epoch))
     }
 
     /// Whether lost entries may have changed or ended the placement of this epoch.

@@ -1,4 +1,4 @@
-//! [`State::group_hosts`]: the number of members of a server group that have a claim on a node.
+//! [`State::group_hosts`]: the number of members of a server group that have a claim or a reservation on a node.
 
 use imbl::OrdMap;
 
@@ -26,7 +26,8 @@ impl State {
     /// The right value of [`State::group_hosts`], counted from all VMs.
     pub(crate) fn seats(&self) -> OrdMap<(GroupId, NodeId), u32> {
         let mut seats = OrdMap::new();
-        self.vms.values().filter_map(Vm::seat).for_each(|seat| *seats.entry(seat).or_insert(0) += 1);
+        let of_vm = |vm: &Vm| vm.seat().into_iter().chain(vm.reserved_seat());
+        self.vms.values().flat_map(of_vm).for_each(|seat| *seats.entry(seat).or_insert(0) += 1);
         seats
     }
 }

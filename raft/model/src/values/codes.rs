@@ -17,6 +17,7 @@ mod actions;
 mod copies;
 mod disks;
 mod filters;
+mod migrations;
 mod snapshots;
 mod transfers;
 mod volumes;
@@ -25,6 +26,7 @@ pub use self::actions::*;
 pub use self::copies::*;
 pub use self::disks::*;
 pub use self::filters::*;
+pub use self::migrations::*;
 pub use self::snapshots::*;
 pub use self::transfers::*;
 pub use self::volumes::*;
@@ -37,6 +39,7 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     all.extend(disks::TABLE);
     all.extend(filters::TABLE);
     all.extend(transfers::TABLE);
+    all.extend(migrations::TABLE);
     all.extend(volumes::TABLE);
     all.extend(snapshots::TABLE);
     all

@@ -194,6 +194,7 @@ fn entries() -> Vec<(&'static str, Command)> {
                 margin_ms: Some(2_000),
                 autostart_wait_ms: Some(60_000),
                 expected,
+                ..SetClusterPolicy::default()
             }),
         ),
         (

@@ -13,6 +13,7 @@ mod history;
 mod jobs;
 mod members;
 mod messages;
+mod migrations;
 mod networks;
 mod projects;
 mod resizes;
@@ -160,6 +161,7 @@ fn snapshots_are_read_and_written_unchanged() {
         rotation::commands(),
         clock::commands(),
         copies::commands(),
+        migrations::commands(),
         disk_snapshots::commands(),
         cells::commands(),
         resizes::commands(),

@@ -140,6 +140,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(rotation::commands());
     samples.extend(clock::commands());
     samples.extend(copies::commands());
+    samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
     samples.extend(cells::commands());
     samples.extend(super::vm_actions::commands());
@@ -261,6 +262,11 @@ pub fn samples() -> Vec<Command> {
             | Command::AdvanceOperation(_)
             | Command::CancelOperation(_)
             | Command::FinishJob(_)
+            | Command::BeginMigration(_)
+            | Command::ReserveMigration(_)
+            | Command::HandOver(_)
+            | Command::FailMigration(_)
+            | Command::FinishMigration(_)
             | Command::CloseRestore(_)
             | Command::MoveVms(_) => {}
         }

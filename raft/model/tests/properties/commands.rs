@@ -95,6 +95,7 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
         }
         Step::Clock { by_ms } => Command::SetClock(SetClock { leadership, by_ms: *by_ms }),
         Step::Command(command) => command.clone(),
+        Step::Migration(step) => crate::migrations::command(*step, state),
         Step::Copy(step) => crate::copies::command(*step, state),
         Step::Snapshot(step) => crate::snapshots::command(*step, state, n),
         Step::Place { node, vms, atomic } => Command::PlaceVms(PlaceVms {

@@ -7,6 +7,8 @@ mod commands;
 mod copies;
 mod copy_rules;
 mod messages;
+mod migration_rules;
+mod migrations;
 mod resize;
 mod snapshot_rules;
 mod snapshots;
@@ -120,12 +122,16 @@ fn entry(command: Command, key: Option<IdempotencyKey>, n: u64, seen: Revision) 
     Entry::new(Timestamp(1_000_000 + n * 10), Proposal { key, seen, actor: actor(), command })
 }
 
-/// Claims that the last entry created.
+/// Claims and reservations that the last entry created.
 fn made<'a>(before: &'a State, after: &'a State) -> impl Iterator<Item = (&'a vm::Vm, &'a vm::Claim)> {
     after.vms.values().filter_map(|vm| {
-        let claim = vm.claim.as_ref()?;
-        let held = before.vms.get(&vm.id).and_then(|vm| vm.claim.as_ref());
-        held.is_none_or(|held| held.epoch != claim.epoch).then_some((vm, claim))
+        let claim = vm.destination.as_deref().or(vm.claim.as_ref())?;
+        let mut held = before
+            .vms
+            .get(&vm.id)
+            .into_iter()
+            .flat_map(|vm| vm.claim.iter().chain(vm.destination.as_deref()));
+        held.all(|held| held.epoch != claim.epoch).then_some((vm, claim))
     })
 }
 

@@ -32,6 +32,7 @@ pub enum Step {
     },
     Command(Command),
     Copy(crate::copies::CopyStep),
+    Migration(crate::migrations::MigrationStep),
     Snapshot(crate::snapshots::SnapshotStep),
     /// Place the waiting VMs among `vms` on this node, with the current leadership.
     Place {
@@ -236,6 +237,7 @@ pub fn step() -> impl Strategy<Value = Step> {
         4 => (vm.clone(), any::<bool>(), any::<bool>()).prop_map(|(vm, deleted, stale)| Step::Release { vm, deleted, stale }),
         6 => steering(vm.clone()).prop_map(Step::Command),
         6 => trouble(vm),
+        8 => crate::migrations::step().prop_map(Step::Migration),
         8 => crate::copies::step().prop_map(Step::Copy),
         10 => crate::snapshots::step().prop_map(Step::Snapshot),
         3 => access::command().prop_map(Step::Command),

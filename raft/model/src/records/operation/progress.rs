@@ -23,6 +23,12 @@ pub enum Step {
     CopyingDisks,
     FetchingImage,
     StoringImage,
+    /// A migration is waiting for a destination, or for other migrations.
+    Queued,
+    CopyingMemory,
+    HandingOver,
+    /// A cold migration has lost its connection, and will resume.
+    Reconnecting,
     /// The node has not reported, or has reported a step of a later release.
     #[serde(other)]
     Unknown,

@@ -1,5 +1,6 @@
 //! The states of a VM that decide which actions it allows.
 
+use crate::records::operation::Work;
 use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
 use crate::state::replicated::State;
 
@@ -28,6 +29,8 @@ pub enum VmPhase {
     Copying,
     /// A job replaces the VM's disks.
     Replacing,
+    /// The VM is migrating to another node, or is queued to do so.
+    Migrating,
 }
 
 impl VmPhase {
@@ -44,7 +47,8 @@ impl VmPhase {
         Self::Leaving,
         Self::Deleting,
     ];
-    pub const ADDITIONAL: [Self; 4] = [Self::Rescued, Self::Restoring, Self::Copying, Self::Replacing];
+    pub const ADDITIONAL: [Self; 5] =
+        [Self::Rescued, Self::Restoring, Self::Copying, Self::Replacing, Self::Migrating];
 
     /// The phase that describes the VM best.
     pub fn of(state: &State, vm: &Vm) -> Self {
@@ -69,10 +73,11 @@ impl VmPhase {
 
     /// The additional phases that the VM is in.
     pub fn additional(state: &State, vm: &Vm) -> impl Iterator<Item = Self> {
-        let of_operation = state.operation_on(vm).map(|operation| match operation.job() {
-            None => Self::Restoring,
-            Some(job) if job.needs_vm_off() => Self::Replacing,
-            Some(_) => Self::Copying,
+        let of_operation = state.operation_on(vm).map(|operation| match &operation.work {
+            Work::Restore(_) => Self::Restoring,
+            Work::Job(job) if job.needs_vm_off() => Self::Replacing,
+            Work::Job(_) => Self::Copying,
+            Work::Migration(_) => Self::Migrating,
         });
         of_operation.into_iter().chain(vm.rescue.map(|_| Self::Rescued))
     }
@@ -95,6 +100,7 @@ impl VmPhase {
             Self::Restoring => "restoring",
             Self::Copying => "copying",
             Self::Replacing => "replacing",
+            Self::Migrating => "migrating",
         }
     }
 }

@@ -5,8 +5,8 @@ use super::Requirement::{
     self, DiskUnprotected, InCell, InRescue, NoUnfinishedClone, NodeDown, Unprotected, VolumesFilled,
 };
 use super::VmPhase::{
-    self, Building, Copying, Deleting, Failed, Leaving, Paused, Replacing, Rescued, Restoring, Running,
-    Starting, Stopped, Stopping, Unplaced, Waiting,
+    self, Building, Copying, Deleting, Failed, Leaving, Migrating, Paused, Replacing, Rescued, Restoring,
+    Running, Starting, Stopped, Stopping, Unplaced, Waiting,
 };
 
 /// Something that a user can do to a VM.
@@ -38,6 +38,7 @@ pub enum VmAction {
     Rebuild,
     Rescue,
     Unrescue,
+    Migrate,
 }
 
 /// The rules for one action. Each phase that the VM is in must allow the action.
@@ -55,7 +56,7 @@ pub struct Row {
 
 const EVERY_PHASE: &[VmPhase] = &[
     Waiting, Unplaced, Building, Starting, Running, Paused, Stopping, Stopped, Failed, Leaving, Deleting,
-    Rescued, Restoring, Copying, Replacing,
+    Rescued, Restoring, Copying, Replacing, Migrating,
 ];
 
 pub const TABLE: &[Row] = &[
@@ -106,7 +107,7 @@ pub const TABLE: &[Row] = &[
         name: "rename",
         phases: &[
             Waiting, Unplaced, Building, Starting, Running, Paused, Stopping, Stopped, Failed, Leaving,
-            Rescued, Copying, Replacing,
+            Rescued, Copying, Replacing, Migrating,
         ],
         conditional: &[],
         requires: &[],
@@ -122,14 +123,14 @@ pub const TABLE: &[Row] = &[
     Row {
         action: VmAction::Console,
         name: "console",
-        phases: &[Starting, Running, Paused, Stopping, Rescued, Copying, Replacing],
+        phases: &[Starting, Running, Paused, Stopping, Rescued, Copying, Replacing, Migrating],
         conditional: &[(Building, On), (Failed, On), (Leaving, On)],
         requires: &[],
     },
     Row {
         action: VmAction::Tunnel,
         name: "tunnel",
-        phases: &[Building, Running, Rescued, Restoring, Copying, Replacing],
+        phases: &[Building, Running, Rescued, Restoring, Copying, Replacing, Migrating],
         conditional: &[(Starting, Booted), (Stopping, Booted), (Leaving, Booted)],
         requires: &[],
     },
@@ -162,7 +163,7 @@ pub const TABLE: &[Row] = &[
         name: "evacuate",
         phases: &[
             Building, Starting, Running, Paused, Stopping, Stopped, Failed, Leaving, Deleting, Rescued,
-            Restoring, Copying, Replacing,
+            Restoring, Copying, Replacing, Migrating,
         ],
         conditional: &[],
         requires: &[NodeDown, DiskUnprotected],
@@ -243,5 +244,12 @@ pub const TABLE: &[Row] = &[
         phases: &[Unplaced, Starting, Running, Paused, Stopping, Stopped, Failed, Rescued],
         conditional: &[],
         requires: &[InRescue],
+    },
+    Row {
+        action: VmAction::Migrate,
+        name: "migrate",
+        phases: &[Running, Paused, Stopped],
+        conditional: &[(Failed, Off)],
+        requires: &[VolumesFilled, NoUnfinishedClone],
     },
 ];
