@@ -51,10 +51,11 @@ impl World {
         let (node, record) = (&self.nodes[n], self.replica(n));
         let from = record.epoch_on(n).ok_or(Disabled)?;
         let (reservation, mode) = record.reservation.ok_or(Disabled)?;
-        let directory = node.directory_of(from).filter(|directory| !directory.released).ok_or(Disabled)?;
+        possible(node.directory_of(from).is_some_and(|directory| !directory.released))?;
         let to = reservation.epoch;
-        let was_tried = mode == Mode::Live && directory.sealed_for == Some(to);
+        let was_tried = mode == Mode::Live && node.attempted >= Some(to);
         possible(node.departure.is_none() && (!was_tried || !rules.on(Rule::LiveAttemptedOnce)))?;
+        self.nodes[n].attempted = node.attempted.max(Some(to));
         self.nodes[n].departure = Some(Departure {
             from,
             to,
@@ -91,7 +92,9 @@ impl World {
             Mode::Cold => node.seen_absent(rules),
         };
         possible(is_quiet && !departure.has_sent_last_round)?;
-        possible(departure.has_sealed || !rules.on(Rule::SealBeforeLastRound))?;
+        possible(
+            departure.has_sealed || departure.mode == Mode::Live || !rules.on(Rule::SealBeforeLastRound),
+        )?;
         let directory = node.directory_of(departure.from).ok_or(Disabled)?;
         self.rounds[1 - n].last = Some(departure.to);
         self.rounds[1 - n].is_current = directory.is_current;

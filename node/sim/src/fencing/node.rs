@@ -98,6 +98,9 @@ pub struct Node {
     /// The epoch that this process is giving back.
     pub releasing: Option<u8>,
     pub departure: Option<Departure>,
+    /// The latest reservation that this node has sent to. A real daemon has no such record, and assumes an attempt for every
+    /// reservation that is older than its process.
+    pub attempted: Option<u8>,
     pub lease: Option<Lease>,
     pub next_lease: u8,
     pub directory: Option<Directory>,
@@ -121,6 +124,7 @@ impl Default for Node {
             starting: None,
             releasing: None,
             departure: None,
+            attempted: None,
             lease: None,
             next_lease: 1,
             directory: None,

@@ -158,6 +158,7 @@ impl ReplicatedState {
                 if self.claim == Some(from) && is_reserved {
                     next.claim = Some(Claim { node, epoch: to });
                     (next.reservation, next.was_handed_over) = (None, true);
+                    next.effective = self.requested;
                 }
             }
             Command::Evacuate { node } => {
@@ -202,7 +203,9 @@ impl ReplicatedState {
 
     fn fence(&mut self, node: NodeIndex, rules: Rules) {
         self.fenced[node] = Some(self.revision);
-        self.reservation = None;
+        let needs_no_lease =
+            |(_, mode): &(Claim, Mode)| *mode == Mode::Cold && self.requested == Availability::Pinned;
+        self.reservation = self.reservation.filter(needs_no_lease);
         let spared = self.effective == Availability::Pinned && rules.on(Rule::FenceSparesPinned);
         if self.epoch_on(node).is_some() && !spared {
             self.end_claim();
