@@ -24,6 +24,7 @@ pub mod shim;
 pub mod simulated;
 pub mod storage;
 pub mod test_guest;
+pub mod transfer;
 pub mod usage;
 mod vm_dir;
 mod vm_files;

@@ -342,7 +342,10 @@ impl Hypervisor for Simulated {
     }
 
     fn start(&self, spec: StartSpec) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move { self.begin(&spec) })
+        Box::pin(async move {
+            vm_files::require_complete_disks(&self.dir(spec.vm), spec.epoch)?;
+            self.begin(&spec)
+        })
     }
 
     fn prepare_disk(&self, _: NewRootDisk) -> BoxFuture<'_, ()> {

@@ -18,7 +18,7 @@ mod captured;
 mod disk_copy;
 mod error;
 mod estimate;
-mod files;
+pub(crate) mod files;
 mod live_copy;
 mod progress;
 mod replace;
@@ -33,6 +33,9 @@ pub use self::captured::{Captured, CapturedDisk};
 pub use self::error::Error;
 pub use self::progress::{CancelOnDrop, Progress};
 pub use self::replace::{Staged, Target};
+pub(crate) use self::replace::{enter_epoch, has_epoch, lock_stopped};
+pub(crate) use self::snapshots::snapshot_dir;
+pub(crate) use self::volumes::DETACHED;
 use crate::hypervisor::Hypervisor;
 use crate::vm_dir::VmDir;
 use crate::{disk_journal, vm_files};
@@ -114,7 +117,11 @@ impl Storage {
         Ok(Cost { data_bytes, can_reflink: files::can_reflink(&self.root) })
     }
 
-    fn dir(&self, vm: VmId) -> VmDir {
+    pub(crate) fn root(&self) -> &Path {
+        &self.root
+    }
+
+    pub(crate) fn dir(&self, vm: VmId) -> VmDir {
         VmDir::new(&self.root, vm)
     }
 }

@@ -14,6 +14,8 @@
 //!   attached/     hard links to the volumes of the present run, see `volume_links.rs`
 //!   rescue/       the temporary disk and kernel of a rescue, and the image that they came from
 //!   detached.json the revision of the latest detachment of a volume, durable
+//!   transfer.json the volumes and files that a migration has copied, durable, see `transfer`
+//!   incomplete.json  the epoch whose disks are still being received, durable
 //!   seed.img      data for cloud-init, written at each start; holds secrets
 //!   shim.json     the latest run: processes, sockets, boot    written by the shim
 //!   exit.json     how that run ended, durable                 written by the shim
@@ -42,6 +44,7 @@ use crate::vm_state::ExitCause;
 
 /// Room for the record of an exit and its directory entry.
 const RESERVE_BYTES: usize = 16 * 1024;
+const INCOMPLETE: &str = "incomplete.json";
 
 /// `epoch.json`: the epoch that the directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -207,6 +210,22 @@ impl VmDir {
         std::fs::create_dir_all(&self.path)?;
         durable::sync_parent(&self.path)?;
         durable::write_json(&self.epoch_mark(), record, Sync::Yes)
+    }
+
+    /// Records durably that the disks of `epoch` are about to be received.
+    pub fn mark_disks_incomplete(&self, epoch: Epoch) -> io::Result<()> {
+        durable::write_json(&self.file(INCOMPLETE), &epoch, Sync::Yes)
+    }
+
+    /// Records durably that all disks have been received. A removal needs one sync less than a new file.
+    pub fn mark_disks_complete(&self) -> io::Result<()> {
+        std::fs::remove_file(self.file(INCOMPLETE))?;
+        durable::sync_parent(&self.file(INCOMPLETE))
+    }
+
+    /// Whether a transfer for `epoch` or a later one has begun and is not complete.
+    pub fn has_incomplete_disks(&self, epoch: Epoch) -> io::Result<bool> {
+        Ok(durable::read_json::<Epoch>(&self.file(INCOMPLETE))?.is_some_and(|marked| marked >= epoch))
     }
 
     /// The latest run.

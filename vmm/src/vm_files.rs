@@ -124,6 +124,14 @@ pub fn bind(dir: &VmDir, epoch: Epoch, bound: bool) -> Result<(), Error> {
     }
 }
 
+/// Refuses to run a guest on disks that a migration has not finished copying.
+pub fn require_complete_disks(dir: &VmDir, epoch: Epoch) -> Result<(), Error> {
+    if dir.has_incomplete_disks(epoch).map_err(io_error("cannot read", dir.path()))? {
+        return Err(Error::Refused("the VM's disks have not been copied to this node completely".to_owned()));
+    }
+    Ok(())
+}
+
 /// Completes or discards an interrupted replacement of disks. Call it before the disks are used.
 pub fn settle_disks(dir: &VmDir) -> Result<(), Error> {
     if !disk_journal::is_unsettled(dir).map_err(io_error("cannot read", dir.path()))? {

@@ -32,6 +32,7 @@ const START_PATIENCE: Duration = Duration::from_secs(20);
 impl CloudHypervisor {
     pub(super) async fn start_vm(&self, spec: StartSpec) -> Result<(), Error> {
         let dir = self.dir(spec.vm);
+        vm_files::require_complete_disks(&dir, spec.epoch)?;
         if self.refuse_or_join(&dir, &spec)? {
             return self.await_start(&dir, &spec).await;
         }

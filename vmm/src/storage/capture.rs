@@ -81,7 +81,12 @@ impl Storage {
     }
 
     /// Opens the disks themselves. Without `epoch`, a root disk in the directory belongs to an earlier placement.
-    fn open_disks(&self, vm: VmId, epoch: Option<Epoch>, ids: &[DiskId]) -> Result<Captured, Error> {
+    pub(crate) fn open_disks(
+        &self,
+        vm: VmId,
+        epoch: Option<Epoch>,
+        ids: &[DiskId],
+    ) -> Result<Captured, Error> {
         let dir = self.dir(vm);
         vm_files::settle_disks(&dir).map_err(Error::Directory)?;
         let mut disks = Vec::new();

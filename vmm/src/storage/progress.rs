@@ -29,7 +29,7 @@ impl Progress {
         CancelOnDrop(Some(Arc::clone(self)))
     }
 
-    pub(super) fn begin_pass(&self, total_bytes: u64) {
+    pub(crate) fn begin_pass(&self, total_bytes: u64) {
         self.done_bytes.store(0, Ordering::Relaxed);
         self.total_bytes.store(total_bytes, Ordering::Relaxed);
     }

@@ -116,7 +116,7 @@ impl Storage {
 }
 
 /// Takes the lock of a VM that runs on neither driver, and creates its directory if necessary.
-pub(super) fn lock_stopped(dir: &VmDir) -> Result<Lock, Error> {
+pub(crate) fn lock_stopped(dir: &VmDir) -> Result<Lock, Error> {
     std::fs::create_dir_all(dir.path())?;
     let lock = vm_files::lock_stopped(dir).map_err(|error| match error {
         hypervisor::Error::Refused(_) => Error::Running,
@@ -130,7 +130,7 @@ pub(super) fn lock_stopped(dir: &VmDir) -> Result<Lock, Error> {
 }
 
 /// Whether the directory belongs to the epoch already. Fails with [`Error::Moved`] if the epoch has ended here.
-pub(super) fn has_epoch(dir: &VmDir, placement: Placement) -> Result<bool, Error> {
+pub(crate) fn has_epoch(dir: &VmDir, placement: Placement) -> Result<bool, Error> {
     match dir.epoch()? {
         Some(mark) if mark.epoch == placement.epoch && !mark.released => Ok(true),
         Some(mark) if mark.epoch >= placement.epoch => Err(Error::Moved),
@@ -139,7 +139,7 @@ pub(super) fn has_epoch(dir: &VmDir, placement: Placement) -> Result<bool, Error
 }
 
 /// Begins the epoch unless it has begun. The caller holds the VM's lock.
-pub(super) fn enter_epoch(dir: &VmDir, placement: Placement) -> Result<(), Error> {
+pub(crate) fn enter_epoch(dir: &VmDir, placement: Placement) -> Result<(), Error> {
     if !has_epoch(dir, placement)? {
         vm_files::remove_boot_files(dir).map_err(Error::Directory)?;
         dir.begin_epoch(placement.epoch, Some(placement.cluster))?;

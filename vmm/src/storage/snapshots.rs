@@ -164,7 +164,7 @@ fn remove(dir: &VmDir, path: &Path) -> io::Result<()> {
     remove_unfinished(dir)
 }
 
-fn snapshot_dir(dir: &VmDir, snapshot: SnapshotId) -> PathBuf {
+pub(crate) fn snapshot_dir(dir: &VmDir, snapshot: SnapshotId) -> PathBuf {
     dir.snapshots().join(snapshot.to_string())
 }
 

@@ -10,7 +10,7 @@ use super::{Error, Progress, Storage, files};
 use crate::durable;
 use crate::hypervisor::{DiskFormat, WantedHardware};
 
-const DETACHED: &str = "detached.json";
+pub(crate) const DETACHED: &str = "detached.json";
 
 impl Storage {
     /// Creates the blank file of a local volume, or grows the existing one to `size_gib`.

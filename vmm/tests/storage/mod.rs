@@ -4,3 +4,4 @@ mod behaviour;
 mod host;
 mod interruptions;
 mod stepper;
+mod transfer;

@@ -76,7 +76,7 @@ pub const PLANS: &[Plan] = &[
             &["image_store", "packed_disk", "disk_journal", "disk", "last_run", "vmm_process"],
             &["vm_files", "shim", "usage"],
             &["storage"],
-            &["cloud_hypervisor", "simulated", "watchdog"],
+            &["cloud_hypervisor", "simulated", "transfer", "watchdog"],
         ],
     },
     Plan {
