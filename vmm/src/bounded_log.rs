@@ -25,6 +25,11 @@ impl BoundedLog {
         Self::begin(path, LIMIT_BYTES, 0o666)
     }
 
+    /// As [`open`](Self::open), but does not touch the file before the first output.
+    pub fn open_later(path: PathBuf) -> Self {
+        Self { path, limit_bytes: LIMIT_BYTES, mode: 0o666, file: None, size: 0 }
+    }
+
     /// Continues a log that only its owner reads, and that rotates at `limit_bytes`.
     pub fn private(path: PathBuf, limit_bytes: u64) -> Self {
         Self::begin(path, limit_bytes, 0o600)

@@ -5,6 +5,7 @@
 mod arm;
 pub mod bare;
 mod boot_files;
+mod departure;
 pub mod firmware;
 mod host_devices;
 mod hotplug;
@@ -12,7 +13,10 @@ pub mod landlock;
 mod observe;
 mod pause;
 mod pause_recovery;
+mod receive;
 mod reconfigure;
+mod relay_socket;
+mod send;
 pub mod settings;
 mod start;
 mod stop;
@@ -35,8 +39,11 @@ use crate::durable;
 use crate::host;
 pub use crate::host::VmmUser;
 use crate::hypervisor::{
-    Error, Hypervisor, Lease, NewRootDisk, Observation, Pause, Reconfigured, StartSpec, WantedHardware,
+    Error, Hypervisor, Lease, NewRootDisk, Observation, Outgoing, Pause, Reconfigured, SendOptions,
+    StartSpec, WantedHardware,
 };
+use crate::link::Link;
+use crate::seal;
 use crate::shim::{CONSOLE_SOCKET, cgroup};
 use crate::storage::Storage;
 use crate::vm_dir::VmDir;
@@ -58,6 +65,7 @@ pub struct CloudHypervisor {
     finder: Arc<program::Finder>,
     watches: Arc<watch::Watches>,
     pause_recovery: pause_recovery::PauseRecovery,
+    departures: Arc<departure::Departures>,
     changes: Arc<Mutex<Option<mpsc::UnboundedReceiver<VmId>>>>,
 }
 
@@ -78,8 +86,13 @@ pub enum NewError {
 
 /// Whether real VMs can run here: the version of Cloud Hypervisor, or what is missing and what to do.
 pub async fn detect(vmm_binary: Option<&Path>) -> Result<program::Binary, String> {
-    let binary = program::find(vmm_binary).await?;
-    host::kvm()?;
+    check_kvm(program::find(vmm_binary).await?)
+}
+
+fn check_kvm(binary: program::Binary) -> Result<program::Binary, String> {
+    if binary.needs_kvm() {
+        host::kvm()?;
+    }
     Ok(binary)
 }
 
@@ -100,6 +113,7 @@ impl CloudHypervisor {
             settings: Arc::new(settings),
             boot_id: host::boot_id().map_err(NewError::BootId)?,
             finder: Arc::default(),
+            departures: Arc::default(),
             pause_recovery: pause_recovery::PauseRecovery::new(sender.clone()),
             watches: Arc::new(watch::Watches::new(sender)),
             changes: Arc::new(Mutex::new(Some(receiver))),
@@ -113,9 +127,7 @@ impl CloudHypervisor {
 
     /// As [`detect`], but remembers the binary that was found.
     async fn detect(&self) -> Result<program::Binary, String> {
-        let binary = self.finder.find(self.settings.vmm_binary.as_deref()).await?;
-        host::kvm()?;
-        Ok(binary)
+        check_kvm(self.finder.find(self.settings.vmm_binary.as_deref()).await?)
     }
 
     fn dir(&self, vm: VmId) -> VmDir {
@@ -133,6 +145,8 @@ impl CloudHypervisor {
     /// Removes what a killed shim left behind. Call it only when the shim is surely gone.
     fn remove_leftovers(&self, vm: VmId) {
         let _ = std::fs::remove_dir_all(self.run_dir(vm));
+        let _ = std::fs::remove_dir_all(relay_socket::RelaySocket::dir(&self.settings.run_dir, vm));
+        self.departures.forget(vm);
         cgroup::remove_of(&vm.to_string());
     }
 }
@@ -250,6 +264,43 @@ impl Hypervisor for CloudHypervisor {
 
     fn hardware(&self, vm: VmId) -> BoxFuture<'_, Result<Option<Hardware>, Error>> {
         Box::pin(async move { Ok(reconfigure::present_run(&self.dir(vm))?.map(|run| run.hardware())) })
+    }
+
+    fn seal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move { seal::write(&self.dir(vm), epoch, to) })
+    }
+
+    fn unseal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.unseal_vm(vm, epoch, to))
+    }
+
+    fn send(
+        &self,
+        vm: VmId,
+        options: SendOptions,
+        link: Link,
+    ) -> BoxFuture<'_, Result<Box<dyn Outgoing>, Error>> {
+        Box::pin(self.send_vm(vm, options, link))
+    }
+
+    fn receive(&self, spec: StartSpec, link: Link) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.receive_vm(spec, link))
+    }
+
+    fn resume_incoming(
+        &self,
+        vm: VmId,
+        epoch: Epoch,
+        keep_paused: bool,
+    ) -> BoxFuture<'_, Result<Option<Duration>, Error>> {
+        Box::pin(self.resume_received(vm, epoch, keep_paused))
+    }
+
+    fn has_multi_queue_nics(&self, vm: VmId) -> BoxFuture<'_, Result<bool, Error>> {
+        Box::pin(async move {
+            let run = reconfigure::present_run(&self.dir(vm))?;
+            Ok(run.is_some_and(|run| run.start.nics.iter().any(|nic| nic.is_multi_queue)))
+        })
     }
 
     fn console(&self, vm: VmId) -> BoxFuture<'_, Result<UnixStream, Error>> {

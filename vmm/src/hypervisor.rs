@@ -18,6 +18,8 @@ use tokio::sync::mpsc;
 
 pub use crate::hardware::{HostSize, LocalVolume, Reconfigured, WantedHardware};
 pub use crate::lease::{Lease, LeaseId};
+use crate::link::Link;
+pub use crate::migration::{Outgoing, SendOptions};
 pub use crate::nic::{Nic, StaticAddress};
 pub use crate::pci::PciAddress;
 pub use crate::seed::Seed;
@@ -94,6 +96,43 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// The hardware of the present run, as of its start or of the last completed [`reconfigure`](Self::reconfigure).
     /// Reads one file and does not contact the VMM. `None` if the VM is not running.
     fn hardware(&self, vm: VmId) -> BoxFuture<'_, Result<Option<Hardware>, Error>>;
+
+    /// Marks `epoch` durably as possibly handed over to the reservation `to`. Afterwards [`start`](Self::start) refuses
+    /// it. Does not stop the guest. Refused if the epoch is sealed for a later reservation.
+    fn seal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>>;
+
+    /// Lets a stopped VMM continue, and removes the seal. Does nothing unless `epoch` is sealed for `to`. Drop the VM's
+    /// [`Outgoing`] first.
+    fn unseal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>>;
+
+    /// Begins to send a running guest. Returns when the destination has accepted its configuration and CPU features.
+    /// From now on, a reboot or power-off of the guest ends the run as [`ExitCause::GuestReset`] or
+    /// [`ExitCause::GuestOff`], and the guest cannot be paused.
+    fn send(
+        &self,
+        vm: VmId,
+        options: SendOptions,
+        link: Link,
+    ) -> BoxFuture<'_, Result<Box<dyn Outgoing>, Error>>;
+
+    /// Receives a guest as run `spec.run` of `spec.epoch`, and returns when the receiver holds the paused guest. The
+    /// disks must be complete before the source calls [`Outgoing::send_state`]. An incomplete receiver is killed on any
+    /// error, when the call is dropped, and when this process ends. The guest keeps its hardware and headroom, and takes
+    /// the lease, taps, host CPUs and shared volumes from `spec`.
+    fn receive(&self, spec: StartSpec, link: Link) -> BoxFuture<'_, Result<(), Error>>;
+
+    /// Takes over the shared volumes of a received guest, and lets it run. With `keep_paused`, it stays paused as by
+    /// [`set_paused`](Self::set_paused). Returns the length of the migration's pause, if it is known. Repeatable.
+    /// [`Error::Refused`] means that there is no complete receiver of `epoch`.
+    fn resume_incoming(
+        &self,
+        vm: VmId,
+        epoch: Epoch,
+        keep_paused: bool,
+    ) -> BoxFuture<'_, Result<Option<Duration>, Error>>;
+
+    /// Whether the taps of the present run have several queues. The taps of a receiver must match.
+    fn has_multi_queue_nics(&self, vm: VmId) -> BoxFuture<'_, Result<bool, Error>>;
 
     /// The guest's serial console: bytes both ways.
     fn console(&self, vm: VmId) -> BoxFuture<'_, Result<UnixStream, Error>>;
@@ -244,6 +283,16 @@ pub enum Boot {
     Disk { source: PathBuf, format: DiskFormat, kernel: Option<PathBuf> },
 }
 
+impl Boot {
+    /// The kernel, unless the firmware boots the guest.
+    pub fn kernel(&self) -> Option<&PathBuf> {
+        match self {
+            Boot::Kernel { kernel } => Some(kernel),
+            Boot::Disk { kernel, .. } => kernel.as_ref(),
+        }
+    }
+}
+
 /// Format of a disk image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DiskFormat {
@@ -284,6 +333,8 @@ pub struct Instance {
     pub can_arm: bool,
     /// Whether [`Hypervisor::set_paused`] holds the guest. The state is also `Paused` during a temporary pause.
     pub paused_by_user: bool,
+    /// The reservation for which the epoch is sealed, see [`Hypervisor::seal`].
+    pub sealed_for: Option<Epoch>,
     pub state: InstanceState,
 }
 
@@ -292,7 +343,10 @@ pub struct Instance {
 pub enum InstanceState {
     /// No run was begun.
     Prepared,
+    /// A receiver exists and has not been resumed, see [`Hypervisor::receive`].
+    Incoming,
     Running,
+    /// Also the state of a VMM that [`Outgoing::send_state`] has stopped.
     Paused,
     /// The guest does not run, because a pause has failed or takes long. The driver resumes it as soon as it can.
     Frozen {
@@ -323,6 +377,9 @@ pub enum Error {
     /// A pause was tried and did not succeed. The guest may be [`InstanceState::Frozen`] for a while.
     #[error("{0}")]
     PauseFailed(String),
+    /// A live migration has failed. The text is for the operator.
+    #[error("{0}")]
+    Migration(String),
     /// There is no such VM here.
     #[error("the VM is not on this node")]
     NotHere,

@@ -5,8 +5,10 @@ use std::io;
 
 use holm_model::{BootId, Epoch};
 
-use crate::hypervisor::{ExitCause, Instance, InstanceState};
+use crate::hypervisor::{Error, ExitCause, Instance, InstanceState};
+use crate::seal;
 use crate::vm_dir::{EpochRecord, ShimRecord, SimulatedRecord, VmDir};
+use crate::vm_files::io_error;
 
 /// The state of a VM that does not run, read from its directory. `boot` is the current boot of the host.
 pub fn at_rest(dir: &VmDir, mark: &EpochRecord, boot: BootId) -> io::Result<Instance> {
@@ -32,6 +34,7 @@ pub fn at_rest(dir: &VmDir, mark: &EpochRecord, boot: BootId) -> io::Result<Inst
         armed: None,
         can_arm: true,
         paused_by_user: false,
+        sealed_for: seal::read(dir, mark.epoch)?,
         state,
     })
 }
@@ -41,7 +44,7 @@ fn end_of_real(dir: &VmDir, record: &ShimRecord, boot: BootId) -> io::Result<Exi
         .exit()?
         .filter(|exit| (exit.epoch, exit.run, exit.boot_id) == (record.epoch, record.run, record.boot_id));
     Ok(match exit {
-        Some(exit) => exit.cause,
+        Some(exit) => exit.cause.refined(),
         None if record.boot_id != boot => ExitCause::HostLost,
         None => ExitCause::Failed {
             reason: format!(
@@ -78,6 +81,11 @@ pub fn may_begin(
         return Ok(Err(format!("epoch {epoch} was released on this host")));
     }
     let last = at_rest(dir, &mark, boot)?;
+    if last.sealed_for.is_some() {
+        return Ok(Err(format!(
+            "epoch {epoch} is sealed, because the VM is being handed over to another node"
+        )));
+    }
     let lost = last.boot_id != Some(boot)
         || matches!(last.state, InstanceState::Ended(ExitCause::HostLost | ExitCause::LeaseEnded))
         || again && last.state == InstanceState::Ended(ExitCause::Requested);
@@ -85,6 +93,16 @@ pub fn may_begin(
         begun if begun < run || (begun == run && lost) => Ok(()),
         begun => Err(format!("run {run} was already started. The latest run is {begun}")),
     })
+}
+
+/// Refuses to resume a received guest without a lease if its epoch needs one.
+pub fn check_lease_need(dir: &VmDir, is_armed: bool) -> Result<(), Error> {
+    match dir.epoch().map_err(io_error("cannot read the epoch of", dir.path()))? {
+        Some(mark) if mark.bound && !is_armed => {
+            Err(Error::NoLease("this VM needs a lease to run".to_owned()))
+        }
+        _ => Ok(()),
+    }
 }
 
 #[cfg(test)]

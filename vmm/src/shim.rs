@@ -16,6 +16,7 @@ mod ending;
 mod forward;
 mod lease_guard;
 mod log_writer;
+mod migration;
 mod pause;
 pub(crate) mod pause_state;
 mod poll;
@@ -23,7 +24,7 @@ pub mod protocol;
 mod reset_counter;
 mod run;
 pub mod setup;
-mod vmm_log;
+pub(crate) mod vmm_log;
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -149,7 +150,10 @@ fn prepare(args: Args) -> Result<ShimResources, Refusal> {
     // Checked again under the lock: the daemon may have changed its mind since it wrote the spec.
     last_run::may_begin(&dir, spec.start.epoch, spec.start.run, boot, spec.start.again)
         .map_err(unreadable)??;
-    volume::prepare(&spec.start.volumes, spec.start.epoch, spec.vmm_user).map_err(|refused| {
+    // The source keeps writing until the hand-over, so a receiver takes no reservation (FENCING.md, rule 21h).
+    let mut volumes = spec.start.volumes.clone();
+    volumes.iter_mut().for_each(|volume| volume.reserved &= spec.incoming.is_none());
+    volume::prepare(&volumes, spec.start.epoch, spec.vmm_user).map_err(|refused| {
         if refused.passing { Refusal::NotYet(refused.why) } else { Refusal::Other(refused.why) }
     })?;
     let run_dir = args.run_dir;

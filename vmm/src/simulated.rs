@@ -6,8 +6,9 @@
 
 mod hardware;
 mod leases;
+mod migration;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,14 +27,15 @@ use crate::durable::FORMAT;
 use crate::hardware::Headroom;
 use crate::host;
 use crate::hypervisor::{
-    Error, ExitCause, Hypervisor, Instance, InstanceState, Lease, NewRootDisk, Observation, Pause,
-    Reconfigured, StartSpec, WantedHardware,
+    Error, ExitCause, Hypervisor, Instance, InstanceState, Lease, NewRootDisk, Observation, Outgoing, Pause,
+    Reconfigured, SendOptions, StartSpec, WantedHardware,
 };
-use crate::last_run;
+use crate::link::Link;
 use crate::storage::Storage;
-use crate::vm_dir::{SimulatedRecord, VmDir};
+use crate::vm_dir::{SimulatedMigration, SimulatedRecord, VmDir};
 use crate::vm_files::{self, io_error};
 use crate::vmm_process::validate::validate;
+use crate::{last_run, seal};
 
 /// Refusal for a VM that Cloud Hypervisor still runs although the node's driver was changed.
 const REAL_ONE_RUNS: &str = "this VM is running on Cloud Hypervisor, but the node now uses the simulated hypervisor. Configure the \
@@ -53,6 +55,8 @@ struct Shared {
     boot_id: BootId,
     armed: leases::ArmedVms,
     changing: Mutex<()>,
+    /// The VMs for which a `receive` call is in progress.
+    receiving: Mutex<HashSet<VmId>>,
     consoles: Mutex<HashMap<VmId, broadcast::Sender<Vec<u8>>>>,
     changes: mpsc::UnboundedSender<VmId>,
     receiver: Mutex<Option<mpsc::UnboundedReceiver<VmId>>>,
@@ -71,6 +75,7 @@ impl Simulated {
             boot_id: host::boot_id()?,
             armed: leases::ArmedVms::default(),
             changing: Mutex::default(),
+            receiving: Mutex::default(),
             consoles: Mutex::default(),
             changes,
             receiver: Mutex::new(Some(receiver)),
@@ -108,6 +113,9 @@ impl Simulated {
             self.shared.armed.remove(vm);
             return Ok(None);
         };
+        if self.is_abandoned(vm, &run) {
+            return self.record_end(vm, run, migration::abandoned()).map(|()| None);
+        }
         match &run.lease {
             Some(lease) if lease.deadline().is_err() => {
                 self.record_end(vm, run, ExitCause::LeaseEnded)?;
@@ -147,7 +155,14 @@ impl Simulated {
                 armed: run.lease.map(|lease| lease.id),
                 can_arm: true,
                 paused_by_user: run.paused,
-                state: if run.paused { InstanceState::Paused } else { InstanceState::Running },
+                sealed_for: seal::of(&dir, run.epoch)?,
+                state: match run.migration {
+                    Some(SimulatedMigration::Receiving | SimulatedMigration::Incoming) => {
+                        InstanceState::Incoming
+                    }
+                    None if !run.paused => InstanceState::Running,
+                    Some(SimulatedMigration::Stopped) | None => InstanceState::Paused,
+                },
             },
             None => last_run::at_rest(&dir, &mark, self.shared.boot_id).map_err(unreadable())?,
         };
@@ -155,10 +170,11 @@ impl Simulated {
     }
 
     fn begin(&self, spec: &StartSpec) -> Result<(), Error> {
-        validate(spec).map_err(Error::BuildFailed)?;
         let dir = self.dir(spec.vm);
-        let unreadable = || io_error("cannot read", dir.path());
         match self.running(spec.vm)? {
+            Some(run) if run.migration.is_some() || seal::of(&dir, run.epoch)?.is_some() => {
+                return Err(Error::Refused("the VM is migrating".to_owned()));
+            }
             Some(run) if run.epoch == spec.epoch && run.run == spec.run => return Ok(()),
             Some(_) => {
                 return Err(Error::Refused(
@@ -167,6 +183,18 @@ impl Simulated {
             }
             None => {}
         }
+        self.prepare_epoch(spec)?;
+        vm_files::settle_disks(&dir)?;
+        self.storage().provide(spec.vm, &spec.hardware())?;
+        self.print(spec.vm, format!("Holm simulated guest {}\r\n", spec.name).as_bytes());
+        self.record_start(spec.vm, &self.new_run(spec))
+    }
+
+    /// Checks that the run may begin, and begins its epoch if that is new.
+    fn prepare_epoch(&self, spec: &StartSpec) -> Result<(), Error> {
+        validate(spec).map_err(Error::BuildFailed)?;
+        let dir = self.dir(spec.vm);
+        let unreadable = || io_error("cannot read", dir.path());
         if dir.is_locked().map_err(unreadable())? {
             return Err(Error::Unknown(REAL_ONE_RUNS.to_owned()));
         }
@@ -184,10 +212,11 @@ impl Simulated {
             let begun = dir.begin_epoch(spec.epoch, spec.cluster);
             begun.map_err(io_error("cannot write the epoch of", dir.path()))?;
         }
-        vm_files::settle_disks(&dir)?;
-        self.storage().provide(spec.vm, &spec.hardware())?;
-        self.print(spec.vm, format!("Holm simulated guest {}\r\n", spec.name).as_bytes());
-        let record = SimulatedRecord {
+        Ok(())
+    }
+
+    fn new_run(&self, spec: &StartSpec) -> SimulatedRecord {
+        SimulatedRecord {
             version: FORMAT,
             epoch: spec.epoch,
             run: spec.run,
@@ -197,11 +226,15 @@ impl Simulated {
             start_order: spec.start_order,
             hardware: Some((spec.hardware().as_hardware(), Headroom::of(spec))),
             paused: false,
-        };
+            migration: None,
+        }
+    }
+
+    fn record_start(&self, vm: VmId, run: &SimulatedRecord) -> Result<(), Error> {
         let _changing = self.changing();
-        self.record(spec.vm, &record)?;
-        if let Some(lease) = &spec.lease {
-            self.look_after(spec.vm, lease);
+        self.record(vm, run)?;
+        if let Some(lease) = &run.lease {
+            self.look_after(vm, lease);
         }
         Ok(())
     }
@@ -356,7 +389,7 @@ impl Hypervisor for Simulated {
         Box::pin(async move {
             match self.look(vm)? {
                 Observation::Known(Instance {
-                    state: InstanceState::Running | InstanceState::Paused,
+                    state: InstanceState::Incoming | InstanceState::Running | InstanceState::Paused,
                     ..
                 }) => self.finish(vm, ExitCause::Requested),
                 Observation::Absent => Err(Error::NotHere),
@@ -425,6 +458,35 @@ impl Hypervisor for Simulated {
 
     fn hardware(&self, vm: VmId) -> BoxFuture<'_, Result<Option<Hardware>, Error>> {
         Box::pin(async move { Ok(self.running(vm)?.and_then(|run| run.hardware).map(|(has, _)| has)) })
+    }
+
+    fn seal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move { seal::write(&self.dir(vm), epoch, to) })
+    }
+
+    fn unseal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move { self.unseal_guest(vm, epoch, to) })
+    }
+
+    fn send(&self, vm: VmId, _: SendOptions, link: Link) -> BoxFuture<'_, Result<Box<dyn Outgoing>, Error>> {
+        Box::pin(self.send_guest(vm, link))
+    }
+
+    fn receive(&self, spec: StartSpec, link: Link) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.receive_guest(spec, link))
+    }
+
+    fn resume_incoming(
+        &self,
+        vm: VmId,
+        epoch: Epoch,
+        keep_paused: bool,
+    ) -> BoxFuture<'_, Result<Option<Duration>, Error>> {
+        Box::pin(async move { self.resume_guest(vm, epoch, keep_paused).map(|()| None) })
+    }
+
+    fn has_multi_queue_nics(&self, _: VmId) -> BoxFuture<'_, Result<bool, Error>> {
+        Box::pin(async { Ok(false) })
     }
 
     fn console(&self, vm: VmId) -> BoxFuture<'_, Result<UnixStream, Error>> {

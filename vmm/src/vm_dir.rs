@@ -4,6 +4,7 @@
 //! ```text
 //! <vm_dir>/<vm-id>/
 //!   epoch.json    epoch and released mark, durable            written by the daemon
+//!   sealed.json   the epoch may be handed over, see `seal.rs`  written by the daemon
 //!   spec.json     everything the next run needs               written by the daemon
 //!   kernel        hard link to the image, so that a guest can reset after the image is gone
 //!   root.img      root disk of this epoch
@@ -114,6 +115,20 @@ pub struct SimulatedRecord {
     /// Whether a user has paused the guest.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<SimulatedMigration>,
+}
+
+/// Why a migration keeps a simulated guest from running.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SimulatedMigration {
+    /// The guest was sent, and waits for the outcome of the hand-over.
+    Stopped,
+    /// The guest is arriving.
+    Receiving,
+    /// The guest has arrived, and was not resumed yet.
+    Incoming,
 }
 
 fn is_zero(n: &i32) -> bool {

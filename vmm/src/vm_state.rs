@@ -14,7 +14,9 @@
 //!      ▼                   ▼                 ▼
 //!   Ending(cause) ── VMM told to exit, then killed ── VMM exited ──► Ended(cause)
 //!
-//!   lease ended, in any phase ──► Ending, and the VMM is killed at once
+//!   Receiving ── received ──► Incoming ── handed over ──► Paused     a run that begins with a live migration
+//!
+//!   lease ended or abort, in any phase ──► Ending, and the VMM is killed at once
 //!   any other exit of the VMM ──► Ended(Failed): an exit nobody asked for is a failure, whatever its code
 //! ```
 
@@ -26,6 +28,10 @@ use serde::{Deserialize, Serialize};
 pub enum Phase {
     /// The VMM was forked; the guest does not run yet.
     Starting,
+    /// The VMM receives the guest from another node, and responds to no call.
+    Receiving,
+    /// The whole guest has arrived. It must not run before the hand-over is committed.
+    Incoming,
     Running,
     Paused,
     /// The guest was asked to power off and has time to do so.
@@ -43,6 +49,8 @@ pub enum ExitCause {
     Requested,
     /// The guest powered itself off.
     GuestOff,
+    /// The guest rebooted while it was being sent to another node, which ends the VMM. The next run can begin.
+    GuestReset,
     /// The host went down during the run.
     HostLost,
     /// The run's lease ended, or was replaced by another. Nothing is wrong with the VM: the run may begin
@@ -52,10 +60,35 @@ pub enum ExitCause {
     Failed { reason: String },
 }
 
+impl ExitCause {
+    /// Recognises a guest that rebooted or powered off while it was being sent. Cloud Hypervisor then exits with an
+    /// error. It emits no event for the power-off, so its last output, which every shim records, is the only evidence.
+    pub(crate) fn refined(self) -> Self {
+        match &self {
+            Self::Failed { reason } if reason.contains("VM is currently migrating") => {
+                if reason.contains("Error rebooting VM |") {
+                    Self::GuestReset
+                } else if reason.contains("Error shutting down VM |") {
+                    Self::GuestOff
+                } else {
+                    self
+                }
+            }
+            _ => self,
+        }
+    }
+}
+
 /// An event in the life of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     Booted,
+    /// The whole guest has arrived from another node.
+    Received,
+    /// The guest that has arrived may run from now on.
+    HandedOver,
+    /// The VMM cannot continue, and would not react to a request to exit.
+    Abort(ExitCause),
     /// The VMM refused to create or boot the VM.
     StartFailed {
         reason: String,
@@ -103,14 +136,28 @@ impl Phase {
         use {Action::*, ExitCause::*, Phase::*};
         match (self, input) {
             // The VMM's exit ends every phase; only an asked-for one is not a failure.
-            (Starting | Running | Paused, Input::VmmExited { reason }) => {
+            (Starting | Receiving | Incoming | Running | Paused, Input::VmmExited { reason }) => {
                 (Ended(Failed { reason }), RecordExit)
             }
             (Stopping(cause) | Ending(cause), Input::VmmExited { .. }) => (Ended(cause), RecordExit),
 
             // Another node may run this VM from now on. A run that was being ended anyway keeps its cause.
-            (Starting | Running | Paused, Input::LeaseEnded) => (Ending(LeaseEnded), KillVmm),
-            (Stopping(cause) | Ending(cause), Input::LeaseEnded) => (Ending(cause), KillVmm),
+            (Starting | Receiving | Incoming | Running | Paused, Input::LeaseEnded) => {
+                (Ending(LeaseEnded), KillVmm)
+            }
+            (Stopping(cause) | Ending(cause), Input::LeaseEnded | Input::Abort(_))
+            | (Starting | Receiving | Incoming | Running | Paused, Input::Abort(cause)) => {
+                (Ending(cause), KillVmm)
+            }
+
+            // A receiver ignores SIGTERM, and its guest must not run in order to power off.
+            (Receiving, Input::Received) => (Incoming, Nothing),
+            (Incoming, Input::HandedOver) => (Paused, Nothing),
+            (Receiving | Incoming, Input::Stop | Input::Kill) => (Ending(Requested), KillVmm),
+            (Receiving | Incoming, Input::HostStopping) => (Ending(HostLost), KillVmm),
+            (phase @ (Receiving | Incoming), _) | (phase, Input::Received | Input::HandedOver) => {
+                (phase, Nothing)
+            }
 
             (Starting, Input::Booted) => (Running, Nothing),
             (Starting, Input::StartFailed { reason }) => (Ending(Failed { reason }), EndVmm),
@@ -230,6 +277,29 @@ mod tests {
         assert_eq!(run(stopping), (Phase::Ending(ExitCause::Requested), Action::KillVmm));
         let ending = [Input::Booted, Input::Kill, Input::LeaseEnded];
         assert_eq!(run(ending), (Phase::Ending(ExitCause::Requested), Action::KillVmm));
+    }
+
+    #[test]
+    fn receiver_runs_only_after_the_hand_over_and_is_killed_by_any_stop() {
+        for phase in [Phase::Receiving, Phase::Incoming] {
+            for input in [Input::Stop, Input::Kill, Input::HostStopping, Input::LeaseEnded] {
+                assert_eq!(phase.clone().next(input).1, Action::KillVmm);
+            }
+            assert_eq!(phase.clone().next(Input::Resumed).0, phase);
+        }
+        assert_eq!(Phase::Receiving.next(Input::HandedOver).0, Phase::Receiving);
+        assert_eq!(Phase::Incoming.next(Input::HandedOver).0, Phase::Paused);
+    }
+
+    #[test]
+    fn exit_during_a_migration_is_recognised_by_the_last_output() {
+        let failed = |error: &str| {
+            let reason = format!("1: {error} | 2: VM is currently migrating and can't be modified");
+            ExitCause::Failed { reason }
+        };
+        assert_eq!(failed("Error rebooting VM").refined(), ExitCause::GuestReset);
+        assert_eq!(failed("Error shutting down VM").refined(), ExitCause::GuestOff);
+        assert_eq!(failed("Error shutting down VMM").refined(), failed("Error shutting down VMM"));
     }
 
     #[test]

@@ -32,9 +32,10 @@ impl From<&Observation> for FirstObservation {
             Observation::Unknown { .. } => Self::Unknown,
             Observation::Absent => Self::Absent,
             Observation::Known(here) => match here.state {
-                InstanceState::Running | InstanceState::Paused | InstanceState::Frozen { .. } => {
-                    Self::Running
-                }
+                InstanceState::Incoming
+                | InstanceState::Running
+                | InstanceState::Paused
+                | InstanceState::Frozen { .. } => Self::Running,
                 InstanceState::Unresponsive { .. } => Self::Unresponsive,
                 InstanceState::Prepared | InstanceState::Ended(_) => Self::Off,
             },

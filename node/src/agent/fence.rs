@@ -169,6 +169,7 @@ mod tests {
             armed: None,
             can_arm: true,
             paused_by_user: false,
+            sealed_for: None,
             state,
         };
         (record(ME).id, Observation::Known(instance))

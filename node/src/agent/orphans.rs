@@ -108,6 +108,7 @@ mod tests {
             armed: None,
             can_arm: true,
             paused_by_user: false,
+            sealed_for: None,
             state: InstanceState::Running,
         })
     }

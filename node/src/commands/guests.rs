@@ -123,7 +123,8 @@ pub async fn running(hypervisor: &Arc<dyn Hypervisor>) -> Result<Vec<Guest>> {
             let Observation::Known(instance) = hypervisor.observe(vm).await else { return None };
             match instance.state {
                 InstanceState::Prepared | InstanceState::Ended(_) => None,
-                InstanceState::Running
+                InstanceState::Incoming
+                | InstanceState::Running
                 | InstanceState::Paused
                 | InstanceState::Frozen { .. }
                 | InstanceState::Unresponsive { .. } => {

@@ -65,12 +65,8 @@ fn rescue_dir(dir: &VmDir, image: &Boot) -> Result<VmDir, Error> {
 }
 
 /// Links the kernel into the directory: a guest that resets opens it again, and the image may be gone by then.
-fn link_payload(dir: &VmDir, boot: &Boot, settings: &Settings) -> Result<Payload, Error> {
-    let source = match boot {
-        Boot::Kernel { kernel } => Some(kernel),
-        Boot::Disk { kernel, .. } => kernel.as_ref(),
-    };
-    let Some(source) = source else {
+pub fn link_payload(dir: &VmDir, boot: &Boot, settings: &Settings) -> Result<Payload, Error> {
+    let Some(source) = boot.kernel() else {
         let firmware = firmware::find(settings.firmware.as_deref()).map_err(Error::BuildFailed)?;
         return Ok(Payload { kernel: None, firmware: Some(firmware) });
     };

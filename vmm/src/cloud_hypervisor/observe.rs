@@ -6,7 +6,6 @@ use holm_model::VmId;
 
 use super::CloudHypervisor;
 use crate::hypervisor::{Instance, InstanceState, Observation};
-use crate::last_run;
 use crate::lease::{ArmedRecord, LeaseId};
 use crate::shim::client::{self, TIMEOUT};
 use crate::shim::protocol::{Op, Status};
@@ -14,6 +13,7 @@ use crate::vm_dir::{EpochRecord, ShimRecord, VmDir};
 pub(super) use crate::vm_files::lock_ends;
 use crate::vm_state::Phase;
 use crate::vmm_process::client::Call;
+use crate::{last_run, seal};
 
 impl CloudHypervisor {
     pub(super) async fn observe_vm(&self, vm: VmId) -> Observation {
@@ -43,22 +43,30 @@ impl CloudHypervisor {
         let Some(record) = dir.shim()? else { return Ok(None) };
         // Begun before the question, so that no change after the answer is missed.
         self.watches.begin(vm, &record.control_socket);
-        let (state, armed, paused_by_user) =
-            match client::call(&record.control_socket, Op::Status, TIMEOUT).await {
-                Ok(status) => match running_state(&self.with_pause_recovery(vm, &record, status.clone())) {
-                    Ok(state) => (state, status.armed, status.paused_by_user),
-                    Err(reason) => return Ok(Some(Observation::Unknown { reason })),
-                },
-                // The backlog of the shim's socket is full, or the shim took the request and does not answer.
-                Err(e) if matches!(e.kind(), io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock) => {
-                    let state = InstanceState::Unresponsive {
-                        reason: format!("the VM's shim (process {}) is not responding", record.shim.pid),
-                    };
-                    (state, ArmedRecord::read(&self.run_dir(vm))?.map(|armed| armed.lease.id), false)
-                }
-                Err(_) => return Ok(None),
-            };
-        Ok(Some(Observation::Known(Instance { paused_by_user, ..instance(mark, &record, armed, state) })))
+        // The first line of a watch comes at once, whereas a status request waits for the VMM.
+        let is_stopped = self.stopped_source(dir, &record)?.is_some();
+        let op = if is_stopped { Op::Watch } else { Op::Status };
+        let (state, armed, paused_by_user) = match client::call(&record.control_socket, op, TIMEOUT).await {
+            Ok(status) if is_stopped => (InstanceState::Paused, status.armed, status.paused_by_user),
+            Ok(status) => match running_state(&self.with_pause_recovery(vm, &record, status.clone())) {
+                Ok(state) => (state, status.armed, status.paused_by_user),
+                Err(reason) => return Ok(Some(Observation::Unknown { reason })),
+            },
+            // The backlog of the shim's socket is full, or the shim took the request and does not answer.
+            Err(e) if matches!(e.kind(), io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock) => {
+                let state = InstanceState::Unresponsive {
+                    reason: format!("the VM's shim (process {}) is not responding", record.shim.pid),
+                };
+                (state, ArmedRecord::read(&self.run_dir(vm))?.map(|armed| armed.lease.id), false)
+            }
+            Err(_) => return Ok(None),
+        };
+        let sealed_for = seal::read(dir, record.epoch)?;
+        Ok(Some(Observation::Known(Instance {
+            paused_by_user,
+            sealed_for,
+            ..instance(mark, &record, armed, state)
+        })))
     }
 
     /// Continues the recovery from a failed pause for a shim that does not do so itself, and adds it to the status.
@@ -89,6 +97,7 @@ fn instance(
         armed,
         can_arm: record.can_arm,
         paused_by_user: false,
+        sealed_for: None,
         state,
     }
 }
@@ -98,7 +107,9 @@ fn running_state(status: &Status) -> Result<InstanceState, String> {
     if let Some(reason) = frozen_reason(status) {
         return Ok(InstanceState::Frozen { reason });
     }
-    if let Some(unanswered) = &status.unanswered {
+    // The call that receives a guest lasts for the whole migration.
+    let is_receiver = matches!(status.phase, Phase::Receiving | Phase::Incoming);
+    if let Some(unanswered) = status.unanswered.as_ref().filter(|_| !is_receiver) {
         // The text leaves out how long the call has taken: each new text would be one more report to the
         // cluster.
         return Ok(InstanceState::Unresponsive {
@@ -107,10 +118,11 @@ fn running_state(status: &Status) -> Result<InstanceState, String> {
     }
     match &status.phase {
         Phase::Starting => Err("the guest is starting".to_owned()),
+        Phase::Receiving | Phase::Incoming => Ok(InstanceState::Incoming),
         Phase::Running | Phase::Stopping(_) => Ok(InstanceState::Running),
         Phase::Paused => Ok(InstanceState::Paused),
         Phase::Ending(_) => Err("Cloud Hypervisor is shutting down".to_owned()),
-        Phase::Ended(cause) => Ok(InstanceState::Ended(cause.clone())),
+        Phase::Ended(cause) => Ok(InstanceState::Ended(cause.clone().refined())),
     }
 }
 
@@ -156,6 +168,7 @@ mod tests {
                 recovers_pause: true,
                 pause_failure: None,
                 paused_by_user: false,
+                migration: Default::default(),
                 reply: None,
                 error: None,
             })

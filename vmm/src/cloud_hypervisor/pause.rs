@@ -27,6 +27,7 @@ impl CloudHypervisor {
         if !dir.is_locked().map_err(unreadable())? {
             return Err(Error::Refused("the VM is not running".to_owned()));
         }
+        self.refuse_migrating(vm, record.epoch)?;
         let changed = tokio::time::timeout(USER_PAUSE_PATIENCE, set_paused(&record.control_socket, paused));
         changed.await.unwrap_or_else(|_| Err(Error::Unknown("the pause is waiting for the disks".to_owned())))
     }
@@ -34,6 +35,7 @@ impl CloudHypervisor {
     pub(super) async fn pause_vm(&self, vm: VmId, limit: Duration) -> Result<Pause, Error> {
         let dir = self.dir(vm);
         let record = dir.shim().map_err(io_error("cannot read", dir.path()))?.ok_or(Error::NotHere)?;
+        self.refuse_migrating(vm, record.epoch)?;
         let no_answer = |error: io::Error| {
             Error::Unknown(format!("the VM's shim (process {}) is not responding: {error}", record.shim.pid))
         };

@@ -7,7 +7,6 @@ use holm_model::{VmId, VolumeId};
 use super::hotplug::{Guest, Setback};
 use super::{CloudHypervisor, give_up_volumes};
 use crate::durable::{self, Sync};
-use crate::hardware::Headroom;
 use crate::hypervisor::{Error, LocalVolume, Reconfigured, SharedVolume, WantedHardware};
 use crate::storage::Storage;
 use crate::vm_dir::VmDir;
@@ -36,6 +35,8 @@ impl CloudHypervisor {
         let dir = self.dir(vm);
         let Some(run) = present_run(&dir)? else { return self.reconfigure_files(&dir, vm, wanted).await };
         let record = dir.shim().map_err(io_error("cannot read", dir.path()))?.ok_or(Error::NotHere)?;
+        self.refuse_migrating(vm, record.epoch)
+            .map_err(|_| Error::NotYet("the VM is migrating".to_owned()))?;
         let mut change = Change {
             storage: self.storage(),
             guest: Guest::new(record.control_socket),
@@ -94,6 +95,9 @@ struct Change<'a> {
 impl Change<'_> {
     async fn apply(&mut self, wanted: &WantedHardware) -> Result<(), Setback> {
         let info = self.guest.info().await?;
+        if info.has_numbered_volumes {
+            return Err(Obstacle::StartedByEarlierRelease.into());
+        }
         self.adopt(&info);
         // Disks are added after the vCPUs, so that they get a queue for each.
         let outcome = self.resize_vcpus(wanted.vcpus).await;
@@ -145,7 +149,7 @@ impl Change<'_> {
 
     async fn resize_vcpus(&mut self, vcpus: u32) -> Result<(), Setback> {
         if vcpus != self.has.vcpus {
-            Headroom::of(&self.run.start).check_vcpus(self.has.vcpus, vcpus)?;
+            self.run.headroom().check_vcpus(self.has.vcpus, vcpus)?;
             self.guest.set_vcpus(vcpus).await?;
             self.has.vcpus = vcpus;
         }
@@ -154,7 +158,7 @@ impl Change<'_> {
 
     async fn resize_memory(&mut self, memory_mib: u64) -> Result<(), Setback> {
         if memory_mib != self.has.memory_mib {
-            Headroom::of(&self.run.start).check_memory(self.has.memory_mib, memory_mib)?;
+            self.run.headroom().check_memory(self.has.memory_mib, memory_mib)?;
             self.guest.set_memory(memory_mib).await?;
             self.has.memory_mib = memory_mib;
         }

@@ -3,14 +3,15 @@
 
 use std::time::Duration;
 
-use holm_model::{ClusterId, Epoch, VmId};
+use holm_model::{ClusterId, Epoch};
 
 use super::boot_files::{self, Payload};
-use super::{CloudHypervisor, give_up_volumes, host_devices, landlock};
-use crate::durable::{self, FORMAT, Sync};
+use super::relay_socket::RelaySocket;
+use super::{CloudHypervisor, firmware, give_up_volumes, host_devices, landlock};
+use crate::durable::{self, Sync};
 use crate::host;
 use crate::hypervisor::{Error, ExitCause, NewRootDisk, StartSpec};
-use crate::last_run;
+use crate::migration::channel::{Offer, failure};
 use crate::shim::client::Connection;
 use crate::shim::protocol::Op;
 use crate::shim::setup::Args;
@@ -18,10 +19,11 @@ use crate::shim::{EXIT_BUSY, EXIT_NO_LEASE, EXIT_NOT_YET};
 use crate::vm_dir::{ShimRecord, VmDir};
 use crate::vm_files::{self, io_error};
 use crate::vm_state::Phase;
-use crate::vmm_process::config::{self, RunSpec};
+use crate::vmm_process::config::{self, Incoming, RunSpec};
 use crate::vmm_process::program;
 use crate::vmm_process::validate::validate;
 use crate::volume_links;
+use crate::{last_run, seal};
 
 /// A shim detaches and forks within milliseconds; a loaded host may take seconds.
 const SHIM_PATIENCE: Duration = Duration::from_secs(30);
@@ -36,13 +38,7 @@ impl CloudHypervisor {
         if self.refuse_or_join(&dir, &spec)? {
             return self.await_start(&dir, &spec).await;
         }
-        validate(&spec).map_err(Error::BuildFailed)?;
-        host_devices::check(&spec, self.settings.vmm_user).map_err(Error::BuildFailed)?;
-        let binary = self.detect().await.map_err(Error::BuildFailed)?;
-        if let Some(lease) = &spec.lease {
-            // Checked early, before anything is made; the shim checks again and decides.
-            lease.deadline().map_err(Error::NoLease)?;
-        }
+        let binary = self.check_start(&spec).await?;
         if let Err(error) = self.launch(&dir, &spec, binary).await {
             if matches!(dir.is_locked(), Ok(false)) {
                 // The next start, or the detachment of a volume, removes links that remain.
@@ -63,13 +59,56 @@ impl CloudHypervisor {
         }
     }
 
+    /// Starts a shim whose VMM waits for a guest on the returned socket. The disks are not touched.
+    pub(super) async fn start_receiver(
+        &self,
+        spec: StartSpec,
+        offer: Offer,
+    ) -> Result<(RunSpec, RelaySocket), Error> {
+        let (vm, dir) = (spec.vm, self.dir(spec.vm));
+        let (hardware, headroom) = offer.hardware.ok_or_else(|| failure("the source sent no hardware"))?;
+        if self.refuse_or_join(&dir, &spec)? {
+            return Err(Error::Refused("this run of the VM is already active".to_owned()));
+        }
+        let binary = self.check_start(&spec).await?;
+        let payload = match spec.boot.kernel() {
+            Some(_) => Payload { kernel: Some(dir.kernel()), firmware: None },
+            None => {
+                let firmware =
+                    firmware::find(self.settings.firmware.as_deref()).map_err(Error::BuildFailed)?;
+                Payload { kernel: None, firmware: Some(firmware) }
+            }
+        };
+        self.enter_epoch(&dir, &spec)?;
+        self.remove_leftovers(vm);
+        let socket = RelaySocket::create(&self.settings.run_dir, vm, self.settings.vmm_user)?;
+        socket.let_vmm_listen()?;
+        let run = RunSpec {
+            changed: Some(hardware),
+            incoming: Some(Incoming { socket: socket.path(), headroom }),
+            ..self.run_spec(&dir, StartSpec { profile: offer.profile, ..spec }, &payload, binary)
+        };
+        self.start_shim(&dir, &run).await?;
+        Ok((run, socket))
+    }
+
+    async fn check_start(&self, spec: &StartSpec) -> Result<program::Binary, Error> {
+        validate(spec).map_err(Error::BuildFailed)?;
+        host_devices::check(spec, self.settings.vmm_user).map_err(Error::BuildFailed)?;
+        let binary = self.detect().await.map_err(Error::BuildFailed)?;
+        if let Some(lease) = &spec.lease {
+            // Checked early, before anything is made; the shim checks again and decides.
+            lease.deadline().map_err(Error::NoLease)?;
+        }
+        Ok(binary)
+    }
+
     async fn launch(&self, dir: &VmDir, spec: &StartSpec, binary: program::Binary) -> Result<(), Error> {
         let payload = self.prepare(dir, spec).await?;
         self.remove_leftovers(spec.vm);
         // Only the previous `spec.json` lists the volumes that were detached since the previous run.
         give_up_volumes(dir, &spec.hardware().as_hardware()).await;
-        self.write_spec(dir, spec, &payload, binary)?;
-        self.start_shim(dir, spec.vm).await
+        self.start_shim(dir, &self.run_spec(dir, spec.clone(), &payload, binary)).await
     }
 
     pub(super) async fn prepare_root_disk(&self, disk: NewRootDisk) {
@@ -89,6 +128,9 @@ impl CloudHypervisor {
             let begun = dir.shim().map_err(unreadable())?;
             let this_run = |begun: &ShimRecord| begun.epoch == spec.epoch && begun.run == spec.run;
             return match begun.as_ref().is_some_and(this_run) {
+                true if seal::of(dir, spec.epoch)?.is_some() => {
+                    Err(Error::Refused("the VM is migrating".to_owned()))
+                }
                 true => Ok(true),
                 false => {
                     Err(Error::Refused("an earlier run of the VM is still active. Stop it first".to_owned()))
@@ -103,16 +145,22 @@ impl CloudHypervisor {
     /// Links the kernel and makes the disks that the epoch boots from. Existing ones stay: disks are made
     /// once.
     async fn prepare(&self, dir: &VmDir, spec: &StartSpec) -> Result<Payload, Error> {
-        let mark = dir.epoch().map_err(io_error("cannot read", dir.path()))?;
-        if mark.is_none_or(|mark| mark.epoch != spec.epoch) {
-            self.begin_epoch(dir, spec.epoch, spec.cluster)?;
-        }
+        self.enter_epoch(dir, spec)?;
         let (dir, spec, settings) = (dir.clone(), spec.clone(), self.settings.clone());
         // If the start is dropped, this task goes on: it ends with a whole disk or none, and spoils no later
         // one.
         tokio::task::spawn_blocking(move || boot_files::prepare(&dir, &spec, &settings))
             .await
             .map_err(|e| Error::Unknown(format!("the creation of the disk was interrupted: {e}")))?
+    }
+
+    /// Begins the run's epoch if it is newer than the directory's. The shim refuses an older one.
+    fn enter_epoch(&self, dir: &VmDir, spec: &StartSpec) -> Result<(), Error> {
+        let mark = dir.epoch().map_err(io_error("cannot read", dir.path()))?;
+        if mark.is_none_or(|mark| mark.epoch < spec.epoch) {
+            self.begin_epoch(dir, spec.epoch, spec.cluster)?;
+        }
+        Ok(())
     }
 
     /// Marks the directory with the new epoch. The claim of an older epoch has ended, so its boot files are
@@ -124,30 +172,17 @@ impl CloudHypervisor {
         dir.begin_epoch(epoch, cluster).map_err(io_error("cannot write the epoch of", dir.path()))
     }
 
-    fn write_spec(
-        &self,
-        dir: &VmDir,
-        spec: &StartSpec,
-        payload: &Payload,
-        binary: program::Binary,
-    ) -> Result<(), Error> {
+    fn run_spec(&self, dir: &VmDir, spec: StartSpec, payload: &Payload, binary: program::Binary) -> RunSpec {
         let (kernel, firmware) = (payload.kernel.as_deref(), payload.firmware.as_deref());
-        let run = RunSpec {
-            version: FORMAT,
-            start: spec.clone(),
-            vm_config: config::vm_config(spec, dir.path(), kernel, firmware, landlock::check().is_ok()),
-            vmm_binary: binary.path,
-            vmm_user: self.settings.vmm_user,
-            vmm_cpus: config::shared_cpus(spec).to_vec(),
-            changed: None,
-        };
-        let path = dir.file("spec.json");
-        durable::write_json(&path, &run, Sync::No).map_err(io_error("cannot write", &path))
+        let vm_config = config::vm_config(&spec, dir.path(), kernel, firmware, landlock::check().is_ok());
+        RunSpec::new(spec, vm_config, binary.path, self.settings.vmm_user)
     }
 
-    /// Starts the shim, which has detached from this process when the call returns.
-    async fn start_shim(&self, dir: &VmDir, vm: VmId) -> Result<(), Error> {
-        let args = Args { dir: dir.path().to_owned(), run_dir: self.run_dir(vm) };
+    /// Writes `spec.json` and starts the shim, which has detached from this process when the call returns.
+    async fn start_shim(&self, dir: &VmDir, run: &RunSpec) -> Result<(), Error> {
+        let path = dir.file("spec.json");
+        durable::write_json(&path, run, Sync::No).map_err(io_error("cannot write", &path))?;
+        let args = Args { dir: dir.path().to_owned(), run_dir: self.run_dir(run.start.vm) };
         let mut command = tokio::process::Command::new(&self.settings.shim.exe);
         command
             .args(&self.settings.shim.args)
@@ -192,6 +227,7 @@ impl CloudHypervisor {
                 self.watches.go_on(spec.vm, &record.control_socket);
                 Ok(())
             }
+            Some(Phase::Receiving | Phase::Incoming) => Err(Error::Refused("the VM is migrating".to_owned())),
             Some(Phase::Starting) => Err(Error::Unknown("the guest is still starting".to_owned())),
             Some(Phase::Ending(cause) | Phase::Ended(cause)) => {
                 super::observe::lock_ends(dir).await.map_err(io_error("cannot read", dir.path()))?;
@@ -210,7 +246,7 @@ fn ended_at_start(cause: Option<ExitCause>) -> Result<(), Error> {
     match cause {
         Some(ExitCause::Failed { reason }) => Err(Error::BuildFailed(reason)),
         // The guest ran, so the start succeeded; the next observation tells how the run ended.
-        Some(ExitCause::GuestOff) => Ok(()),
+        Some(ExitCause::GuestOff | ExitCause::GuestReset) => Ok(()),
         Some(ExitCause::Requested) => {
             Err(Error::Refused("the VM was stopped while it was starting".to_owned()))
         }

@@ -2,7 +2,6 @@
 //! not answer is ended together with its VMM.
 
 use std::io;
-use std::os::fd::{AsFd, FromRawFd, OwnedFd};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use holm_model::VmId;
@@ -11,13 +10,12 @@ use holm_model::vm::StopMode;
 use super::CloudHypervisor;
 use super::observe::lock_ends;
 use crate::durable::FORMAT;
-use crate::host::{self, ProcessId};
 use crate::hypervisor::{Error, ExitCause};
 use crate::shim::client::{Connection, TIMEOUT};
 use crate::shim::protocol::Op;
 use crate::vm_dir::{ExitRecord, ShimRecord, VmDir};
 use crate::vm_files::io_error;
-use crate::vmm_process::process::send_signal;
+use crate::vmm_process::handle::Handle;
 use crate::volume_links;
 
 /// Longest time from the order to kill a VMM to its end: three seconds for SIGTERM, the rest for the kernel.
@@ -36,13 +34,16 @@ impl CloudHypervisor {
         let Some(record) = dir.shim().map_err(unreadable())? else {
             return Err(Error::Unknown("the VM is starting".to_owned()));
         };
+        // The guest of a stopped source must not continue in order to shut down.
+        let stopped = self.stopped_source(&dir, &record).map_err(unreadable())?;
+        let mode = if stopped.is_some() { StopMode::Force } else { mode };
         let (op, patience) = match mode {
             StopMode::Force => (Op::Kill, END_PATIENCE),
             StopMode::Graceful { timeout_s } => {
                 (Op::Stop { timeout_s }, Duration::from_secs(timeout_s.into()) + END_PATIENCE)
             }
         };
-        let asked = ask(&record, op, patience).await;
+        let asked = ask(&record, op, patience, stopped).await;
         if lock_ends(&dir).await.map_err(unreadable())? {
             return Ok(());
         }
@@ -81,7 +82,9 @@ impl CloudHypervisor {
             return Err(Error::Unknown("the VM is starting".to_owned()));
         }
         for process in record.vmm.iter().chain([&record.shim]) {
-            kill(process);
+            if let Ok(Some(process)) = Handle::open(*process) {
+                process.signal(libc::SIGKILL);
+            }
         }
         let ended = lock_ends(dir).await.map_err(io_error("cannot read", dir.path()))?;
         if !ended {
@@ -105,26 +108,15 @@ impl CloudHypervisor {
 }
 
 /// Sends the order `op` and waits for the shim's end.
-async fn ask(record: &ShimRecord, op: Op, patience: Duration) -> io::Result<()> {
+async fn ask(record: &ShimRecord, op: Op, patience: Duration, stopped: Option<Handle>) -> io::Result<()> {
     let mut connection = Connection::open(&record.control_socket, op).await?;
     let accepted = tokio::time::timeout(TIMEOUT, connection.next()).await;
     accepted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?;
+    // A shim of an earlier release would first wait for the effect of SIGTERM.
+    if let Some(vmm) = stopped {
+        vmm.signal(libc::SIGKILL);
+    }
     // If the shim outlasts `patience`, the caller learns it from the lock.
     let _ = tokio::time::timeout(patience, connection.gone()).await;
     Ok(())
-}
-
-/// Kills exactly this process: the handle is opened before its start time is compared, so the id cannot
-/// pass to another one in between.
-fn kill(process: &ProcessId) {
-    // SAFETY: a plain system call.
-    let fd = unsafe { libc::syscall(libc::SYS_pidfd_open, process.pid as libc::pid_t, 0) };
-    if fd < 0 {
-        return;
-    }
-    // SAFETY: a descriptor just opened, owned by nobody else.
-    let pidfd = unsafe { OwnedFd::from_raw_fd(fd as i32) };
-    if host::process_start_ticks(process.pid) == Some(process.start_ticks) {
-        send_signal(pidfd.as_fd(), libc::SIGKILL);
-    }
 }

@@ -12,12 +12,14 @@ use super::control::Control;
 use super::ending::{clean_up, exit_of, record_exit};
 use super::lease_guard::LeaseGuard;
 use super::log_writer::LogWriter;
+use super::migration::Migration;
 use super::pause_state::PauseState;
 use super::reset_counter::ResetCounter;
 use super::run::{LOCK_MEMORY_DELAY, Run};
 use super::setup::{self, note};
 use super::vmm_log::VmmLog;
 use super::{API_SOCKET, CONSOLE_SOCKET, CONTROL_SOCKET, Refusal, ShimResources};
+use crate::bounded_log::BoundedLog;
 use crate::durable::{FORMAT, Sync};
 use crate::host::{self, ProcessId};
 use crate::hypervisor::ExitCause;
@@ -27,6 +29,7 @@ use crate::vm_state::Phase;
 use crate::vmm_process::client::{Call, Client};
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::events::Parser;
+use crate::vmm_process::migration_stream::receive_call;
 use crate::vmm_process::process::{Launch, Vmm};
 
 impl Run {
@@ -85,13 +88,17 @@ impl Run {
         let now = Instant::now();
         let mut api = Client::new(record.api_socket.clone());
         let config = serde_json::to_string(&spec.vm_config).map_err(|e| e.to_string())?;
-        api.submit(Call::Create(config), now);
+        let (phase, call, migration) = match &spec.incoming {
+            Some(incoming) => (Phase::Receiving, receive_call(&incoming.socket), Migration::of_receiver(now)),
+            None => (Phase::Starting, Call::Create(config), Migration::default()),
+        };
+        api.submit(call, now);
         Ok(Self {
             dir,
             run_dir,
             record,
             _lock: lock,
-            phase: Phase::Starting,
+            phase,
             vmm,
             lease,
             log_writer,
@@ -113,6 +120,7 @@ impl Run {
             pause: PauseState::default(),
             slow_pause_at: None,
             has_asked_for_device: false,
+            migration,
             lock_memory_at: needed.is_none().then(|| now + LOCK_MEMORY_DELAY),
         })
     }
@@ -152,7 +160,9 @@ fn launch(
 ) -> Result<LaunchedVmm, Refusal> {
     let failed = |e: std::io::Error| format!("cannot start Cloud Hypervisor: {e}");
     let (vmm_log, stderr) = VmmLog::create(dir.file("vmm.log")).map_err(failed)?;
-    let log_writer = LogWriter::fork(dir, lock).map_err(failed)?;
+    // The console log of an arriving guest is still being transferred, and its file may be replaced.
+    let open_log = if spec.incoming.is_some() { BoundedLog::open_later } else { BoundedLog::open };
+    let log_writer = LogWriter::fork(dir, open_log, lock).map_err(failed)?;
     let (console, VmmTerminal { input, output }) = Console::new(listeners.console).map_err(failed)?;
     let (events, events_writer) = std::io::pipe().map_err(failed)?;
     set_nonblocking(&events).map_err(failed)?;

@@ -1,10 +1,12 @@
 //! The daemon's side of `shim.sock`. Each call has its own connection and a time-out; a shim that does
 //! not answer in time is *unknown*, never *dead*.
 
-use std::io;
+use std::io::{self, IoSlice};
+use std::os::fd::{AsRawFd, BorrowedFd};
 use std::path::Path;
 use std::time::Duration;
 
+use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::net::UnixStream;
 
@@ -21,11 +23,22 @@ pub struct Connection {
 impl Connection {
     /// Connects and sends `op`.
     pub async fn open(socket: &Path, op: Op) -> io::Result<Self> {
+        Self::open_with(socket, op, None).await
+    }
+
+    /// Connects and sends `op` with a descriptor. A shim of an earlier release discards the descriptor.
+    pub async fn open_with(socket: &Path, op: Op, descriptor: Option<BorrowedFd<'_>>) -> io::Result<Self> {
         let connect = async {
             let mut stream = UnixStream::connect(socket).await?;
             let mut line = serde_json::to_vec(&Request { v: VERSION, op }).map_err(io::Error::other)?;
             line.push(b'\n');
-            stream.write_all(&line).await?;
+            // The buffer of a new connection is empty, so this does not block.
+            let sent = descriptor.map_or(Ok(0), |descriptor| {
+                let descriptors = [descriptor.as_raw_fd()];
+                let (data, rights) = ([IoSlice::new(&line)], [ControlMessage::ScmRights(&descriptors)]);
+                sendmsg::<()>(stream.as_raw_fd(), &data, &rights, MsgFlags::MSG_NOSIGNAL, None)
+            })?;
+            stream.write_all(&line[sent..]).await?;
             Ok(Self { lines: BufReader::new(stream).lines() })
         };
         in_time(TIMEOUT, connect).await

@@ -1,11 +1,14 @@
 //! `shim.sock`: takes requests line by line, remembers which client waits for what, and sends status lines. A
 //! client that is slow or sends rubbish is dropped; the shim waits for none.
 
-use std::io::{self, Read, Write};
-use std::os::fd::AsFd;
+use std::io::{self, IoSliceMut, Write};
+use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::time::{Duration, Instant};
 
+use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
+
+use super::migration;
 use super::poll::{PollSet, Token};
 use super::protocol::{Endpoint, Op, Request, Status, TAG_NOT_UNDERSTOOD, VERSION};
 use crate::lease::Lease;
@@ -29,6 +32,8 @@ struct Client {
     id: u64,
     stream: UnixStream,
     received: Vec<u8>,
+    /// The latest descriptor that came with a request.
+    descriptor: Option<OwnedFd>,
     waits_for: Option<Wait>,
     watches: bool,
 }
@@ -41,7 +46,7 @@ enum Wait {
 }
 
 /// A request that the shim itself has to act on.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub enum ShimRequest {
     /// Ask the VMM how it is.
     Probe,
@@ -73,6 +78,10 @@ pub enum ShimRequest {
         client: u64,
         endpoint: Endpoint,
         body: String,
+    },
+    Migration {
+        client: u64,
+        request: migration::Request,
     },
 }
 
@@ -113,6 +122,7 @@ impl Control {
                 id: self.next_id,
                 stream,
                 received: Vec::new(),
+                descriptor: None,
                 waits_for: None,
                 watches: false,
             });
@@ -177,7 +187,20 @@ impl Control {
 
 impl Client {
     fn take(&mut self, op: Op, status: &Status, now: Instant, demands: &mut Vec<ShimRequest>) -> bool {
+        let client = self.id;
+        let mut migrate = |request| {
+            demands.push(ShimRequest::Migration { client, request });
+            true
+        };
         match op {
+            Op::HoldReceiver => migrate(migration::Request::HoldReceiver),
+            Op::KeepIncoming { paused_at_ns } => migrate(migration::Request::KeepIncoming { paused_at_ns }),
+            Op::ResumeIncoming { paused } => {
+                self.watches = true;
+                migrate(migration::Request::ResumeIncoming { paused })
+            }
+            Op::HoldSource => migrate(migration::Request::HoldSource { socket: self.descriptor.take() }),
+            Op::ReleaseSource => migrate(migration::Request::ReleaseSource),
             Op::Status => {
                 self.waits_for = Some(Wait::Probe { until: now + PROBE_PATIENCE });
                 demands.push(ShimRequest::Probe);
@@ -228,7 +251,7 @@ impl Client {
     fn read_lines(&mut self) -> (Vec<Vec<u8>>, bool) {
         let mut buffer = [0; 1024];
         let open = loop {
-            match self.stream.read(&mut buffer) {
+            match self.read(&mut buffer) {
                 Ok(0) => break false,
                 Ok(n) => self.received.extend_from_slice(&buffer[..n]),
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
@@ -243,6 +266,20 @@ impl Client {
             lines.push(self.received.drain(..=end).collect());
         }
         (lines, open)
+    }
+
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let (mut data, mut space) = ([IoSliceMut::new(buffer)], nix::cmsg_space!(RawFd));
+        let flags = MsgFlags::MSG_CMSG_CLOEXEC;
+        let message = recvmsg::<()>(self.stream.as_raw_fd(), &mut data, Some(&mut space), flags)?;
+        for control in message.cmsgs()? {
+            let ControlMessageOwned::ScmRights(descriptors) = control else { continue };
+            for descriptor in descriptors {
+                // SAFETY: the kernel has just created this descriptor for this process.
+                self.descriptor = Some(unsafe { OwnedFd::from_raw_fd(descriptor) });
+            }
+        }
+        Ok(message.bytes)
     }
 
     /// Sends a line; false when it does not fit the socket, because the client does not read.

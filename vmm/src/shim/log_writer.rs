@@ -7,6 +7,7 @@
 
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -41,7 +42,7 @@ pub struct LogWriter {
 impl LogWriter {
     /// Forks the log writer. From here on standard error of this process is a pipe to it. The process must have one
     /// thread.
-    pub fn fork(dir: &VmDir, lock: &SharedLock) -> io::Result<Self> {
+    pub fn fork(dir: &VmDir, open_log: fn(PathBuf) -> BoundedLog, lock: &SharedLock) -> io::Result<Self> {
         let (console, log) = io::pipe()?;
         let (notes, stderr) = io::pipe()?;
         let (orders, orderer) = io::pipe()?;
@@ -54,7 +55,7 @@ impl LogWriter {
                 close_all_but([ours[0], ours[1], ours[2], lock.as_fd().as_raw_fd()]);
                 // `close_all_but` has closed these descriptors already, so they must not be closed again.
                 std::mem::forget((log, stderr, orderer));
-                WriterState::new(dir, console, notes, orders).work()
+                WriterState::new(dir, open_log(dir.console_log()), console, notes, orders).work()
             }
             ForkResult::Parent { child } => {
                 let pidfd = pidfd_of(child)?;
@@ -135,11 +136,11 @@ struct WriterState {
 }
 
 impl WriterState {
-    fn new(dir: &VmDir, console: PipeReader, notes: PipeReader, orders: PipeReader) -> Self {
+    fn new(dir: &VmDir, log: BoundedLog, console: PipeReader, notes: PipeReader, orders: PipeReader) -> Self {
         // The name distinguishes this process from its shim in a list of processes.
         let _ = nix::sys::prctl::set_name(c"holm-log-writer");
         Self {
-            log: BoundedLog::open(dir.console_log()),
+            log,
             vmm_log: VmmLog::at(dir.file("vmm.log")),
             dir: dir.clone(),
             console: Some(console),

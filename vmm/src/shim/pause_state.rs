@@ -108,6 +108,12 @@ impl PauseState {
         effects
     }
 
+    /// Takes over a guest that has arrived paused, and resumes it unless a user wants it paused.
+    pub fn adopt(&mut self, by_user: bool) -> Vec<Effect> {
+        self.step = Step::Held;
+        self.set_by_user(by_user)
+    }
+
     pub fn client(&self) -> Option<u64> {
         self.holder.as_ref().map(|holder| holder.client)
     }

@@ -54,6 +54,16 @@ pub enum Op {
     SetPaused { paused: bool },
     /// Calls the VMM with `body` as JSON. Responds with [`Status::reply`] when the VMM has responded.
     Forward { endpoint: Endpoint, body: String },
+    /// Keeps an incomplete receiver alive until this connection is closed.
+    HoldReceiver,
+    /// Reports that the whole guest has arrived, and when its source paused it, on this host's `CLOCK_BOOTTIME`.
+    KeepIncoming { paused_at_ns: Option<u64> },
+    /// Lets a guest that has arrived run, or turns its pause into a user's pause. Responds like a watch.
+    ResumeIncoming { paused: bool },
+    /// Comes with the migration socket of a stopped source. The shim keeps it open, and a stop kills the VMM at once.
+    HoldSource,
+    /// Undoes [`Op::HoldSource`].
+    ReleaseSource,
 }
 
 /// The state of a run.
@@ -80,12 +90,23 @@ pub struct Status {
     /// Whether a user has paused the guest.
     #[serde(default)]
     pub paused_by_user: bool,
+    #[serde(default)]
+    pub migration: MigrationTimes,
     /// The outcome of [`Op::Forward`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reply: Option<Reply>,
     /// Why the request was not understood or refused; the other fields are true all the same.
     #[serde(default)]
     pub error: Option<String>,
+}
+
+/// The measurements of a migration's pause. Shims of earlier releases make none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MigrationTimes {
+    /// When the latest outgoing migration paused the guest, on `CLOCK_BOOTTIME`.
+    pub paused_at_ns: Option<u64>,
+    /// The whole pause of the migration with which this run began.
+    pub pause_us: Option<u64>,
 }
 
 /// The outcome of a forwarded call.
@@ -155,6 +176,11 @@ mod tests {
                 r#"{"v":1,"op":"forward","endpoint":"add-disk","body":"{}"}"#,
                 Op::Forward { endpoint: Endpoint::AddDisk, body: "{}".into() },
             ),
+            (r#"{"v":1,"op":"hold-receiver"}"#, Op::HoldReceiver),
+            (r#"{"v":1,"op":"keep-incoming","paused_at_ns":7}"#, Op::KeepIncoming { paused_at_ns: Some(7) }),
+            (r#"{"v":1,"op":"resume-incoming","paused":false}"#, Op::ResumeIncoming { paused: false }),
+            (r#"{"v":1,"op":"hold-source"}"#, Op::HoldSource),
+            (r#"{"v":1,"op":"release-source"}"#, Op::ReleaseSource),
         ];
         for (line, op) in cases {
             assert_eq!(serde_json::from_str::<Request>(line).expect(line), Request { v: 1, op });
@@ -169,6 +195,9 @@ mod tests {
         let failed = ExitCause::Failed { reason: "why".into() };
         let phases = [
             (r#""starting""#, Phase::Starting),
+            (r#""receiving""#, Phase::Receiving),
+            (r#""incoming""#, Phase::Incoming),
+            (r#"{"ended":"guest-reset"}"#, Phase::Ended(ExitCause::GuestReset)),
             (r#""running""#, Phase::Running),
             (r#""paused""#, Phase::Paused),
             (r#"{"ending":"lease-ended"}"#, Phase::Ending(ExitCause::LeaseEnded)),

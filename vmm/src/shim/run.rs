@@ -13,6 +13,7 @@ use super::control::{Control, PROBE_PATIENCE, ShimRequest};
 use super::ending::{clean_up, describe_exit, exit_of, record_exit};
 use super::lease_guard::LeaseGuard;
 use super::log_writer::LogWriter;
+use super::migration::Migration;
 use super::pause_state::PauseState;
 use super::poll::{PollSet, Token};
 use super::protocol::{PendingCall, Status, VERSION};
@@ -20,7 +21,7 @@ use super::reset_counter::ResetCounter;
 use super::setup::{self, note};
 use super::vmm_log::VmmLog;
 use crate::vm_dir::{SharedLock, ShimRecord, VmDir};
-use crate::vm_state::{Action, Input, Phase};
+use crate::vm_state::{Action, ExitCause, Input, Phase};
 use crate::vmm_process::client::{self, Call, CallResponse, Client, State};
 use crate::vmm_process::events::Parser;
 use crate::vmm_process::process::Vmm;
@@ -78,6 +79,7 @@ pub struct Run {
     pub(super) slow_pause_at: Option<Instant>,
     /// Whether the guest was asked to release a device since it last booted.
     pub(super) has_asked_for_device: bool,
+    pub(super) migration: Migration,
 }
 
 impl Run {
@@ -125,6 +127,7 @@ impl Run {
             self.lock_memory_at,
             self.pause.deadline(),
             self.slow_pause_at,
+            self.migration.deadline,
             self.control.deadline(),
         ];
         let now = Instant::now();
@@ -186,6 +189,7 @@ impl Run {
             self.control.answer_probes(&status, now, false);
         }
         self.continue_pause(now);
+        self.end_abandoned_receiver(now);
         if self.lock_memory_at.is_some_and(|at| now >= at) {
             self.lock_memory_at = None;
             setup::lock_memory();
@@ -198,7 +202,14 @@ impl Run {
         let (phase, action) = before.clone().next(input);
         self.phase = phase;
         let now = Instant::now();
+        if self.phase == Phase::Running {
+            self.migration.guest_runs();
+        }
         match action {
+            // The guest may run on another node by now, so it must not continue in order to shut down.
+            Action::PressPowerButton | Action::EndVmm if self.migration.holds_source() => {
+                self.vmm.signal(libc::SIGKILL);
+            }
             Action::Nothing | Action::RecordExit => {}
             Action::PressPowerButton => {
                 // A paused guest is resumed first, so that it receives the first press.
@@ -249,6 +260,7 @@ impl Run {
                 ShimRequest::Pause { client, limit } => self.pause_for(client, limit, now),
                 ShimRequest::SetPaused { client, paused } => self.set_paused(client, paused, now),
                 ShimRequest::Forward { client, endpoint, body } => self.forward(client, endpoint, body, now),
+                ShimRequest::Migration { client, request } => self.serve_migration(client, request, now),
             }
         }
     }
@@ -273,7 +285,7 @@ impl Run {
         let fresh = self.last_word.is_some_and(|at| now.saturating_duration_since(at) < FRESH);
         let overdue = self.api.unanswered(now).is_some_and(|(_, waited)| waited >= PROBE_PATIENCE);
         let asks = matches!(self.phase, Phase::Running | Phase::Paused | Phase::Stopping(_));
-        if fresh || overdue || !asks {
+        if fresh || overdue || !asks || self.migration.holds_source() {
             let status = self.status(now);
             self.control.answer_probes(&status, now, true);
         } else {
@@ -313,7 +325,12 @@ impl Run {
                 }
                 (call @ (Call::Pause | Call::Resume), result) => self.pause_answered(call, result.err(), now),
                 (Call::PowerButton, Err(e)) => note(&format!("vm.power-button: {e}")),
-                (Call::PowerButton, Ok(_)) => {}
+                (Call::ReceiveMigration(_), Err(client::CallError::Refused(why))) => {
+                    let reason = format!("Cloud Hypervisor could not receive the guest: {why}");
+                    self.step(Input::Abort(ExitCause::Failed { reason }));
+                }
+                // The daemon reports when the guest has arrived, and the VMM's exit explains a broken connection.
+                (Call::PowerButton | Call::ReceiveMigration(_) | Call::SendMigration(_), _) => {}
                 (Call::Forward { client, .. }, result) => self.forward_answered(client, result, now),
             }
         }
@@ -348,6 +365,9 @@ impl Run {
         };
         let now = Instant::now();
         for event in self.event_parser.push(&buffer[..read]) {
+            if event.source == "vm" {
+                self.follow_migration(&event.event);
+            }
             match (event.source.as_str(), event.event.as_str()) {
                 ("vm", "rebooting") => {
                     if let Some(reason) = self.resets.count(now) {
@@ -410,6 +430,7 @@ impl Run {
             recovers_pause: true,
             pause_failure: self.pause.failure().map(str::to_owned),
             paused_by_user: self.pause.is_wanted_by_user(),
+            migration: self.migration.times,
             reply: None,
             error: None,
         }

@@ -50,6 +50,14 @@ impl VmmLog {
         let Ok(file) = File::open(&self.path) else { return String::new() };
         quote(&String::from_utf8_lossy(&read_tail(&file, TAIL_BYTES)))
     }
+
+    /// The last words as a sentence to append to an error; empty if there are none.
+    pub fn last_output(&self) -> String {
+        match self.last_words() {
+            words if words.is_empty() => words,
+            words => format!(". Its last output was: {words}"),
+        }
+    }
 }
 
 fn read_tail(file: &File, bytes: u64) -> Vec<u8> {

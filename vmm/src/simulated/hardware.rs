@@ -39,6 +39,7 @@ impl Simulated {
         }
         let _changing = self.changing();
         match self.running_while_changing(vm)? {
+            Some(run) if run.migration.is_some() => Err(Error::Refused("the VM is migrating".to_owned())),
             Some(run) => self.record(vm, &SimulatedRecord { paused, ..run }),
             None => Err(Error::Refused("the VM is not running".to_owned())),
         }

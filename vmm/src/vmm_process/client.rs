@@ -7,10 +7,11 @@ use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// A longer answer is not from Cloud Hypervisor, whose answers have a few KiB.
 const ANSWER_LIMIT: usize = 1 << 20;
@@ -25,6 +26,8 @@ pub enum Call {
     PowerButton,
     Pause,
     Resume,
+    SendMigration(String),
+    ReceiveMigration(String),
     /// A call that the shim makes for one of its clients.
     Forward {
         client: u64,
@@ -74,6 +77,8 @@ impl Call {
             Call::PowerButton => "vm.power-button",
             Call::Pause => "vm.pause",
             Call::Resume => "vm.resume",
+            Call::SendMigration(_) => "vm.send-migration",
+            Call::ReceiveMigration(_) => "vm.receive-migration",
             Call::Forward { endpoint, .. } => endpoint.name(),
         }
     }
@@ -81,10 +86,17 @@ impl Call {
     fn request(&self) -> Vec<u8> {
         let head = format!("{} /api/v1/{} HTTP/1.1\r\nHost: localhost\r\n", self.method(), self.name());
         match self {
-            Call::Create(body) | Call::Forward { body, .. } if !body.is_empty() => format!(
-                "{head}Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-                body.len()
-            ),
+            Call::Create(body)
+            | Call::SendMigration(body)
+            | Call::ReceiveMigration(body)
+            | Call::Forward { body, .. }
+                if !body.is_empty() =>
+            {
+                format!(
+                    "{head}Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+                    body.len()
+                )
+            }
             _ => format!("{head}\r\n"),
         }
         .into_bytes()
@@ -209,6 +221,22 @@ impl Client {
     pub fn is_stuck(&self) -> bool {
         self.current.is_some() && self.connection.is_none()
     }
+}
+
+/// Makes one call from the daemon on a connection of its own. This works whatever the release of the VM's shim.
+pub async fn call_directly(socket: &Path, call: &Call) -> Result<Vec<u8>, CallError> {
+    let exchange = async {
+        let mut connection = tokio::net::UnixStream::connect(socket).await?;
+        connection.write_all(&call.request()).await?;
+        let (mut connection, mut received) = (connection.take(ANSWER_LIMIT as u64), Vec::new());
+        while connection.read_buf(&mut received).await? > 0 {
+            if let Some(answer) = parse(&received)? {
+                return Ok(answer);
+            }
+        }
+        Err(io::ErrorKind::UnexpectedEof.into())
+    };
+    exchange.await.map_err(CallError::Broken)?
 }
 
 /// Writes what is left of the request and reads what there is of the answer.

@@ -6,6 +6,7 @@ use holm_model::vm::{GuestProfile, Hardware};
 use serde::{Deserialize, Serialize};
 
 use super::disks::{self, Disk};
+use crate::durable::FORMAT;
 use crate::hardware::Headroom;
 use crate::host::VmmUser;
 use crate::hypervisor::{Nic, PciAddress, StartSpec, VcpuAffinity};
@@ -26,9 +27,45 @@ pub struct RunSpec {
     /// The hardware after the latest change to the running guest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed: Option<Hardware>,
+    /// Present if the guest arrives by live migration instead of booting.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incoming: Option<Incoming>,
+}
+
+/// A run that continues a guest from another node. Its `vm_config` supplies only the parts that refer to this host.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Incoming {
+    /// The socket on which the VMM receives the guest.
+    pub socket: PathBuf,
+    /// The headroom with which the guest was booted.
+    pub headroom: Headroom,
 }
 
 impl RunSpec {
+    pub fn new(
+        start: StartSpec,
+        vm_config: VmConfig,
+        vmm_binary: PathBuf,
+        vmm_user: Option<VmmUser>,
+    ) -> Self {
+        let vmm_cpus = shared_cpus(&start).to_vec();
+        Self {
+            version: FORMAT,
+            start,
+            vm_config,
+            vmm_binary,
+            vmm_user,
+            vmm_cpus,
+            changed: None,
+            incoming: None,
+        }
+    }
+
+    /// How far the guest can grow.
+    pub fn headroom(&self) -> Headroom {
+        self.incoming.as_ref().map_or_else(|| Headroom::of(&self.start), |incoming| incoming.headroom)
+    }
+
     /// The hardware that the guest was last known to have.
     pub fn hardware(&self) -> Hardware {
         self.changed.clone().unwrap_or_else(|| self.start.hardware().as_hardware())

@@ -13,6 +13,8 @@ use crate::volume_links;
 
 /// The device id of the root disk.
 pub const ROOT: &str = "root";
+/// The device id of the disk for cloud-init.
+pub const SEED: &str = "seed";
 /// The most queues of a disk, and the most queue pairs of a network interface. Each one is a thread of the VMM.
 pub const MAX_QUEUES: u32 = 8;
 /// The serial number by which a rescue system finds the VM's root disk.
@@ -87,7 +89,7 @@ pub fn at_boot(spec: &StartSpec, dir: &VmDir) -> Vec<Disk> {
     disks.extend(spec.volumes.iter().map(Disk::shared));
     let scaled = |disk: Disk| disk.with_queues(spec.profile, spec.vcpus);
     let seed =
-        spec.seed_disk().map(|_| Disk { readonly: true, ..Disk::raw(dir.seed_disk(), "seed".to_owned()) });
+        spec.seed_disk().map(|_| Disk { readonly: true, ..Disk::raw(dir.seed_disk(), SEED.to_owned()) });
     let local = spec.local_volumes.iter().map(|volume| scaled(Disk::local(dir, volume)));
     disks.into_iter().map(scaled).chain(seed).chain(local).collect()
 }
@@ -95,6 +97,11 @@ pub fn at_boot(spec: &StartSpec, dir: &VmDir) -> Vec<Disk> {
 /// The device id of a volume.
 pub fn device_id(volume: VolumeId) -> String {
     format!("{VOLUME_PREFIX}{volume}")
+}
+
+/// Whether this is a volume that an earlier release attached. Its device id has a number instead of the volume's id.
+pub fn is_numbered_volume(device_id: &str) -> bool {
+    device_id.strip_prefix(VOLUME_PREFIX).is_some_and(|number| number.parse::<u32>().is_ok())
 }
 
 /// The volume that has this device id, if the device is a volume.

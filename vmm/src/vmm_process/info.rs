@@ -18,6 +18,8 @@ pub struct Info {
     pub volumes: Vec<VolumeId>,
     /// Those of `volumes` that the guest was asked to release.
     pub leaving: Vec<VolumeId>,
+    /// Whether the guest has volumes that cannot be identified, because an earlier release started it before it migrated.
+    pub has_numbered_volumes: bool,
 }
 
 impl Info {
@@ -33,6 +35,7 @@ impl Info {
             memory_mib: config["memory"]["size"].as_u64()? >> 20,
             has_root: devices.contains_key(disks::ROOT),
             leaving: volumes.iter().copied().filter(|id| !is_configured(*id)).collect(),
+            has_numbered_volumes: devices.keys().any(|id| disks::is_numbered_volume(id)),
             volumes,
         })
     }

@@ -22,6 +22,13 @@ pub struct Binary {
     pub version: String,
 }
 
+impl Binary {
+    /// Only the program that stands in for Cloud Hypervisor in tests works without KVM. Its version shows what it is.
+    pub fn needs_kvm(&self) -> bool {
+        !self.version.ends_with("-stand-in")
+    }
+}
+
 /// The last answer of [`Finder::find`] and which file it was about.
 #[derive(Debug, Default)]
 pub struct Finder {

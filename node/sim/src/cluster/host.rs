@@ -116,6 +116,7 @@ impl Host {
             armed: dir.armed.filter(|_| alive(&dir.state)),
             can_arm: true,
             paused_by_user: false,
+            sealed_for: None,
             state: dir.state.clone(),
         })
     }

@@ -58,7 +58,8 @@ pub fn lags(ahead: bool) -> bool {
 /// Whether the VM has a VMM process.
 pub fn alive(state: &InstanceState) -> bool {
     match state {
-        InstanceState::Running
+        InstanceState::Incoming
+        | InstanceState::Running
         | InstanceState::Paused
         | InstanceState::Frozen { .. }
         | InstanceState::Unresponsive { .. } => true,

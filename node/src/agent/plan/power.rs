@@ -23,7 +23,8 @@ pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> St
     let report = |state| report(on, vm, epoch, instance.run, state);
     match &instance.state {
         InstanceState::Prepared => begin(),
-        InstanceState::Running
+        InstanceState::Incoming
+        | InstanceState::Running
         | InstanceState::Paused
         | InstanceState::Frozen { .. }
         | InstanceState::Unresponsive { .. }
@@ -32,6 +33,7 @@ pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> St
             Step::Stop(vm.power.stop)
         }
         InstanceState::Ended(_) if instance.run < run => begin(),
+        InstanceState::Incoming => Step::Wait("the VM is arriving from another node"),
         InstanceState::Running => report(ObservedState::Running),
         InstanceState::Paused => report(ObservedState::Paused),
         InstanceState::Unresponsive { reason } => report(ObservedState::Unknown { reason: reason.clone() }),
@@ -45,6 +47,9 @@ pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> St
         // The run ended by a stop that this replica has not seen, or by hand; the record knows which.
         InstanceState::Ended(ExitCause::Requested) => report(ObservedState::Stopped),
         InstanceState::Ended(ExitCause::GuestOff) => report(ObservedState::GuestOff),
+        InstanceState::Ended(ExitCause::GuestReset) => {
+            report(ObservedState::Failed { reason: "the guest rebooted during a migration".to_owned() })
+        }
         // The VM never became ACTIVE: another host may do better.
         InstanceState::Ended(ExitCause::Failed { reason }) if vm.status == VmStatus::Build => {
             Step::GiveUp { epoch, run, reason: reason.clone() }

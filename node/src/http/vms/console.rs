@@ -82,6 +82,7 @@ fn refused(error: hypervisor::Error) -> Failure {
         | hypervisor::Error::Refused(_)
         | hypervisor::Error::NoLease(_)
         | hypervisor::Error::PauseFailed(_)
+        | hypervisor::Error::Migration(_)
         | hypervisor::Error::BuildFailed(_) => {
             Failure::new(Code::WrongState, detail).hint("only a running VM has a console")
         }

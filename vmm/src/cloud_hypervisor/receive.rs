@@ -1,0 +1,248 @@
+//! The destination's half of the relay, and the resumption of the received guest.
+//!
+//! The receiver runs under an ordinary shim, which kills it if this daemon's connection closes before the whole guest
+//! has arrived. The VMM is always sent `CompletePaused`, so the guest runs only after [`Op::ResumeIncoming`].
+
+use std::fs::Permissions;
+use std::io;
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::time::Duration;
+
+use holm_model::vm::StopMode;
+use holm_model::{Epoch, VmId};
+
+use super::relay_socket::RelaySocket;
+use super::{CloudHypervisor, boot_files, reconfigure};
+use crate::hypervisor::{Error, StartSpec};
+use crate::link::Link;
+use crate::migration::channel::{
+    DISK_PATIENCE, FromSource, Message, STEP_PATIENCE, failure, unexpected, within,
+};
+use crate::migration::memory;
+use crate::shim::client::{self, Connection, TIMEOUT};
+use crate::shim::protocol::{Op, Status};
+use crate::shim::vmm_log::VmmLog;
+use crate::vm_dir::{ShimRecord, VmDir};
+use crate::vm_files::io_error;
+use crate::vm_state::Phase;
+use crate::vmm_process::config::RunSpec;
+use crate::vmm_process::migration_stream::{Command, Request, Stream};
+use crate::vmm_process::relocate::{Relocated, relocate};
+use crate::{host, last_run, volume, volume_links};
+
+/// A receiver that has not got the whole guest yet.
+struct Receiver {
+    dir: VmDir,
+    run: RunSpec,
+    record: ShimRecord,
+    stream: Stream,
+    /// The shim kills the receiver when this is closed.
+    _hold: Connection,
+}
+
+impl CloudHypervisor {
+    pub(super) async fn receive_vm(&self, spec: StartSpec, link: Link) -> Result<(), Error> {
+        let (vm, mut source, mut has_started) = (spec.vm, FromSource::new(link), false);
+        let received = async {
+            let offer = source.offer().await?;
+            offer.check(&spec, false)?;
+            let (run, socket) = self.start_receiver(spec, offer).await?;
+            has_started = true;
+            let receiver = self.connect_receiver(run, socket).await?;
+            self.relay_guest(receiver, &mut source).await
+        };
+        let outcome = received.await;
+        if let Err(error) = &outcome {
+            if has_started {
+                // If this fails, the shim still kills an incomplete receiver.
+                let _ = self.stop_vm(vm, StopMode::Force).await;
+            }
+            source.refuse(error).await;
+        }
+        outcome
+    }
+
+    async fn connect_receiver(&self, run: RunSpec, socket: RelaySocket) -> Result<Receiver, Error> {
+        let dir = self.dir(run.start.vm);
+        let record = dir.shim().map_err(io_error("cannot read", dir.path()))?.ok_or(Error::NotHere)?;
+        let connected = async {
+            let mut hold = Connection::open(&record.control_socket, Op::HoldReceiver).await?;
+            let status = hold.next().await?.ok_or(io::ErrorKind::UnexpectedEof)?;
+            let connection = tokio::select! {
+                connection = socket.connect(status.vmm_pid) => connection?,
+                () = hold.gone() => return Err(io::ErrorKind::UnexpectedEof.into()),
+            };
+            Ok((Stream::new(connection), hold))
+        };
+        let (stream, hold) = within(STEP_PATIENCE, connected).await.map_err(|error| lost(&dir, &error))?;
+        self.watches.go_on(run.start.vm, &record.control_socket);
+        Ok(Receiver { dir, run, record, stream, _hold: hold })
+    }
+
+    /// Relays and confirms all messages. The VMM itself refuses a wrong order.
+    async fn relay_guest(&self, mut receiver: Receiver, source: &mut FromSource) -> Result<(), Error> {
+        let (mut files, mut patience) = (Relocated::default(), STEP_PATIENCE);
+        loop {
+            source.confirm().await?;
+            let (message, payload) = source.next(patience).await?;
+            patience = if matches!(message, Message::Config | Message::Paused) {
+                DISK_PATIENCE
+            } else {
+                STEP_PATIENCE
+            };
+            match message {
+                Message::Start => {
+                    let options = payload.try_into().map_err(|_| unexpected(&message))?;
+                    receiver.call(Request { options, ..Request::new(Command::Start, 0) }, &[]).await?;
+                }
+                Message::Config => {
+                    files = relocate(&payload, &receiver.run, &receiver.dir).map_err(failure)?;
+                    receiver.call(Request::new(Command::Config, files.config.len()), &files.config).await?;
+                }
+                Message::Memory { ranges: 0 } | Message::Wait | Message::Paused => {}
+                Message::Memory { ranges } => {
+                    let table_bytes =
+                        memory::table_bytes(ranges, &payload).ok_or_else(|| unexpected(&message))?;
+                    receiver.call(Request::new(Command::Memory, table_bytes), &payload).await?;
+                }
+                Message::State => {
+                    self.provide_files(&receiver.dir, &receiver.run.start, &files)?;
+                    receiver.call(Request::new(Command::State, payload.len()), &payload).await?;
+                }
+                Message::Complete { paused_for_us } => {
+                    receiver.complete(paused_for_us).await?;
+                    return source.confirm().await;
+                }
+                Message::Offer(_) => return Err(unexpected(&message)),
+            }
+        }
+    }
+
+    /// Gives the VMM access to the transferred files. A missing disk is an error, and is never created.
+    fn provide_files(&self, dir: &VmDir, spec: &StartSpec, files: &Relocated) -> Result<(), Error> {
+        let user = self.settings.vmm_user;
+        for disk in &files.disks {
+            let given = chown(disk, user.map(|user| user.uid), user.map(|user| user.gid));
+            given.map_err(io_error("cannot use the transferred disk", disk))?;
+        }
+        for &volume in &files.local_volumes {
+            let file = self.storage().volume_path(volume.into());
+            let linked = volume_links::create(dir, volume, &file, user);
+            linked.map_err(io_error("cannot use the transferred volume", &file))?;
+        }
+        if spec.boot.kernel().is_some() {
+            let kernel = dir.kernel();
+            if !kernel.exists() {
+                boot_files::link_payload(dir, &spec.boot, &self.settings)?;
+            }
+            let readable = std::fs::set_permissions(&kernel, Permissions::from_mode(0o444));
+            readable.map_err(io_error("cannot use the transferred kernel", &kernel))?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn resume_received(
+        &self,
+        vm: VmId,
+        epoch: Epoch,
+        keep_paused: bool,
+    ) -> Result<Option<Duration>, Error> {
+        let dir = self.dir(vm);
+        let record = dir.shim().map_err(io_error("cannot read", dir.path()))?;
+        let (Some(record), Some(run)) =
+            (record.filter(|r| r.epoch == epoch), reconfigure::present_run(&dir)?)
+        else {
+            return Err(ended());
+        };
+        let status = client::call(&record.control_socket, Op::Watch, TIMEOUT).await.map_err(no_response)?;
+        let status = match status.phase {
+            Phase::Incoming => {
+                last_run::check_lease_need(&dir, status.armed.is_some())?;
+                take_over_volumes(run).await?;
+                within(STEP_PATIENCE, resume(&record, keep_paused)).await.map_err(no_response)??
+            }
+            Phase::Running | Phase::Paused | Phase::Stopping(_) => status,
+            Phase::Starting | Phase::Receiving => {
+                return Err(Error::Refused("the guest has not arrived completely".to_owned()));
+            }
+            Phase::Ending(_) | Phase::Ended(_) => return Err(ended()),
+        };
+        Ok(status.migration.pause_us.map(Duration::from_micros))
+    }
+}
+
+impl Receiver {
+    async fn call(&mut self, request: Request, payload: &[u8]) -> Result<(), Error> {
+        if self.stream.call(request, payload).await.map_err(|error| lost(&self.dir, &error))? {
+            return Ok(());
+        }
+        // Cloud Hypervisor logs the cause of only some refusals.
+        let refused = match request.command {
+            Command::Start => "the source's version of the protocol. Install the same version on both nodes",
+            Command::Config => {
+                "the guest's configuration. Usually the CPU lacks a feature that the guest uses. Choose another \
+                 node, or use --cold"
+            }
+            Command::State => {
+                "the state of the guest's CPUs and devices. Check the VM's volumes and networks on this node, or \
+                 use --cold"
+            }
+            Command::Memory | Command::Complete | Command::CompletePaused => "the guest's memory",
+        };
+        let output = VmmLog::at(self.dir.file("vmm.log")).last_output();
+        Err(failure(format!("Cloud Hypervisor refused {refused}{output}")))
+    }
+
+    /// Ends the migration in the VMM, and makes the shim keep the guest without this daemon.
+    async fn complete(&mut self, paused_for_us: Option<u64>) -> Result<(), Error> {
+        let paused_at_ns =
+            paused_for_us.and_then(|us| host::boottime_ns().checked_sub(us.checked_mul(1000)?));
+        self.call(Request::new(Command::CompletePaused, 0), &[]).await?;
+        let kept =
+            client::call(&self.record.control_socket, Op::KeepIncoming { paused_at_ns }, TIMEOUT).await;
+        match kept.map_err(no_response)?.phase {
+            Phase::Incoming => Ok(()),
+            _ => Err(ended()),
+        }
+    }
+}
+
+/// Takes over the reservations of the guest's shared volumes (FENCING.md, rule 21h).
+async fn take_over_volumes(run: RunSpec) -> Result<(), Error> {
+    let (has, StartSpec { mut volumes, epoch, .. }) = (run.hardware(), run.start);
+    volumes.retain(|volume| volume.reserved && has.has_volume(volume.id));
+    let take = tokio::task::spawn_blocking(move || volume::prepare(&volumes, epoch, None));
+    let taken = within(STEP_PATIENCE, async { Ok(take.await?) }).await;
+    match taken.map_err(|error| Error::NotYet(format!("the shared storage is not responding: {error}")))? {
+        Ok(()) => Ok(()),
+        Err(refusal) if refusal.passing => Err(Error::NotYet(refusal.why)),
+        Err(refusal) => Err(Error::BuildFailed(refusal.why)),
+    }
+}
+
+async fn resume(record: &ShimRecord, paused: bool) -> io::Result<Result<Status, Error>> {
+    let mut connection = Connection::open(&record.control_socket, Op::ResumeIncoming { paused }).await?;
+    while let Some(status) = connection.next().await? {
+        match (&status.phase, &status.pause_failure) {
+            (Phase::Ending(_) | Phase::Ended(_), _) => break,
+            (_, Some(why)) => return Ok(Err(Error::PauseFailed(why.clone()))),
+            (Phase::Running | Phase::Stopping(_), _) => return Ok(Ok(status)),
+            (Phase::Paused, _) if status.paused_by_user => return Ok(Ok(status)),
+            _ => {}
+        }
+    }
+    Ok(Err(ended()))
+}
+
+fn ended() -> Error {
+    Error::Refused("the receiver has ended".to_owned())
+}
+
+fn no_response(error: io::Error) -> Error {
+    Error::Unknown(format!("the VM's shim is not responding: {error}"))
+}
+
+fn lost(dir: &VmDir, error: &io::Error) -> Error {
+    let output = VmmLog::at(dir.file("vmm.log")).last_output();
+    failure(format!("the receiving Cloud Hypervisor has ended or is not responding ({error}){output}"))
+}

@@ -1,0 +1,297 @@
+//! The source's half of the relay. It calls the VMM directly, so it works with the shims of earlier releases.
+//!
+//! The relay responds to the VMM in place of a receiver. It never responds to `Complete`, because the VMM would then
+//! discard the guest. Closing the socket at any earlier point cancels the migration, and the guest continues.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use futures::future::BoxFuture;
+use holm_model::VmId;
+
+use super::departure::Sending;
+use super::relay_socket::{RelaySocket, check_peer};
+use super::{CloudHypervisor, reconfigure};
+use crate::hypervisor::{Error, ExitCause, InstanceState, Observation, Outgoing, SendOptions};
+use crate::link::Link;
+use crate::migration::channel::{Message, Offer, STEP_PATIENCE, ToDestination, failure, within};
+use crate::migration::memory::{self, Chunk, PAUSE_MARGIN, Passes};
+use crate::shim::client::{self, TIMEOUT};
+use crate::shim::protocol::{Op, Status};
+use crate::shim::vmm_log::VmmLog;
+use crate::storage::Progress;
+use crate::vm_dir::ShimRecord;
+use crate::vm_files::{io_error, lock_ends};
+use crate::vm_state::Phase;
+use crate::vmm_process::client::{CallError, call_directly};
+use crate::vmm_process::config::RunSpec;
+use crate::vmm_process::handle::Handle;
+use crate::vmm_process::migration_stream::{Command, Request, Stream, send_call};
+use crate::{host, seal};
+
+/// The memory in one message. A slow link must carry it well within the deadline of a step.
+const CHUNK_BYTES: usize = 256 << 10;
+/// The longest silence on the link while zeros are skipped or a response is delayed.
+const SILENCE_LIMIT: Duration = Duration::from_secs(5);
+/// A VMM refuses a migration for a moment after an earlier one was cancelled.
+const SEND_ATTEMPTS: u32 = 10;
+const SEND_RETRY: Duration = Duration::from_millis(100);
+/// How often the lock is awaited to see whether a VMM that has left the migration exits.
+const EXIT_WAITS: u32 = 3;
+
+struct Sender {
+    driver: CloudHypervisor,
+    vm: VmId,
+    record: ShimRecord,
+    vmm: Handle,
+    pause_limit: Duration,
+    /// The writable shared volumes whose data may be in this host's page cache.
+    cached_volumes: Vec<PathBuf>,
+    destination: ToDestination,
+    /// Empty while a call uses the socket, so that an error or a dropped call closes it.
+    stage: Option<(Stream, Stage)>,
+    _sending: Sending,
+}
+
+/// The request to which the VMM awaits a response.
+enum Stage {
+    Config,
+    State(Vec<u8>),
+}
+
+/// Why the relay has stopped.
+enum Setback {
+    /// The VMM has left the migration.
+    Vmm(io::Error),
+    Other(Error),
+}
+
+impl From<io::Error> for Setback {
+    fn from(error: io::Error) -> Self {
+        Self::Vmm(error)
+    }
+}
+
+impl From<Error> for Setback {
+    fn from(error: Error) -> Self {
+        Self::Other(error)
+    }
+}
+
+impl CloudHypervisor {
+    pub(super) async fn send_vm(
+        &self,
+        vm: VmId,
+        options: SendOptions,
+        link: Link,
+    ) -> Result<Box<dyn Outgoing>, Error> {
+        let dir = self.dir(vm);
+        let unreadable = || io_error("cannot read", dir.path());
+        let not_running = || Error::Refused("the VM is not running".to_owned());
+        let sending = self.departures.begin(vm)?;
+        let run = reconfigure::present_run(&dir)?.ok_or_else(not_running)?;
+        let record = dir.shim().map_err(unreadable())?.ok_or_else(not_running)?;
+        let vmm = self.vmm_of(&record).map_err(unreadable())?.ok_or_else(not_running)?;
+        let status = client::call(&record.control_socket, Op::Watch, TIMEOUT).await;
+        check_sendable(&run, &status.map_err(|e| failure(format!("the VM's shim is not responding: {e}")))?)?;
+        let (hardware, profile) = (Some((run.hardware(), run.headroom())), run.start.profile);
+        let offer = Offer { vm, run: record.run, is_simulated: false, hardware, profile };
+        let cached = run.start.volumes.iter().filter(|volume| !volume.read_only && !volume.is_direct());
+        let mut sender = Sender {
+            destination: ToDestination::open(link, offer).await?,
+            driver: self.clone(),
+            vm,
+            record,
+            vmm,
+            pause_limit: Duration::from_millis(options.downtime_ms),
+            cached_volumes: cached.map(|volume| volume.path.clone()).collect(),
+            stage: None,
+            _sending: sending,
+        };
+        let socket = RelaySocket::create(&self.settings.run_dir, vm, run.vmm_user)?;
+        let outcome = sender.relay_config(socket, options.downtime_ms / u64::from(PAUSE_MARGIN)).await;
+        sender.explain(outcome).await?;
+        Ok(Box::new(sender))
+    }
+}
+
+fn check_sendable(run: &RunSpec, status: &Status) -> Result<(), Error> {
+    let obstacle = match status.phase {
+        _ if !run.start.pci_devices.is_empty() => "the guest has a passed-through device. Use --cold",
+        _ if run.start.rescue.is_some() => "the VM runs a rescue system. End the rescue first",
+        _ if status.pause_failure.is_some() => "the guest is frozen by a failed pause. Check its storage",
+        Phase::Running => return Ok(()),
+        Phase::Paused if status.paused_by_user => return Ok(()),
+        Phase::Paused => "the guest is paused for a backup or snapshot. Try again later",
+        _ => "the guest is starting or stopping",
+    };
+    Err(failure(obstacle))
+}
+
+impl Outgoing for Sender {
+    fn send_memory(&mut self, progress: Arc<Progress>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let Some((stream, Stage::Config)) = self.stage.take() else { return Err(out_of_order()) };
+            let outcome = self.relay_memory(stream, &progress).await;
+            self.explain(outcome).await
+        })
+    }
+
+    fn send_state(&mut self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let Some((stream, Stage::State(state))) = self.stage.take() else { return Err(out_of_order()) };
+            let outcome = self.relay_state(stream, &state).await;
+            self.explain(outcome).await
+        })
+    }
+}
+
+fn out_of_order() -> Error {
+    Error::Refused("the migration is not at this step".to_owned())
+}
+
+impl Sender {
+    async fn relay_config(&mut self, socket: RelaySocket, target_ms: u64) -> Result<(), Setback> {
+        let listener = socket.listen()?;
+        let (api, call) = (self.record.api_socket.clone(), send_call(&socket.path(), target_ms));
+        let requested = async {
+            for attempt in 1.. {
+                match call_directly(&api, &call).await {
+                    Err(CallError::Refused(_)) if attempt < SEND_ATTEMPTS => {
+                        tokio::time::sleep(SEND_RETRY).await
+                    }
+                    Err(error) => return Err(io::Error::other(format!("{}: {error}", call.name()))),
+                    Ok(_) => break,
+                }
+            }
+            listener.accept().await
+        };
+        let (connection, _) = within(STEP_PATIENCE, requested).await?;
+        let mut stream = Stream::new(check_peer(connection, self.vmm.pid())?);
+        let start = expect(stream.request().await?, &[Command::Start])?;
+        self.destination.call(&Message::Start, &start.options).await?;
+        stream.confirm().await?;
+        let config = expect(stream.request().await?, &[Command::Config])?;
+        self.destination.call(&Message::Config, &stream.payload(config).await?).await?;
+        self.stage = Some((stream, Stage::Config));
+        Ok(())
+    }
+
+    async fn relay_memory(&mut self, mut stream: Stream, progress: &Progress) -> Result<(), Setback> {
+        let mut passes = Passes::default();
+        loop {
+            stream.confirm().await?;
+            let request = expect(stream.request().await?, &[Command::Memory, Command::State])?;
+            let payload = stream.payload(request).await?;
+            if request.command == Command::State {
+                self.destination.post(&Message::Paused, &[]).await?;
+                self.stage = Some((stream, Stage::State(payload)));
+                return Ok(());
+            }
+            let table = memory::parse_table(&payload);
+            let (ranges, total_bytes) = table.ok_or_else(|| io::Error::other("malformed table of memory"))?;
+            passes.begin(total_bytes).map_err(failure)?;
+            progress.done_bytes.store(0, Ordering::Relaxed);
+            progress.total_bytes.store(total_bytes, Ordering::Relaxed);
+            let began = Instant::now();
+            let (sent_bytes, on_link) =
+                self.relay_pass(&mut stream, &ranges, passes.is_first(), progress).await?;
+            if passes.is_first() {
+                let duration =
+                    memory::first_pass_duration(total_bytes, sent_bytes, on_link, self.pause_limit);
+                while let Some(rest) = duration.checked_sub(began.elapsed()) {
+                    tokio::time::sleep(rest.min(SILENCE_LIMIT)).await;
+                    self.destination.call(&Message::Wait, &[]).await?;
+                }
+            }
+        }
+    }
+
+    /// Returns the bytes sent and the time spent waiting for the link, once the whole pass has arrived.
+    async fn relay_pass(
+        &mut self,
+        stream: &mut Stream,
+        ranges: &[memory::Range],
+        skips_zeros: bool,
+        progress: &Progress,
+    ) -> Result<(u64, Duration), Setback> {
+        let (mut buffer, mut chunk) = (vec![0; CHUNK_BYTES], Chunk::default());
+        let (mut sent_bytes, mut on_link, mut posted) = (0, Duration::ZERO, Instant::now());
+        for range in ranges {
+            for offset in (0..range.bytes).step_by(CHUNK_BYTES) {
+                let memory = &mut buffer[..(range.bytes - offset).min(CHUNK_BYTES as u64) as usize];
+                stream.read(memory).await?;
+                chunk.add(range.address + offset, memory, skips_zeros);
+                progress.done_bytes.fetch_add(memory.len() as u64, Ordering::Relaxed);
+                if chunk.content_bytes() >= CHUNK_BYTES || posted.elapsed() >= SILENCE_LIMIT {
+                    let ((ranges, payload), began) = (std::mem::take(&mut chunk).encode(), Instant::now());
+                    self.destination.post(&Message::Memory { ranges }, &payload).await?;
+                    posted = Instant::now();
+                    (sent_bytes, on_link) = (sent_bytes + payload.len() as u64, on_link + (posted - began));
+                }
+            }
+        }
+        let ((ranges, payload), began) = (chunk.encode(), Instant::now());
+        self.destination.call(&Message::Memory { ranges }, &payload).await?;
+        Ok((sent_bytes + payload.len() as u64, on_link + began.elapsed()))
+    }
+
+    async fn relay_state(&mut self, mut stream: Stream, state: &[u8]) -> Result<(), Setback> {
+        seal::require(&self.driver.dir(self.vm), self.record.epoch)?;
+        for path in &self.cached_volumes {
+            let synced = async { tokio::fs::File::open(path).await?.sync_data().await };
+            within(STEP_PATIENCE, synced).await.map_err(io_error("cannot flush the volume", path))?;
+        }
+        self.destination.call(&Message::State, state).await?;
+        stream.confirm().await?;
+        expect(stream.request().await?, &[Command::Complete, Command::CompletePaused])?;
+        self.driver.stop_source(self.vm, &self.record, &self.vmm, stream).await?;
+        let status = client::call(&self.record.control_socket, Op::Watch, TIMEOUT).await.ok();
+        let paused_at_ns = status.and_then(|status| status.migration.paused_at_ns);
+        let paused_for_us = paused_at_ns.map(|at_ns| host::boottime_ns().saturating_sub(at_ns) / 1000);
+        Ok(self.destination.call(&Message::Complete { paused_for_us }, &[]).await?)
+    }
+
+    /// Finds out why the VMM has left the migration. If it exits, its end can be observed when this returns.
+    async fn explain(&mut self, outcome: Result<(), Setback>) -> Result<(), Error> {
+        let error = match outcome {
+            Ok(()) => return Ok(()),
+            Err(Setback::Other(error)) => return Err(error),
+            Err(Setback::Vmm(error)) => error,
+        };
+        let dir = self.driver.dir(self.vm);
+        for _ in 0..EXIT_WAITS {
+            if lock_ends(&dir).await.unwrap_or(true) {
+                break;
+            }
+        }
+        let state = match self.driver.observe_vm(self.vm).await {
+            Observation::Known(instance) => Some(instance.state),
+            Observation::Absent | Observation::Unknown { .. } => None,
+        };
+        Err(failure(match state {
+            Some(InstanceState::Ended(ExitCause::GuestReset)) => {
+                "the guest rebooted during the migration".into()
+            }
+            Some(InstanceState::Ended(ExitCause::GuestOff)) => {
+                "the guest powered off during the migration".into()
+            }
+            Some(InstanceState::Ended(ExitCause::Failed { reason })) => reason,
+            Some(InstanceState::Ended(_)) => "the VM was stopped during the migration".into(),
+            _ => {
+                let output = VmmLog::at(dir.file("vmm.log")).last_output();
+                format!("Cloud Hypervisor on the source did not continue the migration ({error}){output}")
+            }
+        }))
+    }
+}
+
+fn expect(request: Request, allowed: &[Command]) -> io::Result<Request> {
+    match allowed.contains(&request.command) {
+        true => Ok(request),
+        false => Err(io::Error::other(format!("unexpected request {:?}", request.command))),
+    }
+}

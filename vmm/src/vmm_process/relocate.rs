@@ -1,0 +1,221 @@
+//! Rewrites the configuration of an arriving guest for this host. The guest keeps its devices, and everything that
+//! refers to the host comes from this node's own specification. No path of the source is ever opened.
+
+use std::path::PathBuf;
+
+use holm_model::VolumeId;
+use serde_json::{Value, json};
+
+use super::config::RunSpec;
+use super::disks;
+use crate::hypervisor::StartSpec;
+use crate::vm_dir::VmDir;
+use crate::volume_links;
+
+/// The parts of a configuration that belong to one host and have no replacement.
+const IMMOVABLE: [&str; 7] = ["devices", "user_devices", "vdpa", "fs", "pmem", "vsock", "tpm"];
+
+/// A configuration for this host, and the files that must exist before the guest's state arrives.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Relocated {
+    pub config: Vec<u8>,
+    /// The root disk and the seed disk.
+    pub disks: Vec<PathBuf>,
+    pub local_volumes: Vec<VolumeId>,
+}
+
+/// Rewrites the payload of a `Config` request. The error is for the operator.
+pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated, String> {
+    let malformed = |error: serde_json::Error| format!("the guest's configuration is malformed: {error}");
+    let mut whole: Value = serde_json::from_slice(payload).map_err(malformed)?;
+    let local = serde_json::to_value(&run.vm_config).map_err(malformed)?;
+    let is_whole =
+        |config: &&mut Value| ["cpus", "payload", "rng"].iter().all(|part| config[part].is_object());
+    let config =
+        whole.get_mut("vm_config").filter(is_whole).ok_or("the guest's configuration is incomplete")?;
+    if let Some(part) = IMMOVABLE.iter().find(|part| !config[part].is_null() && config[part] != json!([])) {
+        return Err(format!("the guest uses a device of its host (`{part}`). Use --cold"));
+    }
+    for part in ["landlock_enable", "landlock_rules", "serial"] {
+        config[part] = local[part].clone();
+    }
+    config["rng"]["src"] = local["rng"]["src"].clone();
+    // A reboot loads these files again.
+    for file in ["kernel", "firmware"] {
+        if config["payload"][file].is_null() != local["payload"][file].is_null() {
+            return Err(
+                "the guest was booted from another kind of image than the VM has now. Use --cold".into()
+            );
+        }
+        config["payload"][file] = local["payload"][file].clone();
+    }
+    let max_vcpus = config["cpus"]["max_vcpus"].as_u64();
+    let pinned = local["cpus"]["affinity"].as_array().into_iter().flatten();
+    let pinned: Vec<_> = pinned.filter(|one| one["vcpu"].as_u64() < max_vcpus).collect();
+    config["cpus"]["affinity"] = if pinned.is_empty() { Value::Null } else { json!(pinned) };
+    for net in devices(config, "net") {
+        relocate_net(net, &run.start)?;
+    }
+    let (mut relocated, mut missing_volumes) = (Relocated::default(), run.hardware().volumes);
+    for disk in devices(config, "disks") {
+        let volume = relocate_disk(disk, &run.start, dir, &mut relocated)?;
+        missing_volumes.retain(|attached| Some(attached.id) != volume);
+    }
+    // A device that the guest was asked to release is in its state, but no longer in its configuration.
+    if let Some(volume) = missing_volumes.first() {
+        return Err(still_attached(&disks::device_id(volume.id)));
+    }
+    relocated.config = serde_json::to_vec(&whole).map_err(malformed)?;
+    Ok(relocated)
+}
+
+fn devices<'a>(config: &'a mut Value, kind: &str) -> impl Iterator<Item = &'a mut Value> {
+    config.get_mut(kind).and_then(Value::as_array_mut).into_iter().flatten().filter(|one| one.is_object())
+}
+
+fn relocate_net(net: &mut Value, spec: &StartSpec) -> Result<(), String> {
+    let mac = net["mac"].as_str().unwrap_or_default();
+    let Some(nic) = spec.nics.iter().find(|nic| nic.mac.eq_ignore_ascii_case(mac)) else {
+        return Err(format!(
+            "this node has no tap for the guest's network interface {mac}. Check its network"
+        ));
+    };
+    if nic.is_multi_queue != (net["num_queues"].as_u64() > Some(2)) {
+        return Err(format!(
+            "the queues of the tap {} do not match the guest's interface. Use --cold",
+            nic.tap
+        ));
+    }
+    net["tap"] = json!(nic.tap);
+    // An unprivileged VMM cannot apply these to its tap.
+    (net["host_mac"], net["mtu"]) = (Value::Null, Value::Null);
+    Ok(())
+}
+
+/// Returns the volume, if the disk is one.
+fn relocate_disk(
+    disk: &mut Value,
+    spec: &StartSpec,
+    dir: &VmDir,
+    files: &mut Relocated,
+) -> Result<Option<VolumeId>, String> {
+    let id = disk["id"].as_str().unwrap_or_default();
+    let volume = disks::volume_of(id);
+    // Earlier releases numbered the shared volumes instead of using their ids.
+    let shared = spec.volumes.iter().find(|shared| match volume {
+        Some(volume) => shared.id == volume,
+        None => disk["path"].as_str() == shared.path.to_str(),
+    });
+    let local = spec.local_volumes.iter().find(|local| Some(local.id) == volume);
+    let (path, volume) = match (id, shared, local) {
+        (disks::ROOT | disks::SEED, ..) => {
+            let path = if id == disks::ROOT { dir.root_disk() } else { dir.seed_disk() };
+            files.disks.push(path.clone());
+            (path, None)
+        }
+        (_, Some(shared), _) => (shared.path.clone(), Some(shared.id)),
+        (_, _, Some(local)) => {
+            files.local_volumes.push(local.id);
+            (volume_links::path(dir, local.id), Some(local.id))
+        }
+        _ => return Err(still_attached(id)),
+    };
+    disk["path"] = json!(path.to_string_lossy());
+    Ok(volume)
+}
+
+fn still_attached(device: &str) -> String {
+    format!(
+        "the guest still has the disk `{device}`, which is no longer part of the VM. Wait until it is detached, \
+         or use --cold"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hypervisor::{Boot, DiskFormat, LocalVolume, Nic, VcpuAffinity};
+    use crate::vmm_process::config::tests::{spec, volume};
+    use crate::vmm_process::config::vm_config;
+
+    const LOCAL: &str = "00000000-0000-0000-0000-000000000002";
+
+    /// A guest with a local volume, and with a shared volume as earlier releases named it.
+    fn source() -> Value {
+        json!({
+            "cpus": {"boot_vcpus": 1, "max_vcpus": 1, "affinity": [{"vcpu": 0, "host_cpus": [60]}]},
+            "payload": {"firmware": "/old/fw"},
+            "rng": {"src": "/old/random", "id": "__rng"},
+            "disks": [
+                {"id": "root", "path": "/old/root.img", "num_queues": 1},
+                {"id": "volume-0", "path": "/srv/data.img"},
+                {"id": "seed", "path": "/old/seed.img"},
+                {"id": format!("volume-{LOCAL}"), "path": "/old/attached/a.img"},
+            ],
+            "net": [{"mac": "52:54:00:00:00:AB", "tap": "old", "num_queues": 2, "host_mac": "02:00:00:00:00:01"}],
+            "landlock_enable": false,
+        })
+    }
+
+    fn relocated(config: &Value) -> Result<Relocated, String> {
+        let mac = "52:54:00:00:00:ab".to_owned();
+        let id = LOCAL.parse().expect("id");
+        let start = StartSpec {
+            cpu_affinity: [0, 1].map(|vcpu| VcpuAffinity { vcpu, host_cpus: vec![vcpu + 4] }).into(),
+            volumes: vec![volume("/srv/data.img")],
+            local_volumes: vec![LocalVolume { id, name: "b".into(), size_gib: 1, kept_serial: None }],
+            nics: vec![Nic { tap: "new".into(), mac, mtu: 1450, is_multi_queue: false, address: None }],
+            ..spec(Boot::Disk { source: "/images/d".into(), format: DiskFormat::Raw, kernel: None })
+        };
+        let dir = VmDir::at("/new".into());
+        let config_here = vm_config(&start, dir.path(), None, Some("/fw".as_ref()), true);
+        let run = RunSpec::new(start, config_here, "/vmm".into(), None);
+        relocate(json!({"vm_config": config, "common_cpuid": [7]}).to_string().as_bytes(), &run, &dir)
+    }
+
+    #[test]
+    fn everything_of_the_source_host_is_replaced() {
+        let Relocated { config, disks, local_volumes } = relocated(&source()).expect("relocated");
+        assert_eq!(disks, ["/new/root.img", "/new/seed.img"].map(PathBuf::from));
+        assert_eq!(local_volumes, [LOCAL.parse().expect("id")]);
+        let expected = json!({
+            "cpus": {"boot_vcpus": 1, "max_vcpus": 1, "affinity": [{"vcpu": 0, "host_cpus": [4]}]},
+            "payload": {"firmware": "/fw", "kernel": null},
+            "rng": {"src": "/dev/urandom", "id": "__rng"},
+            "disks": [
+                {"id": "root", "path": "/new/root.img", "num_queues": 1},
+                {"id": "volume-0", "path": "/srv/data.img"},
+                {"id": "seed", "path": "/new/seed.img"},
+                {"id": format!("volume-{LOCAL}"), "path": format!("/new/attached/{LOCAL}.img")},
+            ],
+            "net": [{"mac": "52:54:00:00:00:AB", "tap": "new", "num_queues": 2, "host_mac": null, "mtu": null}],
+            "serial": {"mode": "Tty"},
+            "landlock_enable": true,
+            "landlock_rules": [
+                {"path": "/new", "access": "rw"},
+                {"path": "/fw", "access": "r"},
+                {"path": "/dev/net/tun", "access": "rw"},
+                {"path": "/sys/devices/virtual/net", "access": "r"},
+            ],
+        });
+        let config: Value = serde_json::from_slice(&config).expect("JSON");
+        assert_eq!(config, json!({"vm_config": expected, "common_cpuid": [7]}));
+    }
+
+    #[test]
+    fn device_without_a_counterpart_is_refused() {
+        for (pointer, value, reason) in [
+            ("/disks/1/path", json!("/srv/other.img"), "still has the disk `volume-0`"),
+            ("/disks/3", Value::Null, "still has the disk `volume-00000000-"),
+            ("/net/0/mac", json!("52:54:00:00:00:01"), "no tap for the guest's network interface"),
+            ("/net/0/num_queues", json!(4), "the queues of the tap new do not match"),
+            ("/payload", json!({"kernel": "/old/kernel"}), "another kind of image"),
+            ("/cpus", json!(1), "incomplete"),
+        ] {
+            let mut config = source();
+            *config.pointer_mut(pointer).expect(pointer) = value;
+            let refusal = relocated(&config).expect_err(pointer);
+            assert!(refusal.contains(reason), "{refusal}");
+        }
+    }
+}
