@@ -1,0 +1,131 @@
+//! The guest: its memory, its numbered blocks, and its reports to the witness.
+
+use std::collections::BTreeSet;
+use std::fs::{File, OpenOptions};
+use std::io::Write;
+use std::os::unix::fs::FileExt;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use nix::time::{ClockId, clock_gettime};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::options::Options;
+
+pub const PAGE_BYTES: usize = 4096;
+const MAGIC: &[u8; 8] = b"stand-in";
+/// A prime that scatters consecutive blocks over the disk.
+const SCATTER: u64 = 1_000_003;
+
+/// Everything that migrates with `State`.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Guest {
+    pub options: Options,
+    counter: u64,
+    /// The byte that fills each page of the memory.
+    pub pages: Vec<u8>,
+    #[serde(skip)]
+    pub dirty_pages: BTreeSet<usize>,
+    #[serde(skip)]
+    files: Option<Files>,
+}
+
+struct Files {
+    path: String,
+    disk: File,
+    witness: File,
+}
+
+impl Guest {
+    pub fn boot(config: &Value) -> Result<Self> {
+        let options = Options::read(config["payload"]["cmdline"].as_str().unwrap_or_default());
+        let used_pages = options.number("memory_kib", 256).div_ceil(4) as usize;
+        let pages =
+            (0..used_pages).map(|page| page as u8 | 1).chain(std::iter::repeat_n(0, used_pages)).collect();
+        let mut guest = Self { options, pages, ..Self::default() };
+        guest.open(config)?;
+        let time_ns = now_ns()?;
+        let disk = guest.inspect_disk()?;
+        guest.counter = disk["found"].as_u64().unwrap_or(0);
+        guest.report("boot", time_ns, disk)?;
+        Ok(guest)
+    }
+
+    /// Opens every disk, as the real VMM does, and keeps the root disk if the guest writes.
+    pub fn open(&mut self, config: &Value) -> Result<()> {
+        for disk in config["disks"].as_array().into_iter().flatten() {
+            let path = disk["path"].as_str().unwrap_or_default().to_owned();
+            let file = OpenOptions::new().read(true).write(disk["readonly"] != true).open(&path);
+            let file = file.with_context(|| format!("cannot open {path}"))?;
+            if let Some(witness) = self.options.text("witness").filter(|_| disk["id"] == "root") {
+                let witness =
+                    OpenOptions::new().create(true).append(true).open(witness).context("witness")?;
+                self.files = Some(Files { path, disk: file, witness });
+            }
+        }
+        Ok(())
+    }
+
+    /// The time between two writes, if the guest writes.
+    pub fn period(&self) -> Option<Duration> {
+        self.files.as_ref().map(|_| Duration::from_micros(1_000_000 / self.options.number("rate", 100)))
+    }
+
+    /// Writes and syncs the next block, and changes a page. Every third page becomes zeros.
+    pub fn write(&mut self) -> Result<()> {
+        let Some(files) = &self.files else { return Ok(()) };
+        self.counter += 1;
+        let block = [*MAGIC, self.counter.to_le_bytes()].concat().repeat(PAGE_BYTES / 16);
+        files.disk.write_all_at(&block, self.offset(self.counter))?;
+        files.disk.sync_data()?;
+        let page = self.counter as usize % (self.pages.len() / 2);
+        self.pages[page] = (self.counter % 3) as u8;
+        self.dirty_pages.insert(page);
+        self.report("write", now_ns()?, json!({}))
+    }
+
+    pub fn paused(&self) -> Result<()> {
+        self.report("pause", now_ns()?, json!({}))
+    }
+
+    pub fn resumed(&self) -> Result<()> {
+        let time_ns = now_ns()?;
+        self.report("resume", time_ns, self.inspect_disk()?)
+    }
+
+    fn blocks(&self) -> u64 {
+        self.options.number("blocks", 256)
+    }
+
+    fn offset(&self, number: u64) -> u64 {
+        let pages_apart = (self.options.number("span_mib", 1) * 256 / self.blocks()).max(1);
+        number * SCATTER % self.blocks() * pages_apart * PAGE_BYTES as u64
+    }
+
+    /// The highest number on the disk, and how many of the blocks before it are not there.
+    fn inspect_disk(&self) -> Result<Value> {
+        let Some(files) = &self.files else { return Ok(json!({})) };
+        let mut numbers = BTreeSet::new();
+        for place in 0..self.blocks() {
+            let mut head = [[0; 8]; 2];
+            files.disk.read_exact_at(head.as_flattened_mut(), self.offset(place))?;
+            numbers.extend((head[0] == *MAGIC).then(|| u64::from_le_bytes(head[1])));
+        }
+        let found = numbers.last().copied().unwrap_or(0);
+        let expected = found.saturating_sub(self.blocks()) + 1..=found;
+        Ok(json!({"found": found, "missing": expected.filter(|number| !numbers.contains(number)).count()}))
+    }
+
+    fn report(&self, event: &str, time_ns: u64, mut line: Value) -> Result<()> {
+        let Some(Files { path, witness, .. }) = &self.files else { return Ok(()) };
+        (line["time_ns"], line["pid"], line["disk"]) =
+            (json!(time_ns), json!(std::process::id()), json!(path));
+        (line["event"], line["number"]) = (json!(event), json!(self.counter));
+        Ok((&*witness).write_all(format!("{line}\n").as_bytes())?)
+    }
+}
+
+fn now_ns() -> Result<u64> {
+    Ok(Duration::from(clock_gettime(ClockId::CLOCK_MONOTONIC)?).as_nanos().try_into()?)
+}

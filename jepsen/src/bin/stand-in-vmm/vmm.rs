@@ -1,0 +1,172 @@
+//! The state of the VM, and the API calls that change it.
+
+use std::fs::{File, OpenOptions};
+use std::io::Write;
+use std::sync::Once;
+use std::time::Instant;
+
+use anyhow::{Context, Result, bail, ensure};
+use parking_lot::{Mutex, MutexGuard};
+use serde_json::{Map, Value, json};
+
+use crate::guest::Guest;
+use crate::migration;
+
+pub const MIGRATING: &str = "VM is currently migrating and can't be modified";
+
+pub struct Vmm {
+    /// Held during a call, because the real VMM serves one at a time.
+    control: Mutex<()>,
+    pub machine: Mutex<Machine>,
+    writer: Once,
+}
+
+pub struct Machine {
+    events: File,
+    /// As `vm.info` names it.
+    pub state: &'static str,
+    pub config: Value,
+    pub guest: Guest,
+    /// The state at the beginning of the outgoing migration, which `vm.info` keeps reporting.
+    pub sending_since: Option<&'static str>,
+    /// The error with which the process exits when the outgoing migration ends.
+    pub fatal: Option<&'static str>,
+}
+
+impl Vmm {
+    pub fn new(events: File) -> Self {
+        let (config, guest) = (Value::Null, Guest::default());
+        let machine = Machine { events, state: "Created", config, guest, sending_since: None, fatal: None };
+        Self { control: Mutex::new(()), machine: Mutex::new(machine), writer: Once::new() }
+    }
+
+    pub fn call(&'static self, name: &str, body: Value) -> Result<Value> {
+        let _control = self.control.lock();
+        let mut machine = self.machine.lock();
+        match name {
+            "vm.info" => return Ok(machine.info()),
+            _ if machine.sending_since.is_some() => bail!(MIGRATING),
+            "vm.create" => machine.config = body,
+            "vm.boot" => machine.boot()?,
+            // The guest never ignores the power button.
+            "vm.power-button" => std::process::exit(0),
+            "vm.pause" => machine.pause()?,
+            "vm.resume" => machine.resume()?,
+            "vm.resize" | "vm.resize-disk" | "vm.add-disk" | "vm.remove-device" => {
+                machine.change(name, body)?
+            }
+            "vm.send-migration" => {
+                machine.sending_since = Some(machine.state);
+                std::thread::spawn(move || migration::send(self, &body));
+            }
+            "vm.receive-migration" => migration::receive(&mut machine, &body)?,
+            _ => {}
+        }
+        if let Some(period) = machine.guest.period() {
+            let keep_writing = move || {
+                loop {
+                    let began = Instant::now();
+                    self.as_guest(|machine| machine.guest.write());
+                    std::thread::sleep(period.saturating_sub(began.elapsed()));
+                }
+            };
+            self.writer.call_once(|| drop(std::thread::spawn(keep_writing)));
+        }
+        Ok(Value::Null)
+    }
+
+    pub fn reboot(&self) {
+        self.as_guest(|machine| {
+            machine.emit("rebooting");
+            match machine.sending_since {
+                Some(_) => machine.fatal = Some("Error rebooting VM"),
+                None => machine.boot().map(|()| machine.emit("rebooted"))?,
+            }
+            Ok(())
+        });
+    }
+
+    pub fn power_off(&self) {
+        self.as_guest(|machine| {
+            if machine.sending_since.is_some() {
+                machine.fatal = Some("Error shutting down VM");
+            } else {
+                machine.state = "Created";
+                machine.emit("shutdown");
+            }
+            Ok(())
+        });
+    }
+
+    /// Performs a step of the guest, if it runs. A failure ends the process.
+    fn as_guest(&self, step: impl FnOnce(&mut Machine) -> Result<()>) {
+        let mut machine = self.machine.lock();
+        if machine.state == "Running"
+            && machine.fatal.is_none()
+            && let Err(error) = step(&mut machine)
+        {
+            eprintln!("the guest has failed: {error:#}");
+            std::process::exit(1);
+        }
+        MutexGuard::unlock_fair(machine);
+    }
+}
+
+impl Machine {
+    pub fn emit(&self, event: &str) {
+        // The shim may be gone.
+        let _ =
+            (&self.events).write_all(format!("{:#}\n\n", json!({"source": "vm", "event": event})).as_bytes());
+    }
+
+    fn info(&self) -> Value {
+        let disks = self.config["disks"].as_array().into_iter().flatten();
+        let devices: Map<_, _> =
+            disks.filter_map(|disk| Some((disk["id"].as_str()?.to_owned(), json!({})))).collect();
+        json!({"state": self.sending_since.unwrap_or(self.state), "config": self.config, "device_tree": devices})
+    }
+
+    fn boot(&mut self) -> Result<()> {
+        if let Some(kernel) = self.config["payload"]["kernel"].as_str() {
+            File::open(kernel).with_context(|| format!("cannot open {kernel}"))?;
+        }
+        (self.guest, self.state) = (Guest::boot(&self.config)?, "Running");
+        Ok(())
+    }
+
+    pub fn pause(&mut self) -> Result<()> {
+        self.emit("pausing");
+        ensure!(self.state == "Running" && self.fatal.is_none(), "Invalid transition");
+        self.state = "Paused";
+        self.emit("paused");
+        self.guest.paused()
+    }
+
+    pub fn resume(&mut self) -> Result<()> {
+        ensure!(self.state == "Paused", "Invalid transition");
+        self.state = "Running";
+        self.emit("resumed");
+        self.guest.resumed()
+    }
+
+    /// Changes the hardware. The guest accepts and releases every device at once.
+    fn change(&mut self, call: &str, body: Value) -> Result<()> {
+        let mut disks = self.config["disks"].as_array().cloned().unwrap_or_default();
+        match call {
+            "vm.add-disk" => disks.push(body),
+            "vm.remove-device" => disks.retain(|disk| disk["id"] != body["id"]),
+            "vm.resize-disk" => {
+                let path =
+                    disks.iter().find(|disk| disk["id"] == body["id"]).and_then(|disk| disk["path"].as_str());
+                let file = OpenOptions::new().write(true).open(path.context("no such disk")?)?;
+                file.set_len(body["desired_size"].as_u64().context("no size")?)?;
+            }
+            _ if body["desired_vcpus"].is_null() => {
+                self.config["memory"]["size"] = body["desired_ram"].clone()
+            }
+            _ => self.config["cpus"]["boot_vcpus"] = body["desired_vcpus"].clone(),
+        }
+        self.config["disks"] = json!(disks);
+        Ok(())
+    }
+}
