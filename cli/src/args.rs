@@ -22,6 +22,7 @@ pub mod operation;
 pub mod policy;
 pub mod project;
 pub mod quota;
+pub mod rebalance;
 pub mod resize;
 pub mod scheduler;
 pub mod snapshot;
@@ -329,18 +330,7 @@ pub enum ClusterVerb {
     ///
     /// The plan shows the gain of each move, measured by the Cpu, Ram and Disk weighers of the scheduler policy. Only
     /// VMs that are off or can fail over are moved.
-    Rebalance {
-        /// Start the moves. Each VM is stopped, and then started on its new node.
-        #[arg(long)]
-        apply: bool,
-        /// The maximum number of moves.
-        #[arg(long, value_name = "N", default_value_t = 10)]
-        #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
-        max_moves: u32,
-        /// Skip moves that gain fewer than this many percentage points.
-        #[arg(long, value_name = "POINTS", default_value = "1", value_parser = value::decimal)]
-        min_gain: f64,
-    },
+    Rebalance(rebalance::Rebalance),
     /// Show where each VM would go if nodes were lost or drained.
     ///
     /// Without options, the command checks that every failover VM would fit on another node after the loss of any one

@@ -167,9 +167,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Scheduler(verb) => scheduler::run(cx, verb).await,
         Noun::Quota(verb) => quota::run(cx, verb).await,
         Noun::Project(verb) => project::run(cx, verb).await,
-        Noun::Cluster(ClusterVerb::Rebalance { apply, max_moves, min_gain }) => {
-            cluster::rebalance::run(cx, apply, max_moves, min_gain).await
-        }
+        Noun::Cluster(ClusterVerb::Rebalance(typed)) => cluster::rebalance::run(cx, &typed).await,
         Noun::Cluster(ClusterVerb::WhatIf { lose, drain }) => cluster::what_if::run(cx, &lose, &drain).await,
         Noun::Cluster(ClusterVerb::Candidates(typed)) => cluster::candidates::run(cx, &typed).await,
         Noun::Cluster(ClusterVerb::Status) => cluster::status::run(cx).await,

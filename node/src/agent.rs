@@ -15,6 +15,7 @@ pub mod image_deletions;
 pub mod images;
 pub mod jobs;
 pub mod load;
+mod migration_facts;
 pub mod network;
 mod network_records;
 pub mod node_report;

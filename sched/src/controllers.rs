@@ -4,6 +4,7 @@ mod cells;
 pub mod controller;
 pub mod drain;
 pub mod fencing;
+pub mod migration;
 mod node_health;
 pub mod overdue;
 mod placement;
@@ -12,6 +13,7 @@ pub mod restart;
 pub use cells::Cells;
 pub use drain::Drain;
 pub use fencing::Fencing;
+pub use migration::Migration;
 pub use node_health::{DOWN_AFTER_MS, NodeHealth, UP_BELOW_MS};
 pub use overdue::Overdue;
 pub use placement::{NO_HOST_MAX, Placement, RETRY_DOUBLINGS, RETRY_PAUSE_MS, TOLD_MAX};
@@ -28,6 +30,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(Overdue),
         Box::new(Placement),
         Box::new(Drain),
+        Box::new(Migration),
         Box::new(Cells),
     ]
 }

@@ -6,6 +6,8 @@ pub mod cells;
 pub mod drain_outlook;
 pub(crate) mod hold_back;
 pub(crate) mod hypothetical_state;
+pub mod migrating_drain;
+pub mod migration;
 pub mod n_plus_one;
 pub mod preempt;
 pub mod queue;

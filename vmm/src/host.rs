@@ -93,6 +93,29 @@ pub fn kvm() -> Result<KvmFacts, String> {
     Ok(KvmFacts { max_vcpus: kvm.get_max_vcpus(), nested_state: kvm.check_extension(Cap::NestedState) })
 }
 
+/// The CPU features that KVM offers to guests, with one value for each of [`CPUID_WORDS`](holm_model::migration_facts::CPUID_WORDS).
+/// Empty if KVM cannot be opened.
+#[cfg(target_arch = "x86_64")]
+pub fn guest_cpu_features() -> Vec<u32> {
+    /// `KVM_MAX_CPUID_ENTRIES` of Linux.
+    const ENTRIES_MAX: usize = 256;
+    let Ok(cpuid) = Kvm::new().and_then(|kvm| kvm.get_supported_cpuid(ENTRIES_MAX)) else {
+        return Vec::new();
+    };
+    let value = |word: &holm_model::migration_facts::CpuidWord| {
+        let entry =
+            cpuid.as_slice().iter().find(|entry| (entry.function, entry.index) == (word.leaf, word.subleaf));
+        entry.map_or(0, |entry| [entry.eax, entry.ebx, entry.ecx, entry.edx][word.register])
+    };
+    holm_model::migration_facts::CPUID_WORDS.iter().map(value).collect()
+}
+
+/// Empty, because only the CPU features of x86 are compared.
+#[cfg(not(target_arch = "x86_64"))]
+pub fn guest_cpu_features() -> Vec<u32> {
+    Vec::new()
+}
+
 /// Whether KVM can give a guest the Hyper-V interfaces.
 pub fn kvm_has_hyperv() -> bool {
     Kvm::new().is_ok_and(|kvm| kvm.check_extension(Cap::HypervSynic))

@@ -114,7 +114,12 @@ impl Storage {
                 data_bytes += files::allocated_bytes(&file)?;
             }
         }
-        Ok(Cost { data_bytes, can_reflink: files::can_reflink(&self.root) })
+        Ok(Cost { data_bytes, can_reflink: self.can_reflink() })
+    }
+
+    /// Whether disk files can share their blocks. This creates and removes two empty files.
+    pub fn can_reflink(&self) -> bool {
+        files::can_reflink(&self.root)
     }
 
     pub(crate) fn root(&self) -> &Path {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::access::JoinTokenVerb;
-use super::value::{InventoryOptions, Wait, duration, key_change};
+use super::value::{InventoryOptions, Wait, duration, key_change, milliseconds};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -148,9 +148,9 @@ pub struct Drain {
     /// Show how the drain would affect each VM, without starting it.
     #[arg(long)]
     pub dry_run: bool,
-    /// Cancel the drain. VMs that have moved stay on their new nodes, and the others keep running. The node stays
-    /// cordoned.
-    #[arg(long, conflicts_with_all = ["timeout", "pinned", "dry_run"])]
+    /// Cancel the drain. VMs that have moved stay on their new nodes, and the others keep running. Its migrations are
+    /// cancelled unless they have been handed over. The node stays cordoned.
+    #[arg(long, conflicts_with_all = ["timeout", "pinned", "dry_run", "migrate"])]
     pub cancel: bool,
     #[command(flatten)]
     pub wait: Wait,
@@ -162,9 +162,20 @@ pub struct DrainOptions {
     /// How long each guest has to shut down before it is powered off [default: 60s].
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub timeout: Option<Duration>,
-    /// Whether to stop or keep the node's pinned VMs. Required if the node has any.
+    /// Whether to stop or keep the node's pinned VMs. Required if the node has any. With --migrate, this is optional and
+    /// applies to every VM that cannot migrate.
     #[arg(long, value_enum, value_name = "WHAT")]
     pub pinned: Option<Pinned>,
+    /// Migrate all VMs with their disks: running VMs live, and stopped VMs cold. No guest is stopped unless you add
+    /// --allow-cold or `--pinned stop`.
+    #[arg(long)]
+    pub migrate: bool,
+    /// If a VM cannot migrate live, stop it, migrate it cold, and start it again.
+    #[arg(long, requires = "migrate")]
+    pub allow_cold: bool,
+    /// The longest pause of a guest in a live migration [default: 2s].
+    #[arg(long, value_name = "DURATION", value_parser = milliseconds, requires = "migrate")]
+    pub max_pause: Option<u64>,
 }
 
 /// Treatment of pinned VMs in a drain.

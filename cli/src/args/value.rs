@@ -25,6 +25,14 @@ pub fn seconds(text: &str) -> Result<u32, String> {
     u32::try_from(seconds).map_err(|_| format!("the duration `{text}` is too long"))
 }
 
+/// A duration in milliseconds.
+///
+/// # Errors
+/// As [`seconds`].
+pub fn milliseconds(text: &str) -> Result<u64, String> {
+    u64::try_from(duration(text)?.as_millis()).map_err(|_| format!("the duration `{text}` is too long"))
+}
+
 /// The least memory of a VM.
 const LEAST_MEMORY_MIB: u64 = 16;
 

@@ -4,6 +4,7 @@ mod cordon;
 mod describe;
 mod drain;
 mod list;
+mod migrating_drain;
 mod orphans;
 mod remove;
 mod replace;

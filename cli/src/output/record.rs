@@ -15,6 +15,7 @@ pub mod explain;
 mod flavor;
 mod group;
 mod image;
+pub mod migrating_drain;
 mod network;
 mod node;
 pub mod node_limits;

@@ -13,6 +13,7 @@ mod install;
 mod keep_running;
 mod killed;
 mod manual;
+mod migrating_drain;
 mod operations;
 mod output;
 mod ova;

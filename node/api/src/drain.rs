@@ -18,6 +18,16 @@ pub struct DrainNode {
     /// How to handle pinned VMs. Required if the node runs any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pinned: Option<DrainPinned>,
+    /// Migrate all VMs with their disks: running VMs live, and stopped VMs cold. `pinned` is then optional, and applies to
+    /// every VM that cannot migrate. Without it, such a VM blocks the drain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub migrate: Option<bool>,
+    /// With `migrate`, stop a VM that cannot migrate live, migrate it cold, and start it again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allow_cold: Option<bool>,
+    /// With `migrate`, the longest pause of a guest in a live migration. The default is 2000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_pause_ms: Option<u64>,
 }
 
 /// Body of `PUT /v1/nodes/{node}/maintenance`. Maintenance includes a drain, which `timeout_s` and `pinned` control.
@@ -33,6 +43,16 @@ pub struct BeginMaintenance {
     /// How to handle pinned VMs. Required if the node runs any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pinned: Option<DrainPinned>,
+    /// Migrate all VMs with their disks: running VMs live, and stopped VMs cold. `pinned` is then optional, and applies to
+    /// every VM that cannot migrate. Without it, such a VM blocks the drain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub migrate: Option<bool>,
+    /// With `migrate`, stop a VM that cannot migrate live, migrate it cold, and start it again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allow_cold: Option<bool>,
+    /// With `migrate`, the longest pause of a guest in a live migration. The default is 2000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_pause_ms: Option<u64>,
 }
 
 /// The VMs that remain on a draining node, with the next action for each.
@@ -57,6 +77,38 @@ pub struct DrainProgress {
     /// Whether this is a dry run, which makes no changes.
     pub dry_run: bool,
     pub revision: u64,
+    /// Present if the drain migrates. `left` then also lists stopped VMs, and `migration.fallback` replaces `pinned`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<MigratingDrain>,
+}
+
+/// The options and the state of a drain that migrates.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MigratingDrain {
+    /// Whether a VM that cannot migrate live is stopped for a cold migration.
+    pub allow_cold: bool,
+    /// What happens to VMs that cannot migrate. If this is null, they block the drain.
+    pub fallback: Option<DrainPinned>,
+    pub max_pause_ms: u64,
+    /// Whether the drain has done all that it can, and VMs with the action `stuck` remain.
+    pub blocked: bool,
+    /// Names of the local volumes that stay on the node, because they are not attached to a VM.
+    pub staying_volumes: Vec<String>,
+}
+
+/// The details of a VM in a drain that migrates.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RemainingMigration {
+    /// Whether the guest may be running.
+    pub running: bool,
+    /// Whether the running or planned migration is live. Null if there is none.
+    pub live: Option<bool>,
+    /// Id of the running migration.
+    pub operation: Option<Uuid>,
+    /// Why the VM does not migrate.
+    pub reason: Option<String>,
+    /// With `stuck`, one sentence for each choice, with its command.
+    pub choices: Vec<String>,
 }
 
 /// A VM that may still be running on a draining node.
@@ -74,6 +126,9 @@ pub struct RemainingVm {
     /// Names of the snapshots that the VM loses when it moves.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lost_snapshots: Vec<String>,
+    /// Present if the drain migrates.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<RemainingMigration>,
 }
 
 /// The next action for a VM on a draining node.
@@ -85,13 +140,13 @@ pub enum DrainAction {
     Leaving,
     /// The VM moves after the VMs before it have left.
     Moves,
-    /// The VM fits on no other node. It keeps running until a node has capacity.
+    /// The VM fits on no other node, or cannot migrate. It stays as it is until the obstacle is gone.
     Stuck,
     /// The VM is being shut down.
     Stopping,
     /// The VM is shut down after the VMs before it.
     Stops,
-    /// The VM is pinned and keeps running.
+    /// The VM stays on the node, as requested.
     Kept,
 }
 

@@ -63,7 +63,9 @@ pub use cluster::{
 pub use copy::{CloneVm, CreateVmImage, ImageChoice};
 pub use deleted::Deleted;
 pub use disk::{Disk, DiskKind};
-pub use drain::{BeginMaintenance, DrainAction, DrainNode, DrainProgress, RemainingVm};
+pub use drain::{
+    BeginMaintenance, DrainAction, DrainNode, DrainProgress, MigratingDrain, RemainingMigration, RemainingVm,
+};
 pub use event::{Event, EventKind};
 pub use explain::{
     Advice, Decision, Eviction, Explanation, HostVerdict, PlannedPlacement, Refusal, Replay, Score, Step,

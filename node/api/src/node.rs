@@ -190,6 +190,9 @@ pub struct NodeDrain {
     pub left_failover: Vec<String>,
     /// Names of the pinned VMs that may still be running on the node.
     pub left_pinned: Vec<String>,
+    /// Whether the drain migrates. The lists of VMs then include stopped ones.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub migrate: bool,
 }
 
 /// Planned maintenance of a node.

@@ -33,6 +33,7 @@ pub struct Rebalance {
 }
 
 /// A planned move. The VM is stopped and then started on its new node. Its local disk is recreated from the image.
+/// With `migrate`, the VM migrates with its disks instead.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PlannedMove {
     pub vm: String,
@@ -41,6 +42,9 @@ pub struct PlannedMove {
     pub to: String,
     /// Amount by which this move lowers the imbalance after the earlier moves, in percentage points.
     pub gain: f64,
+    /// Id of the migration, if the move was started with `migrate`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<Uuid>,
 }
 
 /// VMs that cannot be moved for the same reason.
@@ -70,6 +74,12 @@ pub struct StartRebalance {
     /// Minimum gain of a move, in percentage points. The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_gain: Option<f64>,
+    /// Migrate the VMs with their disks: running VMs live, and stopped VMs cold. Pinned VMs can then move too.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub migrate: bool,
+    /// With `migrate`, the longest pause of a guest in a live migration. The default is 2000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_pause_ms: Option<u64>,
 }
 
 /// Query parameters for a rebalancing plan.
@@ -83,6 +93,9 @@ pub struct RebalanceQuery {
     /// Minimum gain of a move, in percentage points. The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_gain: Option<f64>,
+    /// Plan migrations, which keep guests running and move their disks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub migrate: bool,
     /// `linearizable` (default) or `stale`.
     #[param(inline)]
     pub consistency: Consistency,

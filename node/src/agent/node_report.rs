@@ -21,6 +21,7 @@ use super::host_facts::{self, Cpu};
 use super::host_parts::{DedicatedParts, DetectedParts};
 use super::host_topology::Topology;
 use super::load;
+use super::migration_facts::MigrationProbe;
 use super::orphans::Orphans;
 use super::recovery_survey::RecoverySurvey;
 use crate::app::Shared;
@@ -65,6 +66,7 @@ pub async fn run(app: Shared, here: NodeSettings, found: Arc<Orphans>, stop: Can
     let mut reported_at: Option<Instant> = None;
     let mut probe = HostProbe::new(here.places.clone());
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
+    let migration = MigrationProbe::new(&app).await;
     loop {
         let Some(orphans) = survey.orphans(&app).await else {
             tokio::select! {
@@ -75,6 +77,7 @@ pub async fn run(app: Shared, here: NodeSettings, found: Arc<Orphans>, stop: Can
         let facts = app.hypervisor.facts().await;
         let report =
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
+        let report = NodeReport { migration: migration.facts(&app, &app.raft.state().state), ..report };
         // A node that gets no lease may have missed that another host reports as this node: its own report reveals it.
         let refused = app.lease.live().is_none() && reported_at.is_none_or(|at| at.elapsed() >= REPEAT_AFTER);
         let pause = if known(&app, &here, &report) && !refused {
@@ -205,6 +208,7 @@ async fn next_report(
             false => 0,
         },
         orphans,
+        migration: None,
     };
     report.clip();
     report

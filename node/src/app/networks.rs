@@ -141,6 +141,14 @@ impl HostNetworks {
         self.checked.send_replace(result);
     }
 
+    /// Whether this host makes networks for its guests. None if its guests are simulated, and before the first check.
+    pub fn is_enabled(&self) -> Option<bool> {
+        match &self.checked.borrow().scope {
+            Ok(_) => Some(true),
+            Err(lacks) => lacks.as_ref().map(|_| false),
+        }
+    }
+
     /// Problems that keep guests of this host from their networks.
     pub fn problems(&self) -> BTreeSet<Problem> {
         self.checked.borrow().outcome.problems.clone()

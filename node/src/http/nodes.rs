@@ -2,6 +2,7 @@
 
 pub mod convert;
 pub mod drain;
+mod migrating_drain;
 pub mod records;
 
 use crate::http::server::Route;

@@ -48,6 +48,24 @@ fn left(drain: &Value) -> Vec<(String, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn options_of_a_migrating_drain_stay_and_are_not_taken_from_another_kind() {
+    let nodes = Daemon::three().await;
+    let drain = async |body: Value| nodes[0].post("/v1/nodes/n3/drain", body).await;
+    assert_eq!(drain(json!({"allow_cold": true})).await.expect(422).json["field"], "allow_cold");
+    assert_eq!(
+        drain(json!({"migrate": true, "max_pause_ms": 0})).await.expect(422).json["field"],
+        "max_pause_ms"
+    );
+
+    assert_eq!(drain(json!({"pinned": "stop"})).await.expect(202).json["migration"], Value::Null);
+    let begun = drain(json!({"migrate": true, "allow_cold": true})).await.expect(202).json;
+    assert_eq!(begun["migration"]["fallback"], Value::Null, "stopping guests must be chosen for this drain");
+    let changed = drain(json!({"pinned": "keep"})).await.expect(202).json;
+    let expected = json!({"allow_cold": true, "fallback": "keep", "max_pause_ms": 2000, "blocked": false, "staying_volumes": []});
+    assert_eq!(changed["migration"], expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn drain_moves_failover_vms_and_keeps_or_stops_pinned_vms_as_requested() {
     let nodes = Daemon::three().await;
     on(&nodes, 1, "web", 6, failover()).await;

@@ -15,6 +15,7 @@ pub mod group;
 pub mod guest;
 pub mod host_devices;
 pub mod image;
+pub mod migration_facts;
 pub mod network;
 pub mod node;
 mod node_claims;

@@ -212,7 +212,7 @@ fn vm_starts_only_after_its_disk_has_arrived() {
 fn end_of_a_drain_does_not_start_a_vm_that_awaits_its_disk() {
     let mut cluster = Cluster::with_vm(None);
     assert!(cluster.apply(begin()).unwrap_err().contains("is not off"));
-    let drain = Some(DrainRequest { stop_timeout_s: 1, pinned: DrainPinned::Stop });
+    let drain = Some(DrainRequest { stop_timeout_s: 1, pinned: DrainPinned::Stop, migration: None });
     cluster.done(Command::SetNodeDrain(SetNodeDrain { node: NODE, drain, expected: None }));
     cluster.done(Command::StopForDrain(StopForDrain { leadership: cluster.leadership(), vms: vec![VM] }));
     cluster.report(1, ObservedState::Stopped);

@@ -311,6 +311,7 @@ pub fn report(node: &Handle, addr: SocketAddr) -> Proposal {
         traits: [].into(),
         load_thousandths: 0,
         orphans: Default::default(),
+        migration: None,
         offer: Default::default(),
     };
     let command = Command::ReportNode(ReportNode {

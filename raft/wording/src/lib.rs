@@ -7,6 +7,7 @@ mod actions;
 mod cells;
 mod cluster;
 mod copies;
+mod destinations;
 mod disks;
 mod fields;
 mod filters;
@@ -40,6 +41,7 @@ const TEMPLATES: Templates = Templates {
         cells::TEXTS,
         cluster::TEXTS,
         copies::TEXTS,
+        destinations::TEXTS,
         disks::TEXTS,
         fields::TEXTS,
         filters::TEXTS,

@@ -290,6 +290,7 @@ fn report() -> NodeReport {
         traits: Default::default(),
         load_thousandths: 0,
         orphans: Default::default(),
+        migration: None,
         offer: Default::default(),
     }
 }

@@ -3,16 +3,20 @@
 //! not at all. Pinned VMs are stopped, those that start last first, or kept, as the drain says. The controller
 //! remembers nothing: the records say what is under way, so a drain goes on under the next leader, and a cancelled one
 //! simply ends.
+//!
+//! A drain that migrates begins one migration after another instead, and stops VMs only when all others have left.
 
 use holm_model::codes;
-use holm_model::command::{Command, StopForDrain, VacateVms};
+use holm_model::command::{BeginMigration, Command, StopForDrain, VacateVms};
 use holm_model::group::GroupPolicy;
-use holm_model::vm::{StopMode, Vm};
-use holm_model::{State, VmId};
+use holm_model::node::{Drain as Request, Node};
+use holm_model::vm::{StopMode, Vm, WantPower};
+use holm_model::{Revision, State, VmId};
 
 use crate::controllers::controller::{Controller, Facts};
 use crate::controllers::node_health::doubtful;
 use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm, draining, is_done};
+use crate::decide::migrating_drain::{self, Step};
 use crate::rules::policy::Policy;
 
 /// Most VMs of one node that leave at the same time: each writes its disk anew on another node.
@@ -31,14 +35,16 @@ impl Controller for Drain {
 
     fn decide(&self, state: &State, facts: &Facts) -> Vec<Command> {
         let Some(leadership) = state.leadership else { return Vec::new() };
-        let draining: Vec<_> =
-            draining(state).filter(|(node, request)| node.up && !is_done(state, node, *request)).collect();
+        let (migrating, mut draining): (Vec<_>, Vec<_>) =
+            draining(state).filter(|(node, _)| node.up).partition(|(_, request)| request.migration.is_some());
+        let next = |(node, request)| next_with_migration(state, leadership.revision, node, request);
+        let mut commands: Vec<Command> = migrating.into_iter().filter_map(next).collect();
+        draining.retain(|(node, request)| !is_done(state, node, *request));
         if draining.is_empty() {
-            return Vec::new();
+            return commands;
         }
         let policy = Policy::of(&state.scheduler);
         let outlook = DrainOutlook::new(state, &policy, &doubtful(facts));
-        let mut commands = Vec::new();
         for (node, request) in draining {
             let of_node: Vec<_> = outlook.left.iter().filter(|left| left.node == node.id).collect();
             let vms = due_to_move(state, &of_node);
@@ -58,6 +64,46 @@ impl Controller for Drain {
         }
         commands
     }
+}
+
+/// The next command of a drain that migrates. VMs are not queued ahead, because a VM refuses most actions while it migrates.
+fn next_with_migration(
+    state: &State,
+    leadership: Revision,
+    node: &Node,
+    request: Request,
+) -> Option<Command> {
+    let migrations = state.migrations();
+    let outgoing = migrations.iter().filter(|(operation, of)| of.from == node.id && !operation.is_committing);
+    if outgoing.count() >= state.policy.migrations_per_node as usize {
+        return None;
+    }
+    let mut to_stop = Vec::new();
+    let mut is_migrating = false;
+    for departure in migrating_drain::plan(state, node, request) {
+        let left = |next| RemainingVm { vm: departure.vm, node: node.id, next };
+        match departure.step {
+            Step::Migrates { is_live, .. } => {
+                // Only the fallback may stop a guest, even if a stopped VM is started before this command is applied.
+                let stops_guest = !is_live && departure.vm.power.want == WantPower::On;
+                let request = migrating_drain::request(request.migration?, stops_guest);
+                let (vm, leadership) = (departure.vm.id, Some(leadership));
+                return Some(Command::BeginMigration(BeginMigration {
+                    vm,
+                    request,
+                    leadership,
+                    expected: None,
+                }));
+            }
+            Step::Migrating { .. } => is_migrating = true,
+            Step::Stops(_) => to_stop.push(left(DrainAction::Stops)),
+            Step::Stopping => to_stop.push(left(DrainAction::Stopping)),
+            Step::Waits | Step::Stays(_) | Step::Blocked(_) => {}
+        }
+    }
+    let vms: Vec<VmId> =
+        due_to_stop(&to_stop.iter().collect::<Vec<_>>()).into_iter().map(|vm| vm.id).collect();
+    (!is_migrating && !vms.is_empty()).then_some(Command::StopForDrain(StopForDrain { leadership, vms }))
 }
 
 /// The VMs that may leave now, at most [`MOVES_AT_ONCE`], and with each the rest of its group.

@@ -1,5 +1,5 @@
 //! The VMs left on nodes that are being drained, and the next step of each: the drain controller acts by this outlook,
-//! and people are shown it.
+//! and people are shown it. Drains that migrate have their own plan, in `migrating_drain.rs`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,6 +9,7 @@ use holm_model::node::{Drain as Request, DrainPinned, Node};
 use holm_model::vm::{Availability, HostReason, ObservedState, Vm, VmStatus, WantPower};
 use holm_model::{GroupId, NodeId, State, VmId};
 
+use crate::decide::migrating_drain;
 use crate::decide::queue::run;
 use crate::decide::reasons::{REASONS_MAX, Reasons};
 use crate::decide::select::Batch;
@@ -26,7 +27,7 @@ pub struct RemainingVm<'a> {
 /// The next step of a VM that is left.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DrainAction {
-    /// The VM is being moved, or deleted.
+    /// The VM is being moved, migrated or deleted.
     Leaving,
     /// The VM leaves when those before it have; `to` has room for it now.
     Moves { to: NodeId },
@@ -59,8 +60,9 @@ impl<'a> DrainOutlook<'a> {
             batch.place(vm);
         }
         let mut vms: Vec<_> = draining(state)
+            .filter(|(_, request)| request.migration.is_none())
             .flat_map(|(node, request)| state.vms_on(node.id).map(move |vm| (vm, node.id, request)))
-            .filter(|(vm, ..)| may_run(vm))
+            .filter(|(vm, ..)| may_run(vm) || state.migration_of(vm).is_some())
             .collect();
         vms.sort_by_key(|(vm, ..)| {
             let of = &vm.spec;
@@ -70,6 +72,7 @@ impl<'a> DrainOutlook<'a> {
         let left = vms.into_iter().map(|(vm, node, request)| {
             let group = vm.spec.scheduling.group.and_then(|group| groups.get(&group));
             let next = match known.remove(&vm.id) {
+                _ if state.migration_of(vm).is_some() => DrainAction::Leaving,
                 Some(next) => next,
                 None if group.is_some() && vm.recovery.vacate.is_none() => {
                     let group = group.into_iter().flatten().copied();
@@ -132,7 +135,9 @@ fn with_host<'a>(state: &'a State, group: &ServerGroup) -> impl Iterator<Item = 
 
 /// Whether the VM is leaving its host, or may leave it because the host is being drained.
 fn goes(state: &State, vm: &Vm) -> bool {
-    let drained = |node: NodeId| state.nodes.get(&node).is_some_and(|node| node.drain.is_some());
+    let drained = |node: NodeId| {
+        state.nodes.get(&node).and_then(|node| node.drain).is_some_and(|drain| drain.migration.is_none())
+    };
     let may_leave = leaves(vm) && vm.power.want == WantPower::On;
     vm.recovery.vacate.is_some() || (may_leave && vm.claim.as_ref().is_some_and(|claim| drained(claim.node)))
 }
@@ -169,7 +174,10 @@ pub fn may_run(vm: &Vm) -> bool {
 
 /// Whether a drain is done: no VM that was to leave may still run on the node.
 pub fn is_done(state: &State, node: &Node, request: Request) -> bool {
-    state.vms_on(node.id).filter(|vm| may_run(vm)).all(|vm| is_kept(vm, request))
+    if request.migration.is_some() {
+        return migrating_drain::is_done(state, node, request);
+    }
+    state.vms_on(node.id).all(|vm| state.migration_of(vm).is_none() && (!may_run(vm) || is_kept(vm, request)))
 }
 
 fn is_kept(vm: &Vm, request: Request) -> bool {

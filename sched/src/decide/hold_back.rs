@@ -14,7 +14,7 @@ use holm_model::policy::NPlusOne as Rule;
 use holm_model::vm::{HostReason, Vm, WantPower};
 use holm_model::{NodeId, State, VmId};
 
-use crate::decide::hypothetical_state::{displace, place};
+use crate::decide::hypothetical_state::{displace, migrate, place};
 use crate::decide::n_plus_one::{NPlusOne, NPlusOneChecker};
 use crate::decide::preempt::Eviction;
 use crate::decide::queue;
@@ -52,6 +52,16 @@ impl GuardedState {
                 place(&mut after, *id, *node);
             }
         }
+        self.become_if_steady(after)
+    }
+
+    /// Migrates the VM to `node`.
+    ///
+    /// # Errors
+    /// As for [`Self::put`].
+    pub fn migrate(&mut self, vm: VmId, node: NodeId) -> Result<(), NPlusOne> {
+        let mut after = self.state.clone();
+        migrate(&mut after, vm, node);
         self.become_if_steady(after)
     }
 

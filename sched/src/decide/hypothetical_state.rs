@@ -5,7 +5,7 @@ use holm_model::feasible::{claim_of, devices_for, needs_of};
 use holm_model::host_devices::HeldDevices;
 use holm_model::node::Node;
 use holm_model::vm::{Availability, Claim, Vm, VmStatus, WantPower};
-use holm_model::{DiskId, Epoch, NodeId, State, VmId};
+use holm_model::{DiskId, Epoch, NodeId, ResourceClass, Resources, State, VmId};
 
 /// Changes the nodes that exist.
 pub fn change(state: &mut State, nodes: &[NodeId], how: impl Fn(&mut Node)) {
@@ -19,6 +19,7 @@ pub fn change(state: &mut State, nodes: &[NodeId], how: impl Fn(&mut Node)) {
 /// Takes the VM from its host.
 pub fn displace(state: &mut State, vm: &Vm) {
     let Some(claim) = &vm.claim else { return };
+    end_reservation(state, vm.id);
     if let Some(mut node) = state.nodes.get_mut(&claim.node) {
         node.end_claim(&claim.resources, &claim.parts);
     }
@@ -26,7 +27,7 @@ pub fn displace(state: &mut State, vm: &Vm) {
         vms.remove(&vm.id);
     }
     state.building.remove(&(claim.node, vm.id));
-    let mut displaced = Vm { claim: None, status: VmStatus::Build, ..vm.clone() };
+    let mut displaced = Vm { claim: None, destination: None, status: VmStatus::Build, ..vm.clone() };
     displaced.forget_failed_builds();
     state.vms.insert(vm.id, displaced);
 }
@@ -39,17 +40,25 @@ pub fn forget(state: &mut State, id: VmId) {
 }
 
 /// Whether everything asked of a placed VM has come about. Open requests are to fail over, which its node has not
-/// confirmed yet, to leave its node, and to run again when a drain is over.
+/// confirmed yet, to leave its node, to migrate, and to run again when a drain is over.
 pub fn is_fulfilled(vm: &Vm) -> bool {
     let is_to_arm = vm.spec.availability == Availability::Failover && !vm.is_failover_in_force();
-    !is_to_arm && vm.recovery.stopped_for.is_none() && vm.recovery.vacate.is_none()
+    !is_to_arm
+        && vm.recovery.stopped_for.is_none()
+        && vm.recovery.vacate.is_none()
+        && vm.destination.is_none()
 }
 
 /// Lets everything come about that was asked of these placed VMs.
 pub fn fulfil<'v>(state: &mut State, vms: impl IntoIterator<Item = &'v VmId>) {
     for id in vms {
+        if let Some(to) = state.vms.get(id).and_then(|vm| Some(vm.destination.as_ref()?.node)) {
+            migrate(state, *id, to);
+        }
         let Some(mut vm) = state.vms.get(id).cloned() else { continue };
-        if vm.recovery.stopped_for.is_some() {
+        let starts_after_migration =
+            state.migration_of(&vm).is_some_and(|(operation, _)| operation.starts_vm);
+        if vm.recovery.stopped_for.is_some() || starts_after_migration {
             vm.power.want = WantPower::On;
         }
         vm.claim.iter_mut().for_each(|claim| claim.availability = vm.spec.availability);
@@ -89,4 +98,59 @@ pub fn place(state: &mut State, vm: VmId, node: NodeId) {
     state.building.insert((node, vm.id));
     state.vms_by_node.entry(node).or_default().insert(vm.id);
     state.vms.insert(vm.id, vm);
+}
+
+/// Moves the claim of a VM to `to`, together with the space of its snapshots and local volumes.
+pub fn migrate(state: &mut State, id: VmId, to: NodeId) {
+    end_reservation(state, id);
+    let Some(mut vm) = state.vms.get(&id).cloned() else { return };
+    let Some(claim) = vm.claim.take() else { return };
+    let stored = Resources::from_iter([(ResourceClass::DiskGb, state.stored_gib_of(&vm))]);
+    let has_stored = stored.get(&ResourceClass::DiskGb) > 0;
+    if let Some(mut source) = state.nodes.get_mut(&claim.node) {
+        source.end_claim(&claim.resources, &claim.parts);
+        if has_stored {
+            source.allocated.sub(&stored);
+        }
+    }
+    let mut parts = HeldDevices::default();
+    if let Some(mut destination) = state.nodes.get_mut(&to) {
+        parts = devices_for(&destination, &destination.free.devices, &vm).unwrap_or_default();
+        destination.add_claim(&claim.resources, &parts);
+        if has_stored {
+            destination.allocated.add(&stored);
+        }
+    }
+    for volume in &vm.spec.volumes {
+        state.disks.get_mut(&(*volume).into()).into_iter().for_each(|disk| disk.nodes = vec![to]);
+    }
+    state.vms_by_node.get_mut(&claim.node).into_iter().for_each(|vms| _ = vms.remove(&id));
+    state.vms_by_node.entry(to).or_default().insert(id);
+    vm.spec.node = vm.spec.node.map(|_| to);
+    vm.claim = Some(Claim { node: to, parts, ..claim });
+    state.vms.insert(id, vm);
+}
+
+/// `state` after the hand-over of every running migration whose destination is reserved or named.
+pub fn complete_migrations(state: &State) -> State {
+    let mut after = state.clone();
+    for (operation, migration) in
+        state.migrations().into_iter().filter(|(operation, _)| !operation.is_committing)
+    {
+        let to = migration.to.or(migration.request.node).filter(|to| state.nodes.contains_key(to));
+        operation.vm().zip(to).into_iter().for_each(|(vm, to)| migrate(&mut after, vm, to));
+    }
+    after
+}
+
+/// Frees the destination of a VM that does not hand over to it.
+fn end_reservation(state: &mut State, vm: VmId) {
+    if state.vms.get(&vm).is_none_or(|vm| vm.destination.is_none()) {
+        return;
+    }
+    if let Some(reserved) = state.vms.get_mut(&vm).and_then(|vm| vm.destination.take())
+        && let Some(mut node) = state.nodes.get_mut(&reserved.node)
+    {
+        node.end_claim(&reserved.resources, &reserved.parts);
+    }
 }

@@ -2,7 +2,7 @@
 //! except for the room they take: they wait for their node.
 //!
 //! First all open requests are taken as done: a running VM that is to fail over does, a VM that is to leave its node
-//! has left, and the waiting VMs get the hosts they would get. Then each node is lost by itself. Usually a count of the
+//! has left, a VM with a reservation has migrated, and the waiting VMs get the hosts they would get. Then each node is lost by itself. Usually a count of the
 //! free room proves that its failover VMs all find a host (`n_plus_one/proof.rs`); otherwise they are placed on the
 //! other nodes in the order of the queue, by the same filters and weighers as after a real loss. A VM that is off stays
 //! with its node, whose room it takes, until it is started.

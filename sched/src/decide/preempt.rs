@@ -106,8 +106,7 @@ struct EvictionCache<'h, 'a> {
 impl<'h, 'a> EvictionCache<'h, 'a> {
     fn of(state: &'h State, offered: &'h [&'h Host<'a>], withheld: &'h [&'h Host<'a>]) -> Self {
         let left = |host: &&Host<'a>| {
-            let mut leaving =
-                state.vms_on(host.id()).filter(|other| other.recovery.vacate.is_some()).peekable();
+            let mut leaving = state.vms_on(host.id()).filter(|other| is_leaving(other)).peekable();
             leaving.peek()?;
             let mut after = (*host).clone();
             leaving.for_each(|other| after.without(other));
@@ -149,13 +148,18 @@ impl<'h, 'a> EvictionCache<'h, 'a> {
 
 /// `host` without the VMs that leave it and the VMs that `vm` may have evicted; `None` if there are no VMs to evict.
 fn emptied_for<'a>(state: &State, host: &Host<'a>, vm: &Vm) -> Option<Host<'a>> {
-    let goes = |other: &&Vm| other.recovery.vacate.is_some() || may_evict(vm, other).is_ok();
-    let is_victim = |other: &Vm| other.recovery.vacate.is_none() && may_evict(vm, other).is_ok();
+    let goes = |other: &&Vm| is_leaving(other) || may_evict(vm, other).is_ok();
+    let is_victim = |other: &Vm| !is_leaving(other) && may_evict(vm, other).is_ok();
     state.vms_on(host.id()).any(is_victim).then(|| {
         let mut emptied = host.clone();
         state.vms_on(host.id()).filter(goes).for_each(|other| emptied.without(other));
         emptied
     })
+}
+
+/// Whether the VM frees its host without an eviction.
+fn is_leaving(vm: &Vm) -> bool {
+    vm.recovery.vacate.is_some() || vm.destination.is_some()
 }
 
 /// Whether a VM that was evicted for `vm` has not left yet.
@@ -177,7 +181,7 @@ fn on_host(
     emptied: &Host<'_>,
     passes: impl Fn(&Host<'_>) -> bool,
 ) -> Option<(Rank, Eviction)> {
-    let is_victim = |other: &&Vm| other.recovery.vacate.is_none() && may_evict(vm, other).is_ok();
+    let is_victim = |other: &&Vm| !is_leaving(other) && may_evict(vm, other).is_ok();
     let mut victims: Vec<&Vm> = state.vms_on(host.id()).filter(is_victim).collect();
     let mut emptied = emptied.clone();
     let off = |victim: &Vm| victim.power.want == WantPower::Off;

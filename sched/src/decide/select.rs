@@ -41,6 +41,8 @@ pub struct Batch<'a> {
     changes: Vec<usize>,
     /// Most recently used first.
     shapes: VecDeque<Shape<'a>>,
+    /// Whether VMs bring their snapshots and local volumes with them.
+    is_migrating: bool,
 }
 
 impl<'a> Batch<'a> {
@@ -57,6 +59,7 @@ impl<'a> Batch<'a> {
             placed: BatchPlacements::new(),
             changes: Vec::new(),
             shapes: VecDeque::new(),
+            is_migrating: false,
         }
     }
 
@@ -68,6 +71,21 @@ impl<'a> Batch<'a> {
         (self.withheld, self.offered) =
             (0..self.hosts.len()).partition(|host| nodes.contains(&self.hosts[*host].id()));
         self
+    }
+
+    /// Treats all further VMs as migrating.
+    pub(crate) fn for_migrations(mut self) -> Self {
+        self.is_migrating = true;
+        self
+    }
+
+    /// The best host for `vm` among those that `is_offered` accepts. Nothing is claimed.
+    pub(crate) fn best_among(&self, vm: &'a Vm, is_offered: impl Fn(NodeId) -> bool) -> Option<NodeId> {
+        let offered: Vec<usize> =
+            self.offered.iter().copied().filter(|at| is_offered(self.hosts[*at].id())).collect();
+        let mut shape = Shape::new(self.policy, &self.columns, self.request(vm));
+        shape.ask_all(&self.columns, &self.hosts, &offered);
+        shape.best(&self.columns, &self.hosts, vm).map(|(_, chosen)| chosen.node)
     }
 
     /// Whether `vm` fits on a withheld host.
@@ -247,7 +265,8 @@ impl<'a> Batch<'a> {
 
     /// The request of `vm` to the hosts of this batch.
     pub fn request(&self, vm: &'a Vm) -> Request<'a> {
-        Request::new(self.state, &self.placed, vm)
+        let request = Request::new(self.state, &self.placed, vm);
+        if self.is_migrating { request.migrating(self.state) } else { request }
     }
 
     /// Claims `host` for `vm`, whose shape is the first.
@@ -275,6 +294,10 @@ impl<'a> Batch<'a> {
 
     /// Makes the verdicts for VMs like `vm` the first of the kept ones, up to date.
     fn bring_to_front(&mut self, vm: &'a Vm) {
+        if self.is_migrating {
+            // VMs of one shape differ in their snapshots.
+            self.shapes.clear();
+        }
         match self.shapes.iter().position(|shape| shape.request.same_shape(vm)) {
             Some(0) => {}
             Some(at) => {

@@ -15,4 +15,4 @@ mod plan;
 
 pub use self::balance::under_way;
 pub use self::due::{MOVES_AT_ONCE, due};
-pub use self::plan::{Bounds, Move, Plan, UnmovableVm, rebalance};
+pub use self::plan::{Bounds, Method, Move, Plan, UnmovableVm, rebalance, rebalance_by};

@@ -19,8 +19,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::hindrance::{Voters, hindrances_of_any_loss};
 use self::hindrance::{without_fence, without_majority};
-use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm};
-use crate::decide::hypothetical_state::{change, displace, place};
+use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm, may_run};
+use crate::decide::hypothetical_state::{change, displace, migrate, place};
+use crate::decide::migrating_drain::{self, Step};
 use crate::decide::reasons::{REASONS_MAX, Reasons};
 use crate::decide::relocate::{Relocation, displace_all, moves_by_itself, without_nodes};
 use crate::questions::advice::{Advice, AdviceCollector};
@@ -221,7 +222,7 @@ impl Simulation {
         let outlook = DrainOutlook::new(&imagined, &policy, &BTreeSet::new());
         let is_asked =
             |left: &&RemainingVm<'_>| drained.contains(&left.node) && left.vm.status != VmStatus::Deleting;
-        let mut seen = BTreeSet::new();
+        let mut seen = self.empty_by_migration(&imagined, &drained);
         for left in outlook.left.iter().filter(is_asked) {
             seen.insert(left.vm.id);
             let by_itself = !self.held.contains(&left.node);
@@ -256,6 +257,40 @@ impl Simulation {
             StayingVm { vm: vm.id, name, from, how: StayReason::Off }
         }));
     }
+
+    /// Empties those nodes of `drained` whose drain migrates, and returns their VMs.
+    fn empty_by_migration(&mut self, state: &State, drained: &BTreeSet<NodeId>) -> BTreeSet<VmId> {
+        let mut seen = BTreeSet::new();
+        for node in drained.iter().filter_map(|id| state.nodes.get(id)) {
+            let Some(drain) = node.drain.filter(|drain| drain.migration.is_some()) else { continue };
+            let (from, by_itself) = (node.id, !self.held.contains(&node.id));
+            for departure in migrating_drain::plan(&self.after.clone(), node, drain) {
+                let (vm, name) = (departure.vm.id, departure.vm.name.clone());
+                seen.insert(vm);
+                let how = match departure.step {
+                    _ if departure.vm.status == VmStatus::Deleting => continue,
+                    Step::Migrates { to, .. } => {
+                        migrate(&mut self.after, vm, to);
+                        self.answer.moves.push(Move { vm, name, from, to, by_itself });
+                        continue;
+                    }
+                    Step::Blocked(hindrance) => {
+                        let refusal =
+                            HostReason { node: from, by: "Migration".to_owned(), message: hindrance.reason };
+                        let reasons = Reasons { refusals: vec![refusal], ..Reasons::default() };
+                        self.answer.strand(departure.vm, from, by_itself, reasons);
+                        continue;
+                    }
+                    Step::Migrating { .. } | Step::Waits => StayReason::Leaving,
+                    Step::Stops(_) | Step::Stopping => StayReason::Stops,
+                    Step::Stays(_) if may_run(departure.vm) => StayReason::Kept,
+                    Step::Stays(_) => StayReason::Off,
+                };
+                self.answer.stays.push(StayingVm { vm, name, from, how });
+            }
+        }
+        seen
+    }
 }
 
 impl WhatIf {
@@ -276,7 +311,8 @@ impl WhatIf {
 /// Begins a drain as apply does; how it will treat pinned VMs is not known yet.
 fn begin_drain(node: &mut Node) {
     let stop_timeout_s = DEFAULT_STOP_TIMEOUT_S;
-    let asked = Drain { since: Timestamp::default(), stop_timeout_s, pinned: DrainPinned::Stop };
+    let asked =
+        Drain { since: Timestamp::default(), stop_timeout_s, pinned: DrainPinned::Stop, migration: None };
     node.drain = node.drain.or(Some(asked));
     if node.enabled {
         node.enabled = false;

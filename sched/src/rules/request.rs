@@ -9,6 +9,7 @@ use holm_model::device_request;
 use holm_model::feasible::{self, Members, Refusal};
 use holm_model::group::{GroupPolicy, ServerGroup};
 use holm_model::image::Image;
+use holm_model::migration::reservation_of;
 use holm_model::required_node::{RequiredNode, required_node};
 use holm_model::vm::Vm;
 use holm_model::{NodeId, ProjectId, Resources, State, VmId};
@@ -103,10 +104,19 @@ impl<'a> Group<'a> {
         let record = state.groups.get(&vm.spec.scheduling.group?)?;
         let mut group = Self { record, placed: 0, by_node: BTreeMap::new() };
         let members = state.group_members.get(&record.id).into_iter().flatten();
-        members
-            .filter(|id| **id != vm.id)
-            .filter_map(|id| node_of(state, placed, id))
-            .for_each(|node| group.add(node));
+        for id in members.filter(|id| **id != vm.id) {
+            let reserved =
+                state.vms.get(id).filter(|_| !placed.contains_key(id)).and_then(|of| of.destination.as_ref());
+            if reserved.is_some() && record.policy == GroupPolicy::Affinity {
+                // The group's node is unknown until the migration ends, so no node may take another member.
+                group.placed += 1;
+                continue;
+            }
+            node_of(state, placed, id)
+                .into_iter()
+                .chain(reserved.map(|to| to.node))
+                .for_each(|node| group.add(node));
+        }
         Some(group)
     }
 
@@ -152,6 +162,12 @@ impl<'a> Request<'a> {
             same_host: mates(&spec.scheduling.same_host),
             different_host: mates(&spec.scheduling.different_host),
         }
+    }
+
+    /// The request for a migration, in which the VM's snapshots and local volumes move with it.
+    pub fn migrating(self, state: &State) -> Self {
+        let claim = reservation_of(state, self.vm);
+        Self { required_node: None, wanted: ClaimSummary::of(&claim), claim, ..self }
     }
 
     /// Number of members of the VM's group on `node`, if the group has this policy.

@@ -163,7 +163,8 @@ fn commands_that_take_room_on_another_node_are_judged() {
     let epoch = cluster.record(moved).claim.as_ref().expect("it is placed").epoch;
     let moves = vec![Relocation { vm: moved, epoch, to: NodeId(2), gain: 0 }];
     let planned = Some(1);
-    let move_it = Command::MoveVms(MoveVms { moves, stop: StopMode::Force, planned, admitted: None });
+    let move_it =
+        Command::MoveVms(MoveVms { migration: None, moves, stop: StopMode::Force, planned, admitted: None });
     assert_eq!(propose(&mut cluster, move_it.clone()).unwrap_err().len(), 1);
     let reply = cluster.apply(move_it);
     assert!(matches!(reply, Reply::Rejected(Reason::Unadmitted { .. })), "{reply:?}");
@@ -350,7 +351,13 @@ pub fn any_command(cluster: &mut Cluster, dice: &mut Dice) -> Command {
             let (vm, to) = (some(dice), dice.pick(&nodes));
             let epoch = cluster.record(vm).claim.as_ref().map(|claim| claim.epoch).unwrap_or_default();
             let moves = vec![Relocation { vm, epoch, to, gain: 0 }];
-            Command::MoveVms(MoveVms { moves, stop: StopMode::Force, planned: Some(1), admitted: None })
+            Command::MoveVms(MoveVms {
+                migration: None,
+                moves,
+                stop: StopMode::Force,
+                planned: Some(1),
+                admitted: None,
+            })
         }
     }
 }

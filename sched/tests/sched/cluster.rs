@@ -378,6 +378,7 @@ fn report(size: HostSize) -> NodeReport {
         traits: BTreeSet::new(),
         load_thousandths: 0,
         orphans: Default::default(),
+        migration: None,
         offer: Default::default(),
     }
 }

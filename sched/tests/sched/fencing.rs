@@ -251,7 +251,7 @@ fn without_a_leader_nothing_is_decided() {
 fn a_node_that_opens_again_starts_what_its_drain_stopped() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let vm = on(&mut cluster, 2, Availability::Pinned);
-    let request = DrainRequest { stop_timeout_s: 5, pinned: DrainPinned::Stop };
+    let request = DrainRequest { stop_timeout_s: 5, pinned: DrainPinned::Stop, migration: None };
     let node = NodeId(2);
     cluster.done(Command::SetNodeDrain(SetNodeDrain { node, drain: Some(request), expected: None }));
     let leadership = cluster.leadership();
@@ -293,7 +293,7 @@ fn a_vm_that_was_to_leave_a_node_that_is_lost_can_be_started_again() {
 fn a_vm_that_a_drain_stopped_runs_elsewhere_after_an_evacuation() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let vm = on(&mut cluster, 2, Availability::Pinned);
-    let request = DrainRequest { stop_timeout_s: 5, pinned: DrainPinned::Stop };
+    let request = DrainRequest { stop_timeout_s: 5, pinned: DrainPinned::Stop, migration: None };
     let node = NodeId(2);
     cluster.done(Command::SetNodeDrain(SetNodeDrain { node, drain: Some(request), expected: None }));
     let leadership = cluster.leadership();

@@ -49,7 +49,13 @@ fn carry_out(cluster: &mut Cluster, plan: &Plan) {
         let epoch = cluster.record(moved.vm).claim.as_ref().expect("it is placed").epoch;
         Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain }
     });
-    let command = MoveVms { moves: moves.collect(), stop: StopMode::Force, planned: None, admitted: None };
+    let command = MoveVms {
+        migration: None,
+        moves: moves.collect(),
+        stop: StopMode::Force,
+        planned: None,
+        admitted: None,
+    };
     let done = cluster.done(Command::MoveVms(command));
     assert_eq!(done.outcome, Outcome::Placed { refused: vec![] });
     for moved in &plan.moves {
@@ -114,6 +120,7 @@ fn vms_that_cannot_move_are_listed_with_the_reason() {
         let epoch = cluster.record(vm).claim.as_ref().expect("it is placed").epoch;
         let moves = vec![Relocation { vm, epoch, to: NodeId(2), gain: 0 }];
         let done = cluster.done(Command::MoveVms(MoveVms {
+            migration: None,
             moves,
             stop: StopMode::Force,
             planned: None,
@@ -213,8 +220,13 @@ fn begin(cluster: &mut Cluster) -> (usize, Vec<Moved>) {
         Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain }
     });
     let (moves, planned) = (moves.collect(), Some(plan.moves.len() as u32));
-    let done =
-        cluster.done(Command::MoveVms(MoveVms { moves, stop: StopMode::Force, planned, admitted: None }));
+    let done = cluster.done(Command::MoveVms(MoveVms {
+        migration: None,
+        moves,
+        stop: StopMode::Force,
+        planned,
+        admitted: None,
+    }));
     let Outcome::Moved { begun, refused, .. } = done.outcome else { panic!("{done:?}") };
     assert_eq!(refused, []);
     (plan.moves.len(), begun)
@@ -292,7 +304,8 @@ fn a_move_beside_too_many_names_one_under_way() {
     let epoch = cluster.record(next).claim.as_ref().expect("it has not left").epoch;
     let told = |cluster: &mut Cluster| {
         let moves = vec![Relocation { vm: next, epoch, to: NodeId(3), gain: 0 }];
-        let moves = MoveVms { moves, stop: StopMode::Force, planned: Some(1), admitted: None };
+        let moves =
+            MoveVms { migration: None, moves, stop: StopMode::Force, planned: Some(1), admitted: None };
         match cluster.apply(Command::MoveVms(moves)) {
             Reply::Done(done) => match done.outcome {
                 Outcome::Moved { refused, .. } => refused.first().map(|(_, reason)| reason.worded()),
@@ -336,7 +349,13 @@ fn a_move_to_a_host_whose_room_is_taken_by_vms_on_their_way_is_refused() {
             Relocation { vm: *vm, epoch, to: NodeId(2), gain: 0 }
         };
         let (moves, stop) = (vms.iter().map(to).collect(), StopMode::Force);
-        let done = cluster.done(Command::MoveVms(MoveVms { moves, stop, planned: Some(3), admitted: None }));
+        let done = cluster.done(Command::MoveVms(MoveVms {
+            migration: None,
+            moves,
+            stop,
+            planned: Some(3),
+            admitted: None,
+        }));
         let Outcome::Moved { begun, refused, .. } = done.outcome else { panic!("{done:?}") };
         let begun: Vec<VmId> = begun.iter().map(|moved| moved.vm).collect();
         (begun, refused.iter().map(|(vm, reason)| format!("{vm}: {}", reason.worded())).collect::<Vec<_>>())

@@ -30,7 +30,7 @@ impl Cluster {
     }
 
     pub fn drain(&mut self, n: u64, pinned: DrainPinned) {
-        let drain = Some(DrainRequest { stop_timeout_s: 30, pinned });
+        let drain = Some(DrainRequest { stop_timeout_s: 30, pinned, migration: None });
         self.done(Command::SetNodeDrain(SetNodeDrain { node: NodeId(n), drain, expected: None }));
     }
 

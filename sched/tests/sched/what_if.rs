@@ -165,7 +165,7 @@ fn a_drain_moves_failover_vms_stops_or_keeps_pinned_ones_and_leaves_stopped_ones
     };
     assert_eq!(fates(&cluster.state), [(db, StayReason::StopsOrKept), (off, StayReason::Off)]);
     for (pinned, how) in [(DrainPinned::Stop, StayReason::Stops), (DrainPinned::Keep, StayReason::Kept)] {
-        let drain = Some(DrainRequest { stop_timeout_s: 60, pinned });
+        let drain = Some(DrainRequest { stop_timeout_s: 60, pinned, migration: None });
         cluster.done(Command::SetNodeDrain(SetNodeDrain { node: NodeId(1), drain, expected: None }));
         assert_eq!(fates(&cluster.state), [(db, how), (off, StayReason::Off)]);
     }

@@ -1,25 +1,95 @@
-//! `holm cluster rebalance`: shows the plan; with `--apply`, begins it.
+//! `holm cluster rebalance`: shows the plan, and begins it with `--apply`. Migrations are followed to their end, and the
+//! rest of the plan is then requested, because the cluster begins only a few moves at a time.
 
-use holm_api::{Rebalance, RebalanceQuery, StartRebalance};
+use std::time::Duration;
+
+use holm_api::{PlannedMove, Rebalance, RebalanceQuery, StartRebalance};
 use hyper::Method;
 
+use crate::args::rebalance;
 use crate::client::path;
-use crate::commands::Context;
+use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output::text;
 
 const TARGET: &str = "/v1/rebalance";
 
-pub async fn run(cx: &Context, apply: bool, max_moves: u32, min_gain: f64) -> Result<(), Error> {
-    let (max_moves, min_gain) = (Some(max_moves), Some(min_gain));
-    if !apply {
-        let query = RebalanceQuery { max_moves, min_gain, ..RebalanceQuery::default() };
-        let plan: Rebalance = cx.client.get(&path::with_query(TARGET, &query, &[])).await?;
-        return cx.output.one(&plan);
+pub async fn run(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error> {
+    if !typed.apply {
+        return cx.output.one(&plan(cx, typed).await?);
     }
-    let body = StartRebalance { max_moves, min_gain };
-    let begun: Rebalance = cx.client.write(Method::POST, TARGET, &body, "holm vm list").await?;
+    if typed.migrate && !typed.no_wait {
+        return migrate(cx, typed).await;
+    }
+    let begun = start(cx, typed, typed.max_moves).await?;
     cx.output.one(&begun)?;
+    check_none_refused(&begun)
+}
+
+async fn plan(cx: &Context, typed: &rebalance::Rebalance) -> Result<Rebalance, Error> {
+    let (max_moves, min_gain, migrate) = (Some(typed.max_moves), Some(typed.min_gain), typed.migrate);
+    let query = RebalanceQuery { max_moves, min_gain, migrate, ..RebalanceQuery::default() };
+    cx.client.get(&path::with_query(TARGET, &query, &[])).await
+}
+
+async fn start(cx: &Context, typed: &rebalance::Rebalance, max_moves: u32) -> Result<Rebalance, Error> {
+    let body = StartRebalance {
+        max_moves: Some(max_moves),
+        min_gain: Some(typed.min_gain),
+        migrate: typed.migrate,
+        max_pause_ms: typed.max_pause,
+    };
+    cx.client.write(Method::POST, TARGET, &body, "holm vm list").await
+}
+
+/// Makes up to `--max-moves` migrations. It stops at the first one that fails, because the next plan would repeat it.
+async fn migrate(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error> {
+    let mut moves: Vec<PlannedMove> = Vec::new();
+    let mut left = typed.max_moves;
+    let last = loop {
+        let begun = start(cx, typed, left).await?;
+        for moved in &begun.moves {
+            let Some(id) = moved.operation else { continue };
+            let migration = operation::read(cx, &id.to_string(), None).await?;
+            operation::wait::until_succeeded(cx, migration, Duration::MAX).await?;
+        }
+        check_none_refused(&begun)?;
+        if begun.moves.is_empty() && begun.planned > 0 {
+            return Err(cannot_begin(moves.len(), &begun));
+        }
+        left = left.saturating_sub(begun.moves.len() as u32);
+        moves.extend_from_slice(&begun.moves);
+        if left == 0 || begun.moves.is_empty() {
+            break begun;
+        }
+    };
+    let made = moves.iter().map(|moved| format!("\n  {}: from {} to {}", moved.vm, moved.from, moved.to));
+    let sentence = match moves.len() {
+        0 => "no move would improve the balance enough".to_owned(),
+        count => format!(
+            "migrated {}. The imbalance is now {:.2} points{}",
+            text::count(count, "VM"),
+            last.imbalance,
+            made.collect::<String>()
+        ),
+    };
+    let (planned, imbalance_after) = (moves.len() as u64, last.imbalance);
+    cx.output.done(&Rebalance { moves, planned, imbalance_after, applied: true, ..last }, &sentence)
+}
+
+fn cannot_begin(made: usize, last: &Rebalance) -> Error {
+    let why = match last.under_way {
+        0 => "waiting VMs or failover need the free capacity",
+        _ => "moves of an earlier command have not finished",
+    };
+    let (made, planned) = (text::count(made, "VM"), text::count(last.planned as usize, "planned move"));
+    Error::Failed {
+        detail: format!("migrated {made}, but {planned} cannot begin now, because {why}"),
+        hint: Some("check `holm operation list` and `holm vm list`, and then run the command again".into()),
+    }
+}
+
+fn check_none_refused(begun: &Rebalance) -> Result<(), Error> {
     if begun.refused.is_empty() {
         return Ok(());
     }

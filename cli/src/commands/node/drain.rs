@@ -12,12 +12,14 @@ use holm_api::{
 use hyper::Method;
 use tokio::time::sleep;
 
+use super::migrating_drain;
 use crate::args::node::{Drain, DrainOptions, Maintenance, Pinned, Switch};
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::seconds;
 use crate::error::Error;
 use crate::output::record::drain::{left_in_words, snapshot_losses};
+use crate::output::record::migrating_drain::staying_volumes;
 use crate::output::record::name_among_all;
 use crate::output::{Output, Record, text, warn};
 use crate::progress::Progress;
@@ -26,6 +28,8 @@ use crate::progress::Progress;
 const PAUSE: Duration = Duration::from_millis(500);
 /// Longest wait; run the command again to wait for a drain that takes longer.
 const LIMIT: Duration = Duration::from_secs(3600);
+/// The longest wait for a drain that migrates, which may have to copy large disks over a slow link.
+const MIGRATION_LIMIT: Duration = Duration::from_secs(24 * 3600);
 /// The wait ends with an error when no VM has moved for this long because none fits elsewhere or the node is down.
 const STUCK: Duration = Duration::from_secs(10);
 /// After this long without any answer, the command stops waiting.
@@ -55,6 +59,9 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
         let body = DrainNode {
             timeout_s: how.timeout.map(|time| seconds("--timeout", time)).transpose()?,
             pinned: how.pinned.map(pinned),
+            migrate: how.migrate.then_some(true),
+            allow_cold: how.allow_cold.then_some(true),
+            max_pause_ms: how.max_pause,
         };
         cx.client.write::<DrainProgress>(Method::POST, &dry, &body, &look).await
     };
@@ -65,6 +72,7 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     warn(&snapshot_losses(&begun));
     match typed.wait.up_to(LIMIT) {
         None => {
+            warn(staying_volumes(&begun).as_slice());
             cx.output.done(&begun, &format!("drain of {} accepted: {}", begun.node, left_in_words(&begun)))
         }
         Some(limit) => wait(cx, begun, limit).await,
@@ -75,9 +83,16 @@ pub async fn maintenance(cx: &Context, typed: &Maintenance) -> Result<(), Error>
     let target = path::of("nodes", &typed.node, "/maintenance")?;
     let look = format!("holm node show {}", typed.node);
     if typed.switch == Switch::Off {
-        if typed.reason.is_some() || typed.how.timeout.is_some() || typed.how.pinned.is_some() {
+        if typed.reason.is_some()
+            || typed.how.timeout.is_some()
+            || typed.how.pinned.is_some()
+            || typed.how.migrate
+        {
             let hint = format!("run `holm node maintenance {} off` without these options", typed.node);
-            return Err(Error::usage("--reason, --timeout and --pinned can be used only with `on`", hint));
+            return Err(Error::usage(
+                "--reason, --timeout, --pinned and --migrate can be used only with `on`",
+                hint,
+            ));
         }
         let node = match cx.client.write::<Node>(Method::DELETE, &target, &(), &look).await {
             Err(refusal) if refusal.is_wrong_state() => {
@@ -103,6 +118,9 @@ pub async fn maintenance(cx: &Context, typed: &Maintenance) -> Result<(), Error>
             reason: typed.reason.clone(),
             timeout_s: how.timeout.map(|time| seconds("--timeout", time)).transpose()?,
             pinned: how.pinned.map(pinned),
+            migrate: how.migrate.then_some(true),
+            allow_cold: how.allow_cold.then_some(true),
+            max_pause_ms: how.max_pause,
         };
         cx.client.write::<Node>(Method::PUT, &target, &body, &look).await
     };
@@ -154,7 +172,8 @@ async fn send_with_pinned_choice<T>(
                 names(&vms),
             );
             let hint = "`--pinned stop` shuts pinned VMs down until the node is uncordoned. `--pinned keep` \
-                        leaves them running, so the machine must stay on";
+                        leaves them running, so the machine must stay on. `--migrate` moves them to other nodes \
+                        with their disks";
             Err(Error::Failed { detail, hint: Some(hint.into()) })
         }
         outcome => outcome,
@@ -188,10 +207,12 @@ fn prompt_for_pinned(vms: &[Vm]) -> Result<Option<Pinned>, Error> {
 
 async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result<(), Error> {
     let start = Instant::now();
+    let limit = if begun.migration.is_some() { MIGRATION_LIMIT } else { limit };
     let mut last = begun;
     let ended = tokio::select! {
         outcome = watch(cx, &mut last) => {
             outcome?;
+            warn(staying_volumes(&last).as_slice());
             return cx.output.done(&last, &drained(&last, start.elapsed()));
         }
         () = sleep(limit) => format!("the wait timed out after {}", text::short(limit)),
@@ -216,8 +237,13 @@ async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
     let board = Progress::new();
     let target = path::of("nodes", &last.node_id.to_string(), "/drain")?;
     let (mut moved, mut heard) = (Instant::now(), Instant::now());
+    let mut migrations = migrating_drain::Display::default();
     while !last.done {
-        board.lines(&last.detail(Output::new(cx.output.format).now));
+        match &last.migration {
+            Some(options) if options.blocked && last.node_up => return Err(migrating_drain::blocked(last)),
+            Some(options) => migrations.show(cx, &board, last, options).await,
+            None => board.lines(&last.detail(Output::new(cx.output.format).now)),
+        }
         if moved.elapsed() >= STUCK {
             if !last.node_up {
                 return Err(node_down(last));
@@ -256,6 +282,7 @@ async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
 
 fn drained(last: &DrainProgress, took: Duration) -> String {
     let kept = match last.left.len() {
+        _ if last.migration.is_some() => migrating_drain::outcome(last),
         0 => "No VMs are running on it".to_owned(),
         n => format!(
             "{} pinned {} on it, as you requested",

@@ -3,7 +3,7 @@
 use holm_api::{DrainAction, DrainPinned, DrainProgress, RemainingVm};
 
 use super::vm::hosts;
-use super::{Record, field};
+use super::{Record, field, migrating_drain};
 use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
 
@@ -19,6 +19,9 @@ impl Record for DrainProgress {
     }
 
     fn detail(&self, now: Now) -> String {
+        if let Some(options) = &self.migration {
+            return migrating_drain::detail(self, options, &Default::default(), now);
+        }
         let since = self.since.as_ref().map(|since| format!("{} ago", now.age(since))).unwrap_or_default();
         let pinned = match self.pinned {
             DrainPinned::Stop => "stopped until the node is uncordoned",
@@ -57,7 +60,7 @@ pub fn snapshot_losses(drain: &DrainProgress) -> Vec<String> {
         .collect()
 }
 
-fn state(drain: &DrainProgress) -> String {
+pub(super) fn state(drain: &DrainProgress) -> String {
     match () {
         () if drain.dry_run => "dry run: the node was not changed".into(),
         () if drain.done => "done".into(),
@@ -82,6 +85,7 @@ pub fn left_in_words(drain: &DrainProgress) -> String {
         DrainAction::Moves => "waiting to move",
         DrainAction::Stopping => "shutting down",
         DrainAction::Stops => "waiting to shut down",
+        DrainAction::Stuck if drain.migration.is_some() => "blocking the drain",
         DrainAction::Stuck => "without capacity on another node",
         DrainAction::Kept => "kept",
     };

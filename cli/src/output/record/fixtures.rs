@@ -417,6 +417,7 @@ pub fn drained_node() -> Node {
             stop_timeout_s: 60,
             pinned: DrainPinned::Stop,
             done: false,
+            migrate: false,
             left_failover: names(&["web-1", "web-2"]),
             left_pinned: names(&["db"]),
         }),
@@ -434,6 +435,7 @@ pub fn drain() -> DrainProgress {
         next,
         to: to.map(Into::into),
         refusals: if next == DrainAction::Stuck { building().refusals } else { vec![] },
+        migration: None,
         lost_snapshots: vec![],
     };
     use Availability::{Failover, Pinned};
@@ -453,6 +455,7 @@ pub fn drain() -> DrainProgress {
             left("db", Pinned, DrainAction::Stopping, None),
             left("dns", Pinned, DrainAction::Stops, None),
         ],
+        migration: None,
         dry_run: false,
         revision: 90,
     }

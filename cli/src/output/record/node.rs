@@ -144,6 +144,7 @@ fn lost(fence: &Fence) -> String {
 
 fn drained(drain: &NodeDrain, now: Now) -> String {
     let pinned = match drain.pinned {
+        _ if drain.migrate => "VMs are migrated",
         DrainPinned::Stop => "pinned VMs are stopped",
         DrainPinned::Keep => "pinned VMs are kept",
     };
@@ -159,7 +160,8 @@ fn left(drain: &NodeDrain) -> String {
     let pinned = some("pinned", &drain.left_pinned);
     let left: Vec<_> = failover.into_iter().chain(pinned).collect();
     match (left.is_empty(), drain.done) {
-        (true, _) => "done, no VMs are running on the node".into(),
+        (true, false) => "the last migration is finishing".into(),
+        (true, true) => "done, no VMs are running on the node".into(),
         (false, true) => format!("done, kept: {}", left.join(", ")),
         (false, false) => format!("left: {}", left.join(", ")),
     }

@@ -66,6 +66,7 @@ fn node() -> Node {
             stop_timeout_s: 60,
             pinned: DrainPinned::Stop,
             done: false,
+            migrate: false,
             left_failover: vec!["web".to_owned()],
             left_pinned: vec![],
         }),

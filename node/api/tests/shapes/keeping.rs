@@ -18,6 +18,7 @@ fn shapes_of_drain_and_policy_are_stable() {
         next,
         to: to.map(str::to_owned),
         refusals: vec![],
+        migration: None,
         lost_snapshots: vec![],
     };
     let drain = DrainProgress {
@@ -30,6 +31,7 @@ fn shapes_of_drain_and_policy_are_stable() {
         pinned: DrainPinned::Keep,
         done: false,
         left: vec![left(DrainAction::Moves, Some("n2")), left(DrainAction::Kept, None)],
+        migration: None,
         dry_run: false,
         revision: 9,
     };

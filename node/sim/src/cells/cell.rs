@@ -37,6 +37,7 @@ pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
         traits: BTreeSet::new(),
         load_thousandths: 0,
         orphans: Default::default(),
+        migration: None,
         offer: Default::default(),
     }
 }

@@ -33,7 +33,7 @@ impl Sim {
 
     fn drain_request(&mut self) -> DrainRequest {
         let pinned = if self.rng.percent(50) { DrainPinned::Stop } else { DrainPinned::Keep };
-        DrainRequest { stop_timeout_s: 5, pinned }
+        DrainRequest { stop_timeout_s: 5, pinned, migration: None }
     }
 
     fn order(&mut self, through: NodeIndex, command: Command) {

@@ -109,6 +109,7 @@ pub fn report(boot_id: BootId) -> NodeReport {
         traits: Default::default(),
         load_thousandths: 0,
         orphans: BTreeMap::new(),
+        migration: None,
         offer: Default::default(),
     }
 }

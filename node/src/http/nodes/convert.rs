@@ -169,7 +169,8 @@ pub fn fence(state: &State, fence: &Fence) -> api::Fence {
 /// The drain of a node, without the nodes to which its VMs would go.
 pub fn node_drain(state: &State, node: &Node) -> Option<api::NodeDrain> {
     let request = node.drain?;
-    let left: Vec<&Vm> = state.vms_on(node.id).filter(|vm| may_run(vm)).collect();
+    let left: Vec<&Vm> =
+        state.vms_on(node.id).filter(|vm| request.migration.is_some() || may_run(vm)).collect();
     let names = |which: Availability| {
         let of = left.iter().filter(|vm| vm.spec.availability == which);
         of.map(|vm| vm_name(state, vm.id)).collect::<Vec<_>>()
@@ -181,6 +182,7 @@ pub fn node_drain(state: &State, node: &Node) -> Option<api::NodeDrain> {
         done: drain_outlook::is_done(state, node, request),
         left_failover: names(Availability::Failover),
         left_pinned: names(Availability::Pinned),
+        migrate: request.migration.is_some(),
     })
 }
 
@@ -205,6 +207,7 @@ pub fn left_vm<'a>(state: &State, outlook: &DrainOutlook<'a>, left: &RemainingVm
     };
     let availability = left.vm.spec.availability;
     let lost_snapshots = match left.next {
+        _ if state.migration_of(left.vm).is_some() => Vec::new(),
         DrainAction::Leaving | DrainAction::Moves { .. } | DrainAction::Stuck => {
             crate::ops::snapshots::names(state, left.vm)
         }
@@ -218,5 +221,6 @@ pub fn left_vm<'a>(state: &State, outlook: &DrainOutlook<'a>, left: &RemainingVm
         to,
         refusals,
         lost_snapshots,
+        migration: None,
     }
 }

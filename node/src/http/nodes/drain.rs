@@ -13,7 +13,7 @@ use holm_model::{State as Model, node};
 use holm_sched::Policy;
 use holm_sched::drain_outlook::DrainOutlook;
 
-use super::convert;
+use super::{convert, migrating_drain};
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, MatchHeader, Named, NoBody, Query, Record, Route, WriteHeaders, changed, route,
@@ -33,8 +33,9 @@ pub fn routes() -> Vec<Route> {
 
 /// Drain a node.
 ///
-/// The node is cordoned, its failover VMs move to other nodes, and its pinned VMs are stopped or kept. If the node
-/// is already being drained, the given fields change. With `dry_run`, the response describes the result and the
+/// The node is cordoned, its failover VMs move to other nodes, and its pinned VMs are stopped or kept. With
+/// `migrate`, all its VMs migrate with their disks instead. If the node is already being drained, the given fields change,
+/// and migrations that failed or were cancelled are tried again. With `dry_run`, the response describes the result and the
 /// node is not changed.
 #[utoipa::path(post, path = "/v1/nodes/{node}/drain", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), DrainQuery, WriteHeaders, MatchHeader),
@@ -81,7 +82,8 @@ async fn show_drain(
 
 /// Cancel a drain.
 ///
-/// VMs that have moved do not return, and stopped VMs stay off. The node stays cordoned until you uncordon it.
+/// VMs that have moved do not return, and stopped VMs stay off. Migrations that have not been handed over are
+/// cancelled. The node stays cordoned until you uncordon it.
 #[utoipa::path(delete, path = "/v1/nodes/{node}/drain", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 200, body = Node)))]
@@ -132,9 +134,18 @@ fn progress(state: &Model, node: &node::Node) -> Result<DrainProgress> {
         Failure::new(Code::NotFound, format!("node `{}` is not being drained", node.name))
             .hint("to begin a drain, run `holm node drain NODE`")
     })?;
-    let policy = Policy::of(&state.scheduler);
-    let outlook = DrainOutlook::new(state, &policy, &BTreeSet::new());
-    let left = outlook.left.iter().filter(|left| left.node == node.id);
+    let (migration, left) = match node.drain.and_then(|drain| Some((drain, drain.migration?))) {
+        Some((drain, options)) => {
+            let (migration, left) = migrating_drain::progress(state, node, drain, options);
+            (Some(migration), left)
+        }
+        None => {
+            let policy = Policy::of(&state.scheduler);
+            let outlook = DrainOutlook::new(state, &policy, &BTreeSet::new());
+            let left = outlook.left.iter().filter(|left| left.node == node.id);
+            (None, left.map(|left| convert::left_vm(state, &outlook, left)).collect())
+        }
+    };
     Ok(DrainProgress {
         node: node.name.clone(),
         node_id: node.id.0,
@@ -144,7 +155,8 @@ fn progress(state: &Model, node: &node::Node) -> Result<DrainProgress> {
         stop_timeout_s: drain.stop_timeout_s,
         pinned: drain.pinned,
         done: drain.done,
-        left: left.map(|left| convert::left_vm(state, &outlook, left)).collect(),
+        left,
+        migration,
         dry_run: false,
         revision: state.revision.0,
     })

@@ -65,7 +65,13 @@ pub async fn begin_maintenance(
     if let Some(reason) = &body.reason {
         limits::text("reason", reason, limits::MESSAGE_MAX)?;
     }
-    let drain = DrainNode { timeout_s: body.timeout_s, pinned: body.pinned };
+    let drain = DrainNode {
+        timeout_s: body.timeout_s,
+        pinned: body.pinned,
+        migrate: body.migrate,
+        allow_cold: body.allow_cold,
+        max_pause_ms: body.max_pause_ms,
+    };
     let command = |state: &Model| {
         let node = find(state, name)?;
         Ok(Command::SetNodeMaintenance(SetNodeMaintenance {
@@ -99,9 +105,12 @@ pub async fn end_maintenance(app: &App, intent: &Intent, name: &str) -> Result<A
 /// outdated, so `state` must be [`Basis::Fresh`].
 fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRequest> {
     let stop_timeout_s = body.timeout_s.or(node.drain.map(|drain| drain.stop_timeout_s));
-    let pinned = body.pinned.or(node.drain.map(|drain| drain.pinned));
-    let pinned = match pinned {
+    let migration = migration(node, body)?;
+    // The choice for pinned VMs means something else in a drain that migrates, so it is not carried over to the other kind.
+    let same_kind = node.drain.filter(|drain| drain.migration.is_some() == migration.is_some());
+    let pinned = match body.pinned.or(same_kind.map(|drain| drain.pinned)) {
         Some(pinned) => pinned,
+        None if migration.is_some() => node::DrainPinned::Keep,
         None => {
             let there = state.vms_on(node.id).filter(|vm| is_pinned(vm) && may_run(vm));
             let names: Vec<String> = there.map(|vm| vm_name(state, vm.id)).collect();
@@ -111,7 +120,27 @@ fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRe
             node::DrainPinned::Keep
         }
     };
-    Ok(DrainRequest { stop_timeout_s: stop_timeout_s.unwrap_or(DEFAULT_STOP_TIMEOUT_S), pinned })
+    Ok(DrainRequest { stop_timeout_s: stop_timeout_s.unwrap_or(DEFAULT_STOP_TIMEOUT_S), pinned, migration })
+}
+
+/// The options for migrations, if the drain migrates.
+fn migration(node: &node::Node, body: &DrainNode) -> Result<Option<node::DrainMigration>> {
+    let present = node.drain.and_then(|drain| drain.migration);
+    if !body.migrate.unwrap_or(present.is_some()) {
+        let given =
+            [("allow_cold", body.allow_cold == Some(true)), ("max_pause_ms", body.max_pause_ms.is_some())];
+        return match given.into_iter().find(|(_, is_given)| *is_given) {
+            Some((field, _)) => Err(Failure::invalid(field, "can be used only with `migrate`")),
+            None => Ok(None),
+        };
+    }
+    let present = present.unwrap_or_default();
+    Ok(Some(node::DrainMigration {
+        allows_cold: body.allow_cold.unwrap_or(present.allows_cold),
+        has_fallback: body.pinned.is_some() || present.has_fallback,
+        max_pause_ms: body.max_pause_ms.or(present.max_pause_ms),
+        ..Default::default()
+    }))
 }
 
 fn is_pinned(vm: &Vm) -> bool {
@@ -132,6 +161,6 @@ fn missing_pinned(node: &node::Node, names: &[String]) -> Failure {
     );
     Failure::missing("pinned", detail).hint(
         "`stop` shuts the VMs down, and starts them when the node is uncordoned. `keep` leaves them running, so \
-         you cannot switch the machine off",
+         you cannot switch the machine off. With `migrate`, pinned VMs move to other nodes with their disks",
     )
 }

@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_api::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, UnmovableVms};
 use holm_model::access::AccessRole;
 use holm_model::command::{MoveVms, Relocation};
+use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MAX_PAUSE_MS_MAX, MigrationCause, MigrationRequest};
 use holm_model::reply::Outcome;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode};
 use holm_model::{Command, NodeId, Reason, State as Model, VmId};
 use holm_sched::Policy;
-use holm_sched::rebalance::{Bounds, Move, Plan, under_way};
+use holm_sched::rebalance::{Bounds, Method, Move, Plan, rebalance_by, under_way};
 use holm_wording::Worded;
 
 use crate::app::App;
@@ -34,9 +35,11 @@ pub enum Started {
 /// Plans moves without changing anything.
 pub async fn plan(app: &App, query: &RebalanceQuery) -> Result<(Snapshot, Rebalance)> {
     let bounds = bounds(query.max_moves, query.min_gain)?;
+    let method = method(query.migrate);
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     let published = snapshot.published();
-    let rebalance = run_blocking(move || shown(&published.state, &planned(&published.state, bounds))).await?;
+    let rebalance =
+        run_blocking(move || shown(&published.state, &planned(&published.state, bounds, method))).await?;
     Ok((snapshot, rebalance))
 }
 
@@ -45,16 +48,22 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     let bounds = bounds(body.max_moves, body.min_gain)?;
+    let (method, migration) = (method(body.migrate), migration(body)?);
     let mut tries = TRIES;
     loop {
         let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
         if let Some(done) = intent.answered(snapshot.state())? {
-            return begun(Accepted { done, duplicate: true, published: snapshot.published() }, bounds).await;
+            return begun(
+                Accepted { done, duplicate: true, published: snapshot.published() },
+                bounds,
+                method,
+            )
+            .await;
         }
         let published = snapshot.published();
         let (command, shown) = run_blocking(move || {
-            let plan = planned(&published.state, bounds);
-            (command(&published.state, &plan), shown(&published.state, &plan))
+            let plan = planned(&published.state, bounds, method);
+            (command(&published.state, &plan, migration), shown(&published.state, &plan))
         })
         .await?;
         let Some(command) = command else {
@@ -63,7 +72,7 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
         };
         tries -= 1;
         match attempt(&app.raft, intent, Basis::Local, &|_| Ok(command.clone())).await? {
-            Ok(accepted) => return begun(accepted, bounds).await,
+            Ok(accepted) => return begun(accepted, bounds, method).await,
             // Another write took room meanwhile: plan again.
             Err(Reason::Unadmitted { .. }) if tries > 0 => {}
             Err(reason) => return Err(reason.into()),
@@ -72,24 +81,29 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
 }
 
 /// Describes the moves that this call began, or an earlier one with the same key.
-async fn begun(accepted: Accepted, bounds: Bounds) -> Result<Started> {
+async fn begun(accepted: Accepted, bounds: Bounds, method: Method) -> Result<Started> {
     let (begun, of, refused) = match accepted.done.outcome.clone() {
         Outcome::Moved { begun, planned, refused } => (begun, planned, refused),
         // Answers of older versions have only the refused moves.
         Outcome::Placed { refused } => (Vec::new(), 0, refused),
         _ => return Err(Failure::unexpected(&accepted)),
     };
-    let published = accepted.published.clone();
+    let (published, revision) = (accepted.published.clone(), accepted.done.revision);
     let now = run_blocking(move || {
         let state = &published.state;
-        let moves = begun.iter().map(|moved| shown_move(state, moved.vm, moved.from, moved.to, moved.gain));
+        let moves = begun.iter().map(|moved| {
+            let operation =
+                state.operations.values().find(|of| of.began == revision && of.vm() == Some(moved.vm));
+            let shown = shown_move(state, moved.vm, moved.from, moved.to, moved.gain);
+            PlannedMove { operation: operation.map(|operation| operation.id.0), ..shown }
+        });
         let refused = refused
             .iter()
             .map(|(vm, reason)| RefusedMove { vm: vm_name(state, *vm), detail: reason.worded() });
-        let now = shown(state, &planned(state, bounds));
+        let now = shown(state, &planned(state, bounds, method));
         // Some of these moves may still be under way too; the balance counts their VMs on the new node.
         let these: BTreeSet<VmId> = begun.iter().map(|moved| moved.vm).collect();
-        let under_way = under_way(state).filter(|(vm, _)| !these.contains(&vm.id)).count() as u64;
+        let under_way = moving(state).filter(|vm| !these.contains(vm)).count() as u64;
         let (moves, refused) = (moves.collect(), refused.collect());
         Rebalance { moves, planned: of.into(), under_way, applied: true, refused, ..now }
     });
@@ -116,12 +130,40 @@ fn bounds(max_moves: Option<u32>, min_gain: Option<f64>) -> Result<Bounds> {
     Ok(Bounds { max_moves: max_moves as usize, min_gain: (min_gain * 1e4).round() as u64 })
 }
 
-fn planned(state: &Model, bounds: Bounds) -> Plan {
-    holm_sched::rebalance(state, &Policy::of(&state.scheduler), bounds)
+fn method(migrate: bool) -> Method {
+    if migrate { Method::Migrate } else { Method::Recreate }
+}
+
+/// The options of the migrations, if the moves are migrations.
+fn migration(body: &StartRebalance) -> Result<Option<MigrationRequest>> {
+    if !body.migrate && body.max_pause_ms.is_some() {
+        return Err(Failure::invalid("max_pause_ms", "can be used only with `migrate`"));
+    }
+    let max_pause_ms = body.max_pause_ms.unwrap_or(DEFAULT_MAX_PAUSE_MS);
+    if !(1..=MAX_PAUSE_MS_MAX).contains(&max_pause_ms) {
+        let detail = format!("must be between 1 and {MAX_PAUSE_MS_MAX}, not {max_pause_ms}");
+        return Err(Failure::invalid("max_pause_ms", detail));
+    }
+    Ok(body.migrate.then(|| MigrationRequest {
+        max_pause_ms,
+        cause: MigrationCause::Rebalance,
+        ..Default::default()
+    }))
+}
+
+fn planned(state: &Model, bounds: Bounds, method: Method) -> Plan {
+    rebalance_by(state, &Policy::of(&state.scheduler), bounds, method)
+}
+
+/// The VMs of earlier moves that have not arrived.
+fn moving(state: &Model) -> impl Iterator<Item = VmId> {
+    let migrations =
+        state.migrations().into_iter().filter(|(_, of)| of.request.cause == MigrationCause::Rebalance);
+    under_way(state).map(|(vm, _)| vm.id).chain(migrations.filter_map(|(operation, _)| operation.vm()))
 }
 
 /// The command for the moves that may begin now; none if there are none.
-fn command(state: &Model, plan: &Plan) -> Option<Command> {
+fn command(state: &Model, plan: &Plan, migration: Option<MigrationRequest>) -> Option<Command> {
     let due = holm_sched::rebalance::due(state, &Policy::of(&state.scheduler), plan);
     let one = |moved: &Move| {
         let epoch = state.vms.get(&moved.vm)?.claim.as_ref()?.epoch;
@@ -135,6 +177,7 @@ fn command(state: &Model, plan: &Plan) -> Option<Command> {
         stop,
         planned,
         admitted: Some(state.revision),
+        migration,
     }))
 }
 
@@ -145,6 +188,7 @@ fn shown_move(state: &Model, vm: VmId, from: NodeId, to: NodeId, gain: u64) -> P
         from: node_name(state, from),
         to: node_name(state, to),
         gain: gain as f64 / 1e4,
+        operation: None,
     }
 }
 
@@ -168,7 +212,7 @@ fn shown(state: &Model, plan: &Plan) -> Rebalance {
         imbalance_after: percent(plan.after),
         moves: moves.collect(),
         planned: plan.moves.len() as u64,
-        under_way: under_way(state).count() as u64,
+        under_way: moving(state).count() as u64,
         staying: staying.into_values().collect(),
         applied: false,
         refused: Vec::new(),

@@ -20,10 +20,15 @@ impl Cx<'_> {
     /// See [`Self::check_admission`].
     pub(super) fn admit(&mut self, judged: Option<Revision>) -> Result<(), Reason> {
         self.check_admission(judged)?;
+        self.outdate_admissions();
+        Ok(())
+    }
+
+    /// Records that this entry takes capacity, which earlier checks of N+1 have not seen.
+    pub(super) fn outdate_admissions(&mut self) {
         if self.state.scheduler.n_plus_one == NPlusOne::Refuse {
             self.state.admitted = self.revision;
         }
-        Ok(())
     }
 
     /// Whether a VM judged at revision `judged` is admitted; `None` means that the command carries no judgement.

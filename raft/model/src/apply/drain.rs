@@ -2,7 +2,8 @@
 
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance, StopForDrain, VacateVms};
-use crate::records::node::{Drain, Maintenance, Node};
+use crate::records::node::{Drain, DrainMigration, Maintenance, Node};
+use crate::records::operation::{MAX_PAUSE_MS_MAX, Migration, MigrationCause, OperationResult};
 use crate::records::vm::{StopMode, TaskState, Vacate, Vm, VmStatus, WantPower};
 use crate::rules::required_node::required_node;
 use crate::values::codes;
@@ -29,6 +30,7 @@ impl Cx<'_> {
         }
         node.revision = self.revision;
         self.state.nodes.insert(c.node, node);
+        self.cancel_migrations_of_ended_drain(c.node);
         Ok(Outcome::Node(c.node))
     }
 
@@ -37,6 +39,7 @@ impl Cx<'_> {
             since: node.drain.map_or(self.at, |drain| drain.since),
             stop_timeout_s: request.stop_timeout_s,
             pinned: request.pinned,
+            migration: request.migration.map(|options| DrainMigration { round: self.revision, ..options }),
         });
         if node.enabled {
             node.enabled = false;
@@ -78,7 +81,35 @@ impl Cx<'_> {
         node.revision = self.revision;
         self.event(Kind::Node, c.node, &node.name, "maintenance-began", c.reason.clone().unwrap_or_default());
         self.state.nodes.insert(c.node, node);
+        self.cancel_migrations_of_ended_drain(c.node);
         Ok(Outcome::Node(c.node))
+    }
+
+    /// Gives a guest that stops for a cold migration the time that its drain allows.
+    pub(super) fn apply_stop_timeout_of_drain(&self, vm: &mut Vm, migration: &Migration) {
+        let is_stopping =
+            migration.request.cause == MigrationCause::Drain && vm.task_state == Some(TaskState::PoweringOff);
+        if let Some(drain) =
+            self.state.nodes.get(&migration.from).and_then(|node| node.drain).filter(|_| is_stopping)
+        {
+            vm.power.stop = StopMode::Graceful { timeout_s: drain.stop_timeout_s };
+        }
+    }
+
+    /// Cancels the migrations that a drain of the node began and that have not been handed over, unless the node still has a
+    /// drain that migrates.
+    fn cancel_migrations_of_ended_drain(&mut self, id: NodeId) {
+        if self.state.nodes.get(&id).and_then(|node| node.drain?.migration).is_some() {
+            return;
+        }
+        let of_drain = self.state.migrations().into_iter().filter(|(operation, migration)| {
+            migration.from == id
+                && migration.request.cause == MigrationCause::Drain
+                && !operation.is_committing
+        });
+        for operation in of_drain.map(|(operation, _)| operation.clone()).collect::<Vec<_>>() {
+            self.end_job(&operation, OperationResult::Cancelled { by: self.actor.name.clone() });
+        }
     }
 
     /// Opens a node for new VMs: ends its drain, and starts the VMs that the drain stopped.
@@ -88,6 +119,7 @@ impl Cx<'_> {
         node.enabled = true;
         node.disabled_reason = None;
         self.state.nodes.insert(id, node);
+        self.cancel_migrations_of_ended_drain(id);
         let stopped: Vec<Vm> =
             self.state.vms_on(id).filter(|vm| vm.recovery.stopped_for == Some(id)).cloned().collect();
         for mut vm in stopped {
@@ -181,6 +213,10 @@ fn check_request(request: &DrainRequest) -> Result<(), Reason> {
     if request.stop_timeout_s > limits::STOP_TIMEOUT_S_MAX {
         let (is, most) = (request.stop_timeout_s, limits::STOP_TIMEOUT_S_MAX);
         return Err(invalid("stop_timeout_s", codes::too_large(&is, &most)));
+    }
+    let max_pause_ms = request.migration.and_then(|migration| migration.max_pause_ms);
+    if let Some(is) = max_pause_ms.filter(|ms| !(1..=MAX_PAUSE_MS_MAX).contains(ms)) {
+        return Err(invalid("max_pause_ms", codes::out_of_range(&is, &1, &MAX_PAUSE_MS_MAX)));
     }
     Ok(())
 }

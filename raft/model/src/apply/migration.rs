@@ -66,7 +66,9 @@ impl Cx<'_> {
         self.change_migration(c.operation).to = Some(c.node);
         if !migration.is_live {
             self.stop_for_operation(&mut vm, c.operation);
+            self.apply_stop_timeout_of_drain(&mut vm, &migration);
         }
+        self.outdate_admissions();
         self.put_vm(vm);
         Ok(Outcome::Operation(c.operation))
     }

@@ -1,10 +1,11 @@
 //! Moves that an operator orders, for a better balance: the VM is stopped, its epoch released, and it is placed anew,
-//! on the node it was moved to if it still fits there.
+//! on the node it was moved to if it still fits there. A move can also be a migration, which keeps the guest and its disks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::apply::context::{Cx, invalid, not_found, wrong_state};
-use crate::command::{MoveVms, Relocation};
+use crate::command::{BeginMigration, MoveVms, Relocation};
+use crate::records::operation::MigrationRequest;
 use crate::records::vm::{StopMode, TaskState, Vacate, Vm};
 use crate::rules::feasible::{can_arrive, capacity, claim_of, feasible};
 use crate::rules::required_node::may_move;
@@ -47,7 +48,11 @@ impl Cx<'_> {
         let mut heading = c.planned.map(|_| self.heading());
         let (mut begun, mut refused) = (Vec::new(), Vec::new());
         for relocation in &c.moves {
-            match self.move_vm(relocation, c.stop, heading.as_mut()) {
+            let moved = match c.migration {
+                Some(options) => self.move_by_migration(relocation, options),
+                None => self.move_vm(relocation, c.stop, heading.as_mut()),
+            };
+            match moved {
                 Ok(moved) => begun.push(moved),
                 Err(reason) => refused.push((relocation.vm, reason)),
             }
@@ -56,6 +61,19 @@ impl Cx<'_> {
             Some(planned) => Outcome::Moved { begun, planned, refused },
             None => Outcome::Placed { refused },
         })
+    }
+
+    /// Queues the migration for one move. The reservation checks the node's capacity again, and limits the migrations at a time.
+    fn move_by_migration(&mut self, c: &Relocation, options: MigrationRequest) -> Result<Moved, Reason> {
+        let vm = self.vm(c.vm)?;
+        if vm.spec.node.is_some() {
+            return Err(wrong_state(codes::vm_cannot_move(&vm.name, &codes::move_fixed_node())));
+        }
+        let claim = vm.claim.as_ref().filter(|claim| claim.epoch == c.epoch);
+        let from = claim.ok_or_else(|| wrong_state(codes::move_outdated(&vm.name)))?.node;
+        let request = MigrationRequest { node: Some(c.to), ..options };
+        self.begin_migration(&BeginMigration { vm: c.vm, request, leadership: None, expected: None })?;
+        Ok(Moved { vm: c.vm, from, to: c.to, gain: c.gain })
     }
 
     /// VMs that are moving to a node and hold no claim there yet.

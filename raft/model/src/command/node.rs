@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::node::{DrainPinned, NodeReport};
+use crate::records::node::{DrainMigration, DrainPinned, NodeReport};
 use crate::records::scheduling::Taint;
 use crate::values::id::{BootId, NodeId, Revision};
 use crate::values::resources::{InventoryOverride, ResourceClass};
@@ -110,6 +110,8 @@ pub struct SetNodeDrain {
 pub struct DrainRequest {
     pub stop_timeout_s: u32,
     pub pinned: DrainPinned,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<DrainMigration>,
 }
 
 /// Begins maintenance (cordon, drain if asked for, no fencing), or ends it: the node takes VMs again, and VMs that its

@@ -46,6 +46,10 @@ impl Command {
             | Self::SnapshotRemoved(_)
             | Self::SetSnapshotSchedule(_)
             | Self::RunSnapshotSchedule(_) => 6,
+            Self::ReportNode(node) if node.report.migration.is_some() => 6,
+            Self::SetNodeDrain(node) if node.drain.is_some_and(|drain| drain.migration.is_some()) => 6,
+            Self::SetNodeMaintenance(node) if node.drain.is_some_and(|drain| drain.migration.is_some()) => 6,
+            Self::MoveVms(moves) if moves.migration.is_some() => 6,
             Self::CloneVm(_) | Self::CreateVmImage(_) | Self::VmImageStored(_) => 6,
             Self::RebuildVm(_) | Self::SetVmRescue(_) => 6,
             Self::BeginRestore(_) | Self::CloseRestore(_) => 6,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::network::NewGuest;
 use crate::command::vm_actions::MetadataChange;
 use crate::records::flavor::Size;
+use crate::records::operation::MigrationRequest;
 use crate::records::scheduling::Scheduling;
 use crate::records::vm::{
     Availability, DiskLoss, HostReason, ObservedState, OnNoHost, RestartPolicy, Score, StopMode, TaskState,
@@ -266,6 +267,9 @@ pub struct MoveVms {
     /// As in [`CreateVm`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admitted: Option<Revision>,
+    /// If set, each move is a migration with these options and with the node of the move.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<MigrationRequest>,
 }
 
 /// One move of a [`MoveVms`].

@@ -1,6 +1,6 @@
 //! Invariants of operations.
 
-use crate::records::operation::{FINISHED_MAX, OperationState};
+use crate::records::operation::{FINISHED_MAX, MigrationCause, Operation, OperationState};
 use crate::records::vm::VmStatus;
 use crate::state::replicated::State;
 
@@ -28,10 +28,16 @@ pub fn check(state: &State) -> Result<(), String> {
             }
         }
     }
-    // Operations that succeeded may exceed the limit, because VMs may have referred to them.
+    // Operations that succeeded may exceed the limit, because VMs may have referred to them. So may the attempts of drains.
+    let is_of_drain = |operation: &Operation| {
+        operation.migration().is_some_and(|of| of.request.cause == MigrationCause::Drain)
+    };
     let is_unsuccessful = |state| matches!(state, OperationState::Failed | OperationState::Cancelled);
-    let unsuccessful =
-        state.operations.values().filter(|operation| is_unsuccessful(operation.state())).count();
+    let unsuccessful = state
+        .operations
+        .values()
+        .filter(|operation| is_unsuccessful(operation.state()) && !is_of_drain(operation))
+        .count();
     if unsuccessful > FINISHED_MAX {
         return Err(format!("{unsuccessful} failed or cancelled operations are kept"));
     }

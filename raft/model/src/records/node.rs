@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::records::free_capacity::FreeCapacity;
 use crate::records::host_devices::Offer;
+use crate::records::migration_facts::MigrationFacts;
 use crate::records::scheduling::Taint;
 use crate::values::id::{BootId, Epoch, NodeId, Revision, Timestamp, VmId};
 use crate::values::legacy;
@@ -108,6 +109,23 @@ pub struct Drain {
     /// How long a guest may take to shut down before it is powered off.
     pub stop_timeout_s: u32,
     pub pinned: DrainPinned,
+    /// Set if the drain migrates all VMs with their disks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<DrainMigration>,
+}
+
+/// The options of a drain that migrates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrainMigration {
+    /// Whether a running VM that cannot migrate live is stopped for a cold migration.
+    pub allows_cold: bool,
+    /// Whether [`Drain::pinned`] applies to the VMs that cannot migrate. Otherwise they block the drain.
+    pub has_fallback: bool,
+    /// None for the default of a migration.
+    pub max_pause_ms: Option<u64>,
+    /// The revision of the latest request for this drain. Only migrations that end later count as attempts. Apply sets it,
+    /// and ignores the value in a command.
+    pub round: Revision,
 }
 
 /// How a drain treats pinned VMs.
@@ -164,6 +182,9 @@ pub struct NodeReport {
     /// alone. At most [`ORPHANS_MAX`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub orphans: BTreeMap<VmId, Message>,
+    /// None before cluster version 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<MigrationFacts>,
 }
 
 fn is_first(revision: &Revision) -> bool {

@@ -16,7 +16,7 @@ impl State {
     }
 
     /// A running operation that copies the disks of `source` into a clone.
-    pub(crate) fn cloning_of(&self, source: &Vm) -> Option<&Operation> {
+    pub fn cloning_of(&self, source: &Vm) -> Option<&Operation> {
         self.clonings_of(source.id, source.claim.as_ref()?.node).next()
     }
 

@@ -1,9 +1,9 @@
 //! Lookups of operations.
 
-use crate::records::operation::Operation;
+use crate::records::operation::{MigrationCause, Operation};
 use crate::records::vm::{Restore, Vm};
 use crate::state::replicated::State;
-use crate::values::id::OperationId;
+use crate::values::id::{NodeId, OperationId};
 
 impl State {
     /// The operation that is running on `vm`.
@@ -34,10 +34,19 @@ impl State {
         restore.is_some_and(|(_, restore)| restore.request.disk_sha256.is_some())
     }
 
-    /// Whether the VM of a finished operation still refers to it.
+    /// The node whose present drain counts `operation` as an unsuccessful attempt. Such a record is kept, or the drain would try again.
+    pub fn drain_that_attempted(&self, operation: &Operation) -> Option<NodeId> {
+        let migration = operation.migration().filter(|of| of.request.cause == MigrationCause::Drain)?;
+        let round = self.nodes.get(&migration.from)?.drain?.migration?.round;
+        let has_failed = !operation.is_running() && !operation.is_committing;
+        (has_failed && operation.revision > round).then_some(migration.from)
+    }
+
+    /// Whether a VM or a drain still refers to a finished operation.
     pub(crate) fn is_referenced(&self, operation: &Operation) -> bool {
         let restored = operation.vm().and_then(|vm| self.vms.get(&vm)?.restored);
         restored.is_some_and(|restored| restored.operation == operation.id)
+            || self.drain_that_attempted(operation).is_some()
     }
 
     fn restore_with_id(&self, id: OperationId) -> Option<(&Operation, &Restore)> {

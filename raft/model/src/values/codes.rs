@@ -15,6 +15,7 @@ macro_rules! codes {
 
 mod actions;
 mod copies;
+mod destinations;
 mod disks;
 mod filters;
 mod migrations;
@@ -24,6 +25,7 @@ mod volumes;
 
 pub use self::actions::*;
 pub use self::copies::*;
+pub use self::destinations::*;
 pub use self::disks::*;
 pub use self::filters::*;
 pub use self::migrations::*;
@@ -36,6 +38,7 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     let mut all = TABLE.to_vec();
     all.extend(actions::TABLE);
     all.extend(copies::TABLE);
+    all.extend(destinations::TABLE);
     all.extend(disks::TABLE);
     all.extend(filters::TABLE);
     all.extend(transfers::TABLE);

@@ -108,6 +108,7 @@ fn entries() -> Vec<(&'static str, Command)> {
         (
             "MoveVms-full",
             Command::MoveVms(MoveVms {
+                migration: None,
                 moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 12_500 }],
                 stop: force,
                 planned: Some(4),

@@ -13,6 +13,7 @@ mod history;
 mod jobs;
 mod members;
 mod messages;
+mod migrating_drains;
 mod migrations;
 mod networks;
 mod projects;
@@ -79,6 +80,7 @@ fn report() -> NodeReport {
         traits: BTreeSet::new(),
         load_thousandths: 0,
         orphans: Default::default(),
+        migration: None,
         offer: Default::default(),
     }
 }

@@ -15,7 +15,7 @@ use super::{check_snapshot, entry, epoch, report, uuid, vm};
 /// Commands that follow failures, drains and other interruptions.
 pub fn commands() -> Vec<Command> {
     let (leadership, node) = (Revision(40), NodeId(1));
-    let drain = Some(DrainRequest { stop_timeout_s: 60, pinned: DrainPinned::Stop });
+    let drain = Some(DrainRequest { stop_timeout_s: 60, pinned: DrainPinned::Stop, migration: None });
     vec![
         Command::FenceNode(FenceNode { leadership, node }),
         Command::UnfenceNode(UnfenceNode { node, boot_id: BootId(uuid(9)), fence: Revision(50), found: 1 }),
@@ -60,6 +60,7 @@ pub fn commands() -> Vec<Command> {
         Command::SetClock(SetClock { leadership, by_ms: -3_600_000 }),
         Command::ShortenLease(ShortenLease { node, freeze: Revision(45) }),
         Command::MoveVms(MoveVms {
+            migration: None,
             moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 0 }],
             planned: None,
             admitted: None,
@@ -194,7 +195,7 @@ pub fn in_trouble() -> Vec<Command> {
         note: None,
     };
     let stop = StopMode::Graceful { timeout_s: 60 };
-    let drain = Some(DrainRequest { stop_timeout_s: 60, pinned: DrainPinned::Stop });
+    let drain = Some(DrainRequest { stop_timeout_s: 60, pinned: DrainPinned::Stop, migration: None });
     history.extend([
         Command::PlaceVms(PlaceVms {
             leadership,

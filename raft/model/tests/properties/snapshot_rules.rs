@@ -281,7 +281,7 @@ fn restore_names_every_volume_that_it_leaves_out() {
 fn end_of_a_drain_starts_a_vm_only_after_its_restore() {
     let mut site = Site::new();
     let snapshot = site.take("a");
-    let drain = Some(DrainRequest { stop_timeout_s: 1, pinned: node::DrainPinned::Stop });
+    let drain = Some(DrainRequest { stop_timeout_s: 1, pinned: node::DrainPinned::Stop, migration: None });
     site.done(Command::SetNodeDrain(SetNodeDrain { node: NODE, drain, expected: None }));
     site.step(Step::StopForDrain(vec![vm_id(0)]));
     site.report(ObservedState::Stopped);

@@ -139,6 +139,7 @@ pub fn report(boot_id: BootId, vcpus: u64, memory: u64) -> NodeReport {
         traits: BTreeSet::new(),
         load_thousandths: 0,
         orphans: Default::default(),
+        migration: None,
         offer: Default::default(),
     }
 }
@@ -254,10 +255,11 @@ pub fn trouble(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strategy
     let pinned = prop_oneof![Just(DrainPinned::Stop), Just(DrainPinned::Keep)];
     let drain = || {
         let pinned = pinned.clone();
-        proptest::option::of(
-            (0..5_000u32, pinned)
-                .prop_map(|(stop_timeout_s, pinned)| DrainRequest { stop_timeout_s, pinned }),
-        )
+        proptest::option::of((0..5_000u32, pinned).prop_map(|(stop_timeout_s, pinned)| DrainRequest {
+            stop_timeout_s,
+            pinned,
+            migration: None,
+        }))
     };
     let command = Step::Command;
     let vms = proptest::collection::vec(vm.clone().prop_map(vm_id), 0..4);

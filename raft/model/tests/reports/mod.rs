@@ -16,6 +16,7 @@ pub fn empty(boot_id: BootId) -> NodeReport {
         traits: [].into(),
         load_thousandths: 0,
         orphans: [].into(),
+        migration: None,
         offer: Default::default(),
     }
 }

@@ -43,6 +43,7 @@ fn matters(before: Option<&Vm>, now: Option<&Vm>) -> bool {
     waits(before)
         || waits(now)
         || before.claim != now.claim
+        || before.destination != now.destination
         || (before.status == VmStatus::Deleting) != (now.status == VmStatus::Deleting)
         || before.power.want != now.power.want
         || before.recovery.vacate != now.recovery.vacate

@@ -103,8 +103,14 @@ impl Demands {
         }
         self.last_shape += 1;
         like.push(self.last_shape);
-        let mut lost =
-            Vm { id: VmId::default(), claim: None, status: VmStatus::Build, batch: None, ..vm.clone() };
+        let mut lost = Vm {
+            id: VmId::default(),
+            claim: None,
+            destination: None,
+            status: VmStatus::Build,
+            batch: None,
+            ..vm.clone()
+        };
         lost.forget_failed_builds();
         self.shapes.insert(self.last_shape, Shape { vm: lost, vms: 0 });
         self.last_shape

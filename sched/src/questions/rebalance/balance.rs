@@ -1,8 +1,12 @@
 //! Measures how evenly the hosts are used, and how a move changes that.
 
-use holm_model::vm::Vm;
+use holm_model::migration::{is_live, reservation_of};
+use holm_model::node::Node;
+use holm_model::vm::{Claim, Vm};
 use holm_model::{NodeId, ResourceClass, Resources, State, feasible};
 
+use crate::decide::migration::{ObstacleKind, obstacles};
+use crate::questions::rebalance::plan::Method;
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
 use crate::rules::request::{BatchPlacements, Request};
@@ -16,6 +20,7 @@ pub struct LoadModel<'a> {
     takes: Vec<bool>,
     classes: Vec<Class>,
     placed: BatchPlacements,
+    method: Method,
 }
 
 /// How one class is used.
@@ -66,7 +71,7 @@ impl Class {
 }
 
 impl<'a> LoadModel<'a> {
-    pub fn of(state: &'a State, policy: &'a Policy) -> Self {
+    pub fn of(state: &'a State, policy: &'a Policy, method: Method) -> Self {
         let hosts = Host::all(state);
         let takes: Vec<bool> = hosts.iter().map(|host| feasible::compute_status(host.node).is_ok()).collect();
         let weighers =
@@ -96,7 +101,7 @@ impl<'a> LoadModel<'a> {
             (multiplier != 0).then_some(class)
         };
         let classes = weighers.into_iter().filter_map(class).collect();
-        Self { state, policy, hosts, takes, classes, placed: BatchPlacements::new() }
+        Self { state, policy, hosts, takes, classes, placed: BatchPlacements::new(), method }
     }
 
     pub fn imbalance(&self) -> i64 {
@@ -118,19 +123,42 @@ impl<'a> LoadModel<'a> {
         for (at, vm) in vms.iter().enumerate() {
             let Some(claim) = &vm.claim else { continue };
             let Some(from) = self.place_of(claim.node) else { continue };
-            let mut asked = None;
+            let (mut asked, moved) = (None, self.moved_with(vm, claim));
             for to in (0..self.hosts.len()).filter(|to| *to != from && self.takes[*to]) {
-                let gain = u64::try_from(now - self.after(&claim.resources, Some(from), to)).unwrap_or(0);
+                let gain = u64::try_from(now - self.after(&moved, Some(from), to)).unwrap_or(0);
                 if gain < min_gain || best.is_some_and(|(.., most)| gain <= most) {
                     continue;
                 }
-                let request = asked.get_or_insert_with(|| Request::new(self.state, &self.placed, vm));
-                if self.policy.passes(request, &self.hosts[to]) {
+                let request = asked.get_or_insert_with(|| self.request(vm));
+                if self.policy.passes(request, &self.hosts[to])
+                    && !self.has_obstacle(vm, self.hosts[from].node, self.hosts[to].node)
+                {
                     best = Some((at, to, gain));
                 }
             }
         }
         best
+    }
+
+    fn request<'v>(&self, vm: &'v Vm) -> Request<'v>
+    where
+        'a: 'v,
+    {
+        let request = Request::new(self.state, &self.placed, vm);
+        if self.method == Method::Migrate { request.migrating(self.state) } else { request }
+    }
+
+    /// The resources that leave the VM's host with it.
+    fn moved_with(&self, vm: &Vm, claim: &Claim) -> Resources {
+        if self.method == Method::Migrate { reservation_of(self.state, vm) } else { claim.resources.clone() }
+    }
+
+    /// A better balance is worth neither a stopped guest nor a lost network.
+    fn has_obstacle(&self, vm: &Vm, from: &Node, to: &Node) -> bool {
+        let counts = |kind| is_live(vm, false) || kind == ObstacleKind::Network;
+        self.method == Method::Migrate
+            && (obstacles::of_platform(from, to).is_some()
+                || obstacles::between(self.state, vm, from, to).iter().any(|obstacle| counts(obstacle.kind)))
     }
 
     fn after(&self, claim: &Resources, from: Option<usize>, to: usize) -> i64 {
@@ -149,14 +177,17 @@ impl<'a> LoadModel<'a> {
     pub fn gain(&self, vm: &Vm, to: NodeId) -> Option<i64> {
         let claim = vm.claim.as_ref()?;
         let from = self.place_of(claim.node)?;
-        Some(self.imbalance() - self.after(&claim.resources, Some(from), self.place_of(to)?))
+        Some(self.imbalance() - self.after(&self.moved_with(vm, claim), Some(from), self.place_of(to)?))
     }
 
     /// Makes a move. For a VM that has left its host already, only the arrival is left to make.
     pub fn make(&mut self, vm: &Vm, to: NodeId) -> Option<()> {
         let to = self.place_of(to)?;
         let from = vm.claim.as_ref().and_then(|claim| self.place_of(claim.node));
-        let claim = vm.claim.as_ref().map_or_else(|| feasible::claim_of(&vm.spec), |c| c.resources.clone());
+        let claim = vm
+            .claim
+            .as_ref()
+            .map_or_else(|| feasible::claim_of(&vm.spec), |claim| self.moved_with(vm, claim));
         for class in &mut self.classes {
             let amount = claim.get(&class.class);
             (class.sum, class.sum_of_squares) = class.moved(from, to, &self.takes, amount);

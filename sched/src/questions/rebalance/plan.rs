@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use holm_model::required_node::may_move;
 use holm_model::vm::{Vm, VmStatus};
-use holm_model::{NodeId, State, VmId};
+use holm_model::{Message, NodeId, State, VmId, codes};
 use holm_wording::Worded;
 use serde::{Deserialize, Serialize};
 
+use crate::decide::hypothetical_state::complete_migrations;
+use crate::decide::migration::source_refusal;
 use crate::questions::rebalance::balance::{LoadModel, under_way};
 use crate::rules::policy::Policy;
 
@@ -25,6 +27,16 @@ impl Default for Bounds {
     }
 }
 
+/// How VMs get to their new nodes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Method {
+    /// The VM is stopped, and gets a new root disk.
+    #[default]
+    Recreate,
+    /// The VM migrates with its disks, live if it runs.
+    Migrate,
+}
+
 /// Moves, in the order in which they gain most.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
@@ -35,6 +47,8 @@ pub struct Plan {
     pub moves: Vec<Move>,
     /// VMs that cannot be moved, whatever a move would gain, and why, by id.
     pub fixed: Vec<UnmovableVm>,
+    #[serde(skip)]
+    pub method: Method,
 }
 
 /// The move of one VM.
@@ -57,16 +71,22 @@ pub struct UnmovableVm {
     pub why: String,
 }
 
-/// The plan for `state`.
+/// The plan for `state`, with moves that recreate VMs.
 pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds) -> Plan {
-    let mut picture = LoadModel::of(state, policy);
+    rebalance_by(state, policy, bounds, Method::Recreate)
+}
+
+/// The plan for `state`. VMs that are migrating count on their destinations.
+pub fn rebalance_by(state: &State, policy: &Policy, bounds: Bounds, method: Method) -> Plan {
+    let state = &complete_migrations(state);
+    let mut picture = LoadModel::of(state, policy, method);
     under_way(state).for_each(|(vm, to)| _ = picture.make(vm, to));
     let before = picture.imbalance();
-    let mut plan = Plan { before, after: before, ..Plan::default() };
+    let mut plan = Plan { before, after: before, method, ..Plan::default() };
     let mut movable: Vec<&Vm> = Vec::new();
     for vm in state.vms.values().filter(|vm| vm.status != VmStatus::Deleting) {
         let Some(claim) = &vm.claim else { continue };
-        match may_move(state, vm) {
+        match check_movable(state, vm, method) {
             Ok(()) => movable.push(vm),
             Err(why) => plan.fixed.push(UnmovableVm {
                 vm: vm.id,
@@ -85,6 +105,19 @@ pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds) -> Plan {
     }
     plan.after = picture.imbalance();
     plan
+}
+
+/// The plan groups VMs by their reason, so a reason does not name the VM.
+fn check_movable(state: &State, vm: &Vm, method: Method) -> Result<(), Message> {
+    match method {
+        _ if state.migration_of(vm).is_some() => Err(codes::move_already_leaving()),
+        Method::Recreate => may_move(state, vm),
+        Method::Migrate if vm.spec.node.is_some() => Err(codes::move_fixed_node()),
+        Method::Migrate if vm.recovery.stopped_for.is_some() => Err(codes::move_stopped_by_drain()),
+        Method::Migrate => {
+            source_refusal(state, vm, false).map_or(Ok(()), |_| Err(codes::move_cannot_migrate()))
+        }
+    }
 }
 
 impl Plan {

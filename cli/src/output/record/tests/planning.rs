@@ -102,8 +102,14 @@ fn answers_to_what_if_questions_are_printed_in_all_formats() {
 
 #[test]
 fn rebalances_are_printed_in_all_formats() {
-    let moved =
-        PlannedMove { vm: "web".into(), vm_id: id(0x17), from: "n1".into(), to: "n2".into(), gain: 8.35 };
+    let moved = PlannedMove {
+        vm: "web".into(),
+        vm_id: id(0x17),
+        from: "n1".into(),
+        to: "n2".into(),
+        gain: 8.35,
+        operation: None,
+    };
     let why = "it runs and is pinned, and there is no live migration: stop it first";
     let plan = Rebalance {
         imbalance: 35.36,

@@ -1,0 +1,29 @@
+//! The arguments of `holm cluster rebalance`.
+
+use clap::Args;
+
+use super::value::{decimal, milliseconds};
+
+#[derive(Debug, Args)]
+pub struct Rebalance {
+    /// Start the moves. Without --migrate, each VM is stopped, and then started on its new node.
+    #[arg(long)]
+    pub apply: bool,
+    /// The maximum number of moves.
+    #[arg(long, value_name = "N", default_value_t = 10)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
+    pub max_moves: u32,
+    /// Skip moves that gain fewer than this many percentage points.
+    #[arg(long, value_name = "POINTS", default_value = "1", value_parser = decimal)]
+    pub min_gain: f64,
+    /// Migrate VMs with their disks: running VMs live, and stopped VMs cold. Pinned VMs can then move too. With
+    /// --apply, the command waits until all moves are made.
+    #[arg(long)]
+    pub migrate: bool,
+    /// The longest pause of a guest in a live migration [default: 2s].
+    #[arg(long, value_name = "DURATION", value_parser = milliseconds, requires = "migrate", requires = "apply")]
+    pub max_pause: Option<u64>,
+    /// Start the first few migrations, and return without waiting for them.
+    #[arg(long, requires = "migrate", requires = "apply")]
+    pub no_wait: bool,
+}

@@ -1,0 +1,86 @@
+//! The output for a drain that migrates: the next step of each VM, and the choices for those that block it.
+
+use std::collections::BTreeMap;
+
+use holm_api::{DrainAction, DrainPinned, DrainProgress, MigratingDrain, RemainingVm};
+use uuid::Uuid;
+
+use super::field;
+use crate::output::table::{self, Table};
+use crate::output::text::{self, Now};
+
+/// The details of the drain. `copying` has the progress of running migrations, by operation.
+pub fn detail(
+    drain: &DrainProgress,
+    options: &MigratingDrain,
+    copying: &BTreeMap<Uuid, String>,
+    now: Now,
+) -> String {
+    let fallback = match (options.allow_cold, options.fallback) {
+        (false, None) => "none",
+        (true, None) => "migrate cold",
+        (false, Some(DrainPinned::Stop)) => "stop until the node is uncordoned",
+        (false, Some(DrainPinned::Keep)) => "keep on the node",
+        (true, Some(DrainPinned::Stop)) => "migrate cold, or stop until the node is uncordoned",
+        (true, Some(DrainPinned::Keep)) => "migrate cold, or keep on the node",
+    };
+    let mut text = table::fields(&[
+        field("Drain of", &drain.node),
+        field("State", super::drain::state(drain)),
+        field(
+            "Since",
+            drain.since.as_ref().map(|since| format!("{} ago", now.age(since))).unwrap_or_default(),
+        ),
+        field("Method", "migrate running VMs live, and stopped VMs cold"),
+        field("Fallback", fallback),
+    ]);
+    if !drain.left.is_empty() {
+        let mut left = Table::new(&["VM", "AVAILABILITY", "NEXT"]);
+        for vm in &drain.left {
+            let progress = vm.migration.as_ref().and_then(|of| copying.get(&of.operation?));
+            let next = progress.map_or_else(|| next(vm), |progress| format!("{}: {progress}", next(vm)));
+            left.row(vec![vm.name.clone(), vm.availability.as_str().into(), next]);
+        }
+        text += &format!("\n{}", left.render());
+    }
+    let notes = hindrances(drain).into_iter().chain(staying_volumes(drain));
+    notes.fold(text, |text, note| format!("{text}\n{note}\n"))
+}
+
+/// A paragraph for each VM that does not migrate, with the reason and any choices.
+pub fn hindrances(drain: &DrainProgress) -> Vec<String> {
+    let paragraph = |vm: &RemainingVm| {
+        let migration = vm.migration.as_ref()?;
+        let first = format!("{} does not migrate: {}", vm.name, migration.reason.as_ref()?);
+        Some(migration.choices.iter().fold(first, |text, choice| format!("{text}\n  {choice}")))
+    };
+    drain.left.iter().filter_map(paragraph).collect()
+}
+
+/// A sentence about the local volumes that the drain leaves behind.
+pub fn staying_volumes(drain: &DrainProgress) -> Option<String> {
+    let volumes = Some(&drain.migration.as_ref()?.staying_volumes).filter(|volumes| !volumes.is_empty())?;
+    Some(format!(
+        "{} still stores {} without a VM: {}. A local volume migrates only with a VM that it is attached to",
+        drain.node,
+        text::count(volumes.len(), "local volume"),
+        volumes.join(", ")
+    ))
+}
+
+/// The next step of a VM.
+pub fn next(vm: &RemainingVm) -> String {
+    let migration = vm.migration.clone().unwrap_or_default();
+    let mode = if migration.live == Some(true) { "live" } else { "cold" };
+    let to = vm.to.as_ref().map(|to| format!(" to {to}")).unwrap_or_default();
+    match vm.next {
+        DrainAction::Leaving => format!("migrating {mode}{to}"),
+        DrainAction::Moves if migration.live.is_some() => format!("waiting to migrate {mode}{to}"),
+        DrainAction::Moves => "waiting, because the VM is busy".into(),
+        DrainAction::Stuck => "blocks the drain".into(),
+        DrainAction::Stopping => "shutting down".into(),
+        DrainAction::Stops => "waiting to shut down".into(),
+        DrainAction::Kept if migration.running => "keeps running".into(),
+        DrainAction::Kept => "stays on the node, stopped".into(),
+    }
+}

@@ -1,0 +1,83 @@
+//! `--migrate` for drains, maintenance and rebalancing, with real daemons and the simulated hypervisor.
+
+use std::process::Output;
+
+use crate::program::{code, stderr, stdout};
+use crate::vm_backup::Site;
+
+fn holm(site: &Site, line: &str) -> Output {
+    site.dev.holm_with(&line.split(' ').collect::<Vec<_>>(), &[])
+}
+
+fn good(site: &Site, line: &str) -> String {
+    site.dev.good(&line.split(' ').collect::<Vec<_>>())
+}
+
+/// Creates pinned VMs on `n1` whose disks begin with their names.
+fn create_on_first_node(site: &Site, names: &[&str]) {
+    good(site, "node cordon n2");
+    for name in names {
+        good(site, &format!("vm create {name} --image debian --memory 64M --disk 1G"));
+        site.write_disk(name, name);
+    }
+    good(site, "node uncordon n2");
+}
+
+/// The node, the status and the number of the run.
+fn place(site: &Site, name: &str) -> String {
+    let vm = site.vm(name);
+    format!("{} {} {}", vm["node"], vm["status"], vm["run"]).replace('"', "")
+}
+
+#[test]
+fn drain_migrates_what_it_can_and_names_the_vm_that_blocks_it() {
+    let Some(site) = Site::new() else { return };
+    create_on_first_node(&site, &["db", "old"]);
+    good(&site, "vm stop old");
+    good(&site, "volume create spare --size 1G");
+    good(&site, "vm attach old spare");
+    good(&site, "vm detach old spare");
+
+    let plan = good(&site, "node drain n1 --migrate --dry-run");
+    for expected in ["waiting to migrate live to n2", "waiting to migrate cold to n2", "blocks the drain"] {
+        assert!(plan.contains(expected), "{plan}");
+    }
+
+    let blocked = holm(&site, "node drain n1 --migrate");
+    let errors = stderr(&blocked);
+    assert_eq!(code(&blocked), 1, "{errors}");
+    assert!(errors.contains("web does not migrate: the VM was created with `--node n1`"), "{errors}");
+    assert!(errors.contains("`holm vm migrate web --node NODE`"), "{errors}");
+    assert_eq!(
+        ["web", "db", "old"].map(|vm| place(&site, vm)),
+        ["n1 ACTIVE 1", "n2 ACTIVE 1", "n2 SHUTOFF 1"]
+    );
+    ["db", "old"].into_iter().for_each(|vm| site.assert_disk(vm, vm));
+
+    let done = holm(&site, "node maintenance n1 on --migrate --pinned stop");
+    assert!(
+        stdout(&done).contains("Stopped on it, as you requested: web"),
+        "{}{}",
+        stdout(&done),
+        stderr(&done)
+    );
+    assert!(
+        stderr(&done).contains("n1 still stores 1 local volume without a VM: spare"),
+        "{}",
+        stderr(&done)
+    );
+    site.assert_disk("web", "what the guest wrote");
+}
+
+#[test]
+fn rebalance_migrates_running_pinned_vms_with_their_disks() {
+    let Some(site) = Site::new() else { return };
+    create_on_first_node(&site, &["a", "b", "c"]);
+    assert!(good(&site, "cluster rebalance --min-gain 0.01").contains("no move would improve"));
+    let made = good(&site, "cluster rebalance --min-gain 0.01 --migrate --apply");
+    assert!(made.starts_with("migrated 2 VMs"), "{made}");
+    let mut places = ["a", "b", "c"].map(|vm| place(&site, vm));
+    places.sort();
+    assert_eq!(places, ["n1 ACTIVE 1", "n2 ACTIVE 1", "n2 ACTIVE 1"]);
+    ["a", "b", "c"].into_iter().for_each(|vm| site.assert_disk(vm, vm));
+}

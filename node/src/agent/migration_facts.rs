@@ -1,0 +1,110 @@
+//! The facts about this host that decide whether a running guest can migrate to it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use holm_model::migration_facts::MigrationFacts;
+use holm_model::network::{Network, NetworkKind};
+use holm_model::{NetworkId, State};
+use holm_net::Problem;
+
+use crate::app::Shared;
+
+/// The first cluster version whose reports have these facts.
+const FIRST_VERSION: u32 = 6;
+/// A disk that hangs must not hold back the report that names the problem.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The facts that do not change while the daemon runs.
+pub struct MigrationProbe {
+    cpu_features: Vec<u32>,
+    can_reflink: bool,
+}
+
+impl MigrationProbe {
+    pub async fn new(app: &Shared) -> Self {
+        let storage = app.hypervisor.storage();
+        let probe = tokio::task::spawn_blocking(move || storage.can_reflink());
+        let can_reflink = matches!(tokio::time::timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(true)));
+        Self { cpu_features: holm_vmm::host::guest_cpu_features(), can_reflink }
+    }
+
+    /// The facts for the next report. None while a member of the cluster may be unable to store them.
+    pub fn facts(&self, app: &Shared, state: &State) -> Option<MigrationFacts> {
+        let has_device = |name: &str| nix::net::if_::if_nametoindex(name).is_ok();
+        (state.version() >= FIRST_VERSION).then(|| MigrationFacts {
+            cpu_features: self.cpu_features.clone(),
+            can_reflink: self.can_reflink,
+            missing_networks: match app.networks.is_enabled() {
+                None => BTreeSet::new(),
+                Some(false) => state.networks.keys().copied().collect(),
+                Some(true) => missing_networks(state, &app.networks.problems(), &has_device),
+            },
+        })
+    }
+}
+
+/// The host reports problems only for networks that it uses, so the interfaces of the others are looked up.
+fn missing_networks(
+    state: &State,
+    problems: &BTreeSet<Problem>,
+    has_device: &dyn Fn(&str) -> bool,
+) -> BTreeSet<NetworkId> {
+    let is_missing = |network: &&Network| {
+        let lacks_device =
+            matches!(&network.kind, NetworkKind::Bridge(bridge) if !has_device(&bridge.device));
+        lacks_device || problems.iter().any(|problem| problem.is_lasting() && concerns(problem, network))
+    };
+    state.networks.values().filter(is_missing).map(|network| network.id).collect()
+}
+
+fn concerns(problem: &Problem, network: &Network) -> bool {
+    match (problem, &network.kind) {
+        (Problem::NoPermission, _) => true,
+        (Problem::Overlap { subnet: overlapping, .. }, NetworkKind::Nat { subnet }) => overlapping == subnet,
+        (
+            Problem::Managed { device, .. } | Problem::AddressByDhcp { device },
+            NetworkKind::Bridge(bridge),
+        ) => *device == bridge.device,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use holm_model::network::{Bridge, DEFAULT_SUBNET};
+    use holm_model::{Revision, Timestamp};
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn network_is_missing_without_its_interface_or_with_a_lasting_problem() {
+        let lan = |device: &str| {
+            NetworkKind::Bridge(Bridge {
+                device: device.into(),
+                vlan: None,
+                addresses: None,
+                unmanaged_only: true,
+            })
+        };
+        let mut state = State::default();
+        for (number, kind) in
+            (1..).zip([NetworkKind::Nat { subnet: DEFAULT_SUBNET }, lan("eth0"), lan("eth1")])
+        {
+            let (id, name) = (NetworkId(Uuid::from_u128(number.into())), format!("net{number}"));
+            let (project, created_at, revision) = ("default".into(), Timestamp(0), Revision(1));
+            state.networks.insert(
+                id,
+                Network { id, project, name, kind, number, last_given: None, created_at, revision },
+            );
+        }
+        let missing = |problem: Problem| -> Vec<u128> {
+            let missing = missing_networks(&state, &[problem].into(), &|device| device == "eth0");
+            missing.into_iter().map(|id| id.0.as_u128()).collect()
+        };
+        assert_eq!(missing(Problem::TunnelPortTaken), [3]);
+        assert_eq!(missing(Problem::AddressByDhcp { device: "eth0".into() }), [2, 3]);
+        assert_eq!(missing(Problem::NoPermission), [1, 2, 3]);
+    }
+}
