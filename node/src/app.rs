@@ -2,6 +2,7 @@
 
 pub mod imports;
 pub mod networks;
+pub mod transfers;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::imports::Imports;
 use self::networks::HostNetworks;
+use self::transfers::Transfers;
 use crate::audit::Audit;
 pub use crate::error_chain::chain;
 use crate::guest_hold;
@@ -39,6 +41,8 @@ pub struct App {
     pub imports: Arc<Imports>,
     /// The networks of this host's VMs.
     pub networks: HostNetworks,
+    /// The transfers of migrating VMs to and from this node.
+    pub transfers: Arc<Transfers>,
     /// The resource use of this host and its VMs.
     pub usage: Usage,
     /// Connections that the cells of this cluster have opened to this node.
@@ -92,6 +96,7 @@ impl App {
             lease: Arc::new(Current::new(run_dir)),
             imports: Arc::default(),
             networks: HostNetworks::default(),
+            transfers: Arc::default(),
             usage: Usage::default(),
             links: Arc::default(),
             fetches: Mutex::default(),

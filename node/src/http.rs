@@ -5,6 +5,7 @@ mod access;
 mod cells;
 mod cluster;
 mod images;
+mod incoming;
 mod networks;
 mod nodes;
 mod operations;
@@ -88,6 +89,7 @@ fn routes() -> Vec<Route> {
         placement::routes(),
         cluster::routes(),
         images::routes(),
+        incoming::routes(),
         networks::routes(),
         volumes::routes(),
         operations::routes(),

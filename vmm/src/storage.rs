@@ -96,6 +96,16 @@ impl Storage {
         disk_journal::volume_path(&self.root, disk)
     }
 
+    /// The path of the kernel with which the VM has last started. It may not exist.
+    pub fn kernel_path(&self, vm: VmId) -> PathBuf {
+        self.dir(vm).kernel()
+    }
+
+    /// The path of the mark that the VM was booted before its live migration to this node had ended.
+    pub fn guest_lost_path(&self, vm: VmId) -> PathBuf {
+        self.dir(vm).file("guest-lost")
+    }
+
     /// The directory of all local volumes. It may not exist.
     pub fn volumes_dir(&self) -> PathBuf {
         disk_journal::volumes_dir(&self.root)

@@ -17,6 +17,7 @@
 //!   detached.json the revision of the latest detachment of a volume, durable
 //!   transfer.json the volumes and files that a migration has copied, durable, see `transfer`
 //!   incomplete.json  the epoch whose disks are still being received, durable
+//!   guest-lost    the VM was booted before the end of its live migration was reported, written by the agent
 //!   seed.img      data for cloud-init, written at each start; holds secrets
 //!   shim.json     the latest run: processes, sockets, boot    written by the shim
 //!   exit.json     how that run ended, durable                 written by the shim

@@ -16,7 +16,10 @@ impl Executor {
         match step {
             Step::Nothing | Step::Wait(_) | Step::WaitForTurn => Ok(()),
             Step::Report(report) => self.report(vm, report.clone()).await,
-            Step::Start { epoch, run, confirm } => self.start(vm, *epoch, *run, *confirm, retry).await,
+            Step::Start { epoch, run, confirm } => {
+                self.note_start_during_migration(vm)?;
+                self.start(vm, *epoch, *run, *confirm, retry).await
+            }
             Step::Stop(mode) => Ok(hypervisor.stop(vm, *mode).await?),
             Step::Pause { epoch, run } => self.pause(vm, *epoch, *run).await,
             Step::Resume => Ok(hypervisor.set_paused(vm, false).await?),
@@ -31,7 +34,10 @@ impl Executor {
             }
             Step::Arm(lease) => Ok(hypervisor.arm(vm, self.app.lease.of(*lease)).await?),
             Step::Disarm => Ok(hypervisor.disarm(vm).await?),
-            Step::Release(epoch) => self.mark_released(vm, *epoch).await,
+            Step::Release(epoch) => {
+                self.until_transfers_end(vm).await;
+                self.mark_released(vm, *epoch).await
+            }
             Step::GiveUp { epoch, run, reason } => self.give_up(vm, *epoch, *run, reason, retry).await,
             Step::FinishDelete(epoch) => {
                 hypervisor.delete_disks(vm).await?;
@@ -42,7 +48,21 @@ impl Executor {
                 let reason = retry.build_failure.clone().unwrap_or_else(|| reason.clone());
                 self.released(vm, *epoch, ReleaseCause::BuildFailed { reason }).await
             }
-            Step::Forget => Ok(hypervisor.forget(vm).await?),
+            Step::Unseal { epoch, to } => {
+                self.until_transfers_end(vm).await;
+                Ok(hypervisor.unseal(vm, *epoch, *to).await?)
+            }
+            Step::ResumeIncoming { epoch, keep_paused } => {
+                self.resume_incoming(vm, *epoch, *keep_paused, retry).await
+            }
+            Step::FinishMigration { operation, arrival } => {
+                self.finish_migration(*operation, *arrival, retry).await
+            }
+            Step::FailMigration { operation, restart } => self.fail_migration(vm, *operation, *restart).await,
+            Step::Forget => {
+                super::volumes::delete_transferred(&self.app, vm).await?;
+                Ok(hypervisor.forget(vm).await?)
+            }
         }
     }
 }

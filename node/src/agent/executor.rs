@@ -54,6 +54,10 @@ pub struct RetryState {
     pub reported_at: Option<Instant>,
     /// The latest attempt to change the VM's hardware.
     pub hardware: Option<Attempt>,
+    /// The receiver that this worker is resuming, and the time of the first attempt.
+    pub resuming: Option<(Epoch, Instant)>,
+    /// The pause of the guest that this worker has resumed after a migration, until it is reported.
+    pub migration_pause: Option<Duration>,
 }
 
 impl Executor {

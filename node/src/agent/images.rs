@@ -77,6 +77,11 @@ impl Images {
         Self { app, transfers: Arc::default(), progress: Arc::default() }
     }
 
+    /// The file that VMs of `image` boot from, if this node has it.
+    pub fn stored(&self, image: &Image) -> Option<PathBuf> {
+        self.app.images.bootable(&image.sha256, disk_digest(image))
+    }
+
     /// Returns the file that VMs of `image` boot from. If needed, copies the image's bytes from a holder, verifies them
     /// and makes the raw disk. `progress` is called now and then with the progress.
     ///
@@ -87,7 +92,7 @@ impl Images {
         image: &Image,
         progress: impl Fn(String) -> F,
     ) -> Result<PathBuf, Error> {
-        if let Some(path) = self.app.images.bootable(&image.sha256, disk_digest(image)) {
+        if let Some(path) = self.stored(image) {
             return Ok(path);
         }
         let mut transfer = Box::pin(self.transfer(image));

@@ -16,13 +16,14 @@ use futures::future::BoxFuture;
 use holm_model::command::FinishJob;
 use holm_model::operation::{Job, JobResult};
 use holm_model::vm::Vm;
-use holm_model::{Command, OperationId, Reply, SnapshotId, State, VmId};
+use holm_model::{Command, Epoch, OperationId, Reply, SnapshotId, State, VmId};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::context::{BACKOFF, JobContext, JobError};
 use super::images::Images;
+use super::migration;
 use crate::app::{App, Shared};
 use crate::propose::propose;
 
@@ -45,24 +46,43 @@ fn perform<'a>(cx: &'a JobContext, images: &'a Images, job: &'a Job) -> BoxFutur
 enum Task {
     Job(VmId, OperationId),
     RemoveSnapshot(VmId, SnapshotId),
+    /// The source's side of the migration with this reservation.
+    Migrate(VmId, Epoch),
 }
 
-/// Starts a task for each job of this node, and for each VM with deleted snapshots, until cancelled.
+impl Task {
+    fn vm(self) -> VmId {
+        let (Self::Job(vm, _) | Self::RemoveSnapshot(vm, _) | Self::Migrate(vm, _)) = self;
+        vm
+    }
+}
+
+/// Starts a task for each job of this node, for each VM that is migrating away, and for each VM with deleted snapshots, until cancelled.
 pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
     let mut states = app.raft.watch_part(|before, now| {
         before.operations.ptr_eq(&now.operations) && before.snapshots.ptr_eq(&now.snapshots)
     });
     let mut caught_up = app.watch_caught_up();
     let (mut tasks, mut running) = (JoinSet::new(), HashMap::new());
+    // An earlier process, or a task that panicked, may have worked on the reservations up to this revision.
+    let mut first_revision = None;
     loop {
-        let published = app.raft.state();
+        // The cluster must have recognised this host as the only one with its identity.
+        let (is_current, published) = (app.caught_up(), app.raft.state());
         let state = &published.state;
-        for task in wanted(&app, state) {
+        if is_current {
+            first_revision.get_or_insert(state.revision);
+        }
+        for task in if is_current { wanted(&app, state) } else { Vec::new() } {
             if may_begin(state, task, &running) {
                 let work = match task {
                     Task::Job(_, operation) => run_job(app.clone(), images.clone(), operation).boxed(),
                     Task::RemoveSnapshot(vm, snapshot) => {
                         snapshot_removal::run(app.clone(), vm, snapshot).boxed()
+                    }
+                    Task::Migrate(vm, to) => {
+                        let was_interrupted = first_revision.is_some_and(|first| to.0 <= first);
+                        migration::run(app.clone(), vm, to, was_interrupted).boxed()
                     }
                 };
                 running.insert(tasks.spawn(work).id(), task);
@@ -76,6 +96,7 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
             Some(ended) = tasks.join_next_with_id() => {
                 if let Err(error) = &ended {
                     tracing::error!(%error, "a job panicked");
+                    first_revision = None;
                     tokio::time::sleep(BACKOFF).await;
                 }
                 running.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
@@ -85,23 +106,23 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
 }
 
 fn wanted(app: &App, state: &State) -> Vec<Task> {
-    // The cluster has not yet recognised this host as the only one with its identity.
-    if !app.caught_up() {
-        return Vec::new();
-    }
     let of_vm = |vm: &Vm| {
         let job = state.operation_on(vm).filter(|operation| operation.job().is_some());
         let removal = snapshot_removal::next(state, vm).map(|snapshot| Task::RemoveSnapshot(vm.id, snapshot));
-        job.map(|operation| Task::Job(vm.id, operation.id)).into_iter().chain(removal)
+        // A snapshot that is deleted during a transfer is removed afterwards, by the node that then has the VM.
+        let transfer = vm.destination.as_ref().map(|to| Task::Migrate(vm.id, to.epoch));
+        job.map(|operation| Task::Job(vm.id, operation.id)).into_iter().chain(transfer.or(removal))
     };
     state.vms_on(app.raft.node_id()).flat_map(of_vm).collect()
 }
 
-/// A task waits for the tasks of its VM's ended operations, which may still be writing files.
+/// A task waits for the tasks of its VM's ended operations, which may still be writing files. A migration runs alone.
 fn may_begin(state: &State, task: Task, running: &HashMap<tokio::task::Id, Task>) -> bool {
-    let (Task::Job(vm, _) | Task::RemoveSnapshot(vm, _)) = task;
+    let vm = task.vm();
+    let is_exclusive =
+        |other: Task| other.vm() == vm && [task, other].iter().any(|it| matches!(it, Task::Migrate(..)));
     let is_ending = |other| matches!(other, Task::Job(of, id) if of == vm && !is_running(state, id));
-    !running.values().any(|other| *other == task || is_ending(*other))
+    !running.values().any(|other| *other == task || is_ending(*other) || is_exclusive(*other))
 }
 
 fn is_running(state: &State, operation: OperationId) -> bool {

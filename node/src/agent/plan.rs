@@ -4,11 +4,12 @@
 //! The rules are FENCING.md's: a released epoch never starts (2), a run of an older epoch is ended and a newer epoch
 //! waited for (3), a failover VM starts only under a live lease (11) and is bound to it before the cluster hears of it
 //! (12), a pinned VM starts without a quorum only on the node where it already was (13), disks are deleted only after
-//! the applied end of their epoch's claim (14).
+//! the applied end of their epoch's claim (14), and a migrating guest runs on at most one node (21).
 
 mod binding;
 mod context;
 mod hardware;
+mod migration;
 mod pause;
 mod power;
 mod step;
@@ -18,8 +19,9 @@ use holm_model::vm::{ObservedState, StopMode, Vm, VmStatus, WantPower};
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState, Observation};
 
 use self::context::lags;
-pub use self::context::{PlanContext, alive, is_foreign, needs_lease};
+pub use self::context::{Migrating, PlanContext, alive, is_foreign, needs_lease};
 pub use self::hardware::{satisfies, with_hardware};
+pub use self::migration::has_reset;
 pub use self::step::{Guest, HardwareTarget, Report, Step};
 
 /// Decides the next step for one VM; `vm` is its record, if there is one.
@@ -45,6 +47,9 @@ pub fn plan(on: PlanContext, vm: Option<&Vm>, observed: &Observation) -> Step {
             }
             None => Step::Nothing,
         };
+    }
+    if let Some(step) = migration::reserved(on, vm, here) {
+        return step;
     }
     match (ours, here) {
         (Some((_, claim)), Some(instance)) if lags(instance.epoch > claim.epoch) => {
@@ -85,6 +90,10 @@ fn converge(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> 
             (false, true) => Step::FinishDelete(epoch),
         };
     }
+    let decided = |here| migration::sealed(on, vm, here).or_else(|| migration::unwanted_receiver(vm, here));
+    if let Some(step) = here.and_then(decided) {
+        return step;
+    }
     if let Some(vacate) = &vm.recovery.vacate {
         return match (running, released) {
             (true, _) => Step::Stop(vacate.stop),
@@ -121,10 +130,11 @@ fn converge(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> 
             _ => {}
         }
     }
-    let next = || match vm.power.want {
+    let power = || match vm.power.want {
         WantPower::On => power::on(on, vm, epoch, here),
         WantPower::Off => power::off(on, vm, epoch, here),
     };
+    let next = || migration::step(on, vm, epoch, here).unwrap_or_else(power);
     binding::bound(on, vm, epoch, here, next)
 }
 

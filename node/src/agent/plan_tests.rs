@@ -16,6 +16,8 @@ use crate::lease;
 mod failover;
 #[path = "plan_tests/hardware.rs"]
 mod hardware;
+#[path = "plan_tests/migration.rs"]
+mod migration;
 #[path = "plan_tests/pause.rs"]
 mod pause;
 #[path = "plan_tests/rules.rs"]
@@ -43,6 +45,9 @@ fn on() -> PlanContext {
         overdue: false,
         is_stray: false,
         is_uncertain: false,
+        is_seal_uncertain: false,
+        migration: None,
+        has_booted_again: false,
         turn: true,
     }
 }
@@ -149,6 +154,12 @@ fn here(epoch_n: u64, run: u64, state: InstanceState) -> Observation {
         bound: false,
         state,
     })
+}
+
+fn changed(observed: Observation, change: impl FnOnce(&mut Instance)) -> Observation {
+    let Observation::Known(mut instance) = observed else { unreachable!("the tests change what is known") };
+    change(&mut instance);
+    Observation::Known(instance)
 }
 
 fn last_boot(cause: ExitCause) -> Observation {

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::image::{Image, ImageKind};
-use holm_model::vm::{GuestProfile, ObservedState, Vm, VmStatus};
+use holm_model::vm::{ObservedState, Vm, VmStatus};
 use holm_model::{Epoch, ImageId, State, VmId};
 use holm_raft::Published;
-use holm_vmm::hypervisor::{Boot, DiskFormat, Error, NewRootDisk, Nic, Seed, StartSpec};
+use holm_vmm::hypervisor::{Boot, Error, NewRootDisk, Nic};
 use holm_vmm::lease::Lease;
-use holm_vmm::pci::PciAddress;
 
 use super::executor::{Executor, Failure, RetryState, wanted};
 use super::plan::{Report, needs_lease};
-use super::{guest_hardware, host_parts, images};
+use super::start_spec::{self, Boots};
+use super::{guest_hardware, images};
 use crate::app::networks::Interfaces;
 use crate::error_chain::chain;
 use crate::lease::Status;
@@ -27,12 +27,6 @@ const CATCH_UP: Duration = Duration::from_secs(2);
 struct Permission {
     published: Arc<Published>,
     lease: Option<Lease>,
-}
-
-/// The VM's own image, and the one that a rescue boots in its place.
-struct Boots {
-    own: Boot,
-    rescue: Option<Boot>,
 }
 
 impl Executor {
@@ -163,38 +157,12 @@ impl Executor {
         };
         let state = &published.state;
         let Some(record) = wanted(state, vm, epoch, run) else { return Ok(()) };
-        let size = record.spec.size;
-        if size.vcpus == 1 && nics.iter().any(|nic| nic.is_multi_queue) {
+        if record.spec.size.vcpus == 1 && nics.iter().any(|nic| nic.is_multi_queue) {
             return Err(Error::Unknown("the VM was resized while its network was prepared".to_owned()));
         }
-        let hardware = guest_hardware::wanted(state, record)?;
         self.app
             .hypervisor
-            .start(StartSpec {
-                vm,
-                name: record.name.clone(),
-                epoch,
-                run,
-                vcpus: size.vcpus,
-                memory_mib: size.memory_mib,
-                disk_gib: size.disk_gib,
-                boot: boots.own,
-                cmdline: record.spec.cmdline.clone(),
-                lease,
-                cpu_affinity: host_parts::affinity(state, self.app.raft.node_id(), record),
-                pci_devices: pci_devices(record)?,
-                volumes: hardware.shared_volumes,
-                local_volumes: hardware.local_volumes,
-                profile: record.spec.profile,
-                host: guest_hardware::host_size(state, self.app.raft.node_id()),
-                hyperv: guest_hardware::needs_hyperv(state, record),
-                rescue: boots.rescue,
-                nics,
-                seed: seed(state, record),
-                cluster: Some(self.app.raft.identity().cluster),
-                start_order: record.spec.policies.start_order,
-                again: self.app.is_allowed_again(vm, run),
-            })
+            .start(start_spec::build(&self.app, state, record, epoch, boots, nics, lease)?)
             .await
     }
 
@@ -236,27 +204,23 @@ impl Executor {
 
     /// Copies `image` and the VM's kernel here, reports the progress, and returns their files.
     async fn boot(&self, state: &State, record: &Vm, epoch: Epoch, image: ImageId) -> Result<Boot, NoBoot> {
-        let mut paths = Vec::new();
-        let image = find(state, image)?;
-        for image in
-            [Some(image), record.spec.kernel.map(|id| find(state, id)).transpose()?].into_iter().flatten()
-        {
-            let (vm, run) = (record.id, record.power.run);
-            let progress = move |step: String| async move {
-                // The report is only for people, as above.
-                let _ = self.report_state(vm, epoch, run, ObservedState::Progress { step }).await;
-            };
-            paths.push(self.images.ensure(image, progress).await?);
-        }
-        let mut paths = paths.into_iter();
-        let source = paths.next().expect("a VM has an image");
-        let kernel = paths.next();
-        Ok(match (image.kind, &image.disk) {
-            (ImageKind::Kernel, _) => Boot::Kernel { kernel: source },
-            (ImageKind::RawDisk, _) | (_, Some(_)) => Boot::Disk { source, format: DiskFormat::Raw, kernel },
-            // An image from a release that booted the uploaded file itself.
-            (ImageKind::Qcow2Disk, None) => Boot::Disk { source, format: DiskFormat::Qcow2, kernel },
-        })
+        let (vm, run) = (record.id, record.power.run);
+        let progress = move |step: String| async move {
+            // The report is only for people, as above.
+            let _ = self.report_state(vm, epoch, run, ObservedState::Progress { step }).await;
+        };
+        let (image, root) = (find(state, image)?, self.app.hypervisor.storage().root_path(vm));
+        // A root disk that came with a migration is complete without its image.
+        let has_root = record.rescue.is_none() && image.kind != ImageKind::Kernel && root.is_file();
+        let source = match has_root && self.images.stored(image).is_none() {
+            true => root,
+            false => self.images.ensure(image, progress).await?,
+        };
+        let kernel = match record.spec.kernel {
+            Some(id) => Some(self.images.ensure(find(state, id)?, progress).await?),
+            None => None,
+        };
+        Ok(start_spec::boot(image, source, kernel))
     }
 }
 
@@ -271,26 +235,4 @@ enum NoBoot {
 
 fn find(state: &State, id: ImageId) -> Result<&Image, NoBoot> {
     state.images.get(&id).ok_or(NoBoot::Gone(id))
-}
-
-/// The seed for the guest's cloud-init. A VM from before there were networks and keys gets none: its guest would take
-/// itself for a new machine, and set itself up once more.
-fn seed(state: &State, vm: &Vm) -> Option<Seed> {
-    let (given, ports) = (state.seeds.get(&vm.id), state.ports_of(vm.id));
-    // A rescue keeps the instance id, so cloud-init changes nothing if the guest mounts the VM's own root disk by mistake.
-    let runs_user_data = !vm.skips_user_data() && vm.rescue.is_none();
-    (given.is_some() || !ports.is_empty()).then(|| Seed {
-        instance_id: vm.origin.as_ref().and_then(|origin| origin.instance_id),
-        macs: ports.iter().map(|port| port.mac.to_string()).collect(),
-        ssh_keys: given.map(|given| given.ssh_keys.clone()).unwrap_or_default(),
-        user_data: given.and_then(|given| given.user_data.clone()).filter(|_| runs_user_data),
-        onlines_cpus: vm.spec.profile == GuestProfile::Current,
-        sends_mac_to_dhcp: vm.spec.profile == GuestProfile::Current,
-    })
-}
-
-/// The PCI devices of the VM's claim, as the hypervisor takes them.
-fn pci_devices(record: &Vm) -> Result<Vec<PciAddress>, Error> {
-    let devices = record.claim.iter().flat_map(|claim| &claim.parts.devices);
-    devices.map(|device| device.parse().map_err(|error| Error::Refused(format!("{error}")))).collect()
 }

@@ -1,4 +1,4 @@
-//! The supervisor: runs a worker for every VM that is claimed by this node or has files here, and wakes it when its
+//! The supervisor: runs a worker for every VM that is claimed by this node, migrates to it or has files here, and wakes it when its
 //! record or its host state changes. Workers that wait for a lease, or for their turn, are woken when either may have
 //! changed.
 
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
-use holm_model::{BootId, NodeId, State, VmId};
+use holm_model::{BootId, State, VmId};
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -16,7 +16,7 @@ use super::executor::Executor;
 use super::images::Images;
 use super::orphans::Orphans;
 use super::report::Reporter;
-use super::worker::{WorkerContext, work};
+use super::worker::{WorkerContext, is_expected, work};
 use crate::app::Shared;
 use crate::error_chain::chain;
 
@@ -46,6 +46,7 @@ pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootI
     let mut state =
         app.raft.watch_part(|before, now| before.vms.ptr_eq(&now.vms) && before.nodes.ptr_eq(&now.nodes));
     let mut changes = app.hypervisor.changes();
+    let mut transfers = app.transfers.watch_ends();
     let mut caught_up = app.watch_caught_up();
     let mut lease = app.lease.watch();
     let mut period = tokio::time::interval(PERIOD);
@@ -60,6 +61,7 @@ pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootI
                 supervisor.state_changed();
             }
             Some(vm) = changes.recv() => supervisor.wake(vm),
+            Ok(vm) = transfers.recv() => supervisor.wake(vm),
             _ = period.tick() => supervisor.look_at_all().await,
             // VMs that a rebooted host had before wait for exactly this.
             Ok(()) = caught_up.changed() => supervisor.look_at_all().await,
@@ -89,7 +91,7 @@ impl Supervisor {
         let me = self.app().raft.node_id();
         let before = std::mem::replace(&mut self.seen, published.state.clone());
         for vm in published.state.vms.changes_since(&before.vms).filter_map(|(before, now)| now.or(before)) {
-            if self.workers.contains_key(&vm.id) || is_claimed(&published.state, me, vm.id) {
+            if self.workers.contains_key(&vm.id) || is_expected(&published.state, me, vm.id) {
                 self.wake(vm.id);
             }
         }
@@ -132,7 +134,7 @@ impl Supervisor {
             Ok(vm) => {
                 self.workers.remove(&vm);
                 // The state may have changed between the worker's last look and now.
-                if is_claimed(&self.app().raft.state().state, self.app().raft.node_id(), vm) {
+                if is_expected(&self.app().raft.state().state, self.app().raft.node_id(), vm) {
                     self.wake(vm);
                 }
             }
@@ -142,10 +144,6 @@ impl Supervisor {
             }
         }
     }
-}
-
-fn is_claimed(state: &State, node: NodeId, vm: VmId) -> bool {
-    state.vms_by_node.get(&node).is_some_and(|vms| vms.contains(&vm))
 }
 
 /// Finds out, once, when the replica has caught up with the cluster since this process started. The cluster must first

@@ -1,7 +1,7 @@
 //! Makes the files of this node's local volumes match their records, and reports them.
 //!
 //! Only [`prepare`] creates a file, and only while the record says that none was ever created. A file is deleted only
-//! because its record asks for it. The VM's worker grows a volume that is attached, and [`run`] grows the others.
+//! because its record asks for it, or because a migration has left it behind. The VM's worker grows a volume that is attached, and [`run`] grows the others.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use holm_model::command::{Command, ReportVolume, VolumeReport};
 use holm_model::vm::{PendingHardware, Vm};
 use holm_model::volume::{FileProblem, VolumeFile};
-use holm_model::{DiskId, NodeId, Reply, State, VolumeId, codes, limits};
+use holm_model::{DiskId, NodeId, Reply, State, VmId, VolumeId, codes, limits};
 use holm_vmm::hypervisor;
 use holm_vmm::storage::{Error, Storage};
 use holm_wording::Worded;
@@ -50,13 +50,16 @@ async fn reconcile(app: &App, orphans: &Orphans) -> bool {
     if !app.caught_up() {
         return false;
     }
+    let files_lock = app.transfers.lock_volume_files().await;
     let (published, storage, me) = (app.raft.state(), app.hypervisor.storage(), app.raft.node_id());
-    let raft = app.raft.clone();
+    let (raft, vms) = (app.raft.clone(), app.hypervisor.vms().await.unwrap_or_default());
     let work = tokio::task::spawn_blocking(move || {
         let reports = converge(&storage, &published.state, me);
         // The list comes before the state, so that a volume that was just attached is not taken for an orphan.
         let files = storage.volumes().unwrap_or_default();
-        (reports, without_record(&storage, files, &raft.state().state, me))
+        let unknown = without_record(&storage, files, &vms, &raft.state().state, me);
+        drop(files_lock);
+        (reports, unknown)
     });
     let Ok((reports, unknown)) = work.await else { return false };
     orphans.set_volumes(unknown);
@@ -68,16 +71,68 @@ async fn reconcile(app: &App, orphans: &Orphans) -> bool {
     true
 }
 
-fn without_record(storage: &Storage, files: Vec<DiskId>, state: &State, me: NodeId) -> Vec<PathBuf> {
-    let is_ours = |id: &DiskId| state.disks.get(id).is_some_and(|disk| disk.nodes.contains(&me));
-    files.into_iter().filter(|id| !is_ours(id)).map(|id| storage.volume_path(id)).collect()
+/// The files that belong neither to a record on this node nor to a migration of one of `vms`, which have a directory here.
+fn without_record(
+    storage: &Storage,
+    mut files: Vec<DiskId>,
+    vms: &[VmId],
+    state: &State,
+    me: NodeId,
+) -> Vec<PathBuf> {
+    files.retain(|id| !is_needed(state, me, *id));
+    for vm in vms {
+        if files.is_empty() {
+            break;
+        }
+        let transferred = storage.transferred_volumes(*vm).unwrap_or_default();
+        files.retain(|id| !transferred.contains(id));
+    }
+    files.into_iter().map(|id| storage.volume_path(id)).collect()
+}
+
+/// Whether the volume is stored on this node, or is being copied to it.
+fn is_needed(state: &State, me: NodeId, disk: DiskId) -> bool {
+    state.disks.get(&disk).is_some_and(|disk| disk.nodes.contains(&me))
+        || state.incoming(me).any(|vm| vm.spec.volumes.contains(&VolumeId(disk.0)))
+}
+
+/// Deletes the volumes that a migration of `vm` has left on this node. Call it before the VM's directory is removed,
+/// because the directory lists them.
+pub(super) async fn delete_transferred(app: &Shared, vm: VmId) -> Result<(), hypervisor::Error> {
+    let (app, files_lock) = (app.clone(), app.transfers.lock_volume_files().await);
+    let deleted = tokio::task::spawn_blocking(move || {
+        let (_files_lock, storage) = (files_lock, app.hypervisor.storage());
+        let (is_current, published) = (app.caught_up(), app.raft.state());
+        let (state, me) = (&published.state, app.raft.node_id());
+        // The VM's own next transfer begins only when the directory is gone, and must not find an old file.
+        let is_own =
+            |disk: DiskId| state.vms.get(&vm).is_some_and(|vm| vm.spec.volumes.contains(&VolumeId(disk.0)));
+        let is_stored = |disk| state.disks.get(&disk).is_some_and(|disk| disk.nodes.contains(&me));
+        for disk in storage.transferred_volumes(vm)? {
+            if is_stored(disk) || is_needed(state, me, disk) && !is_own(disk) {
+                continue;
+            }
+            if !is_current {
+                let reason = "waiting for a quorum, because a volume may have returned to this node";
+                return Err(hypervisor::Error::NotYet(reason.to_owned()));
+            }
+            storage.delete_volume(disk)?;
+        }
+        Ok(())
+    });
+    deleted.await.map_err(|error| hypervisor::Error::Unknown(error.to_string()))?
 }
 
 /// Performs the step of each volume, and returns the reports that change a record.
 fn converge(storage: &Storage, state: &State, me: NodeId) -> Vec<(VolumeId, VolumeReport)> {
     let mut reports = Vec::new();
     for (volume, disk) in state.volumes_on(me) {
-        let is_attached = state.vms_on(me).any(|vm| vm.spec.volumes.contains(&volume.id));
+        let user = state.vms_on(me).find(|vm| vm.spec.volumes.contains(&volume.id));
+        // A transfer is reading the file.
+        if user.is_some_and(|vm| vm.destination.is_some()) {
+            continue;
+        }
+        let is_attached = user.is_some();
         let done = file_gib(storage, disk.id).and_then(|found| {
             execute(storage, disk.id, plan(&volume.file, disk.size_gib, is_attached, found))
         });

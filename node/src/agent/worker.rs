@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use holm_model::{BootId, VmId};
+use holm_model::{BootId, NodeId, State, VmId};
 use holm_raft::Published;
 use holm_vmm::hypervisor::{ExitCause, InstanceState, Observation};
 use tokio::sync::{Notify, watch};
@@ -11,7 +11,7 @@ use tokio::sync::{Notify, watch};
 use super::adopt::Adoption;
 use super::executor::{Executor, Failure, RetryState};
 use super::orphans::{Orphans, stray};
-use super::plan::{PlanContext, Step, alive, plan, with_hardware};
+use super::plan::{Migrating, PlanContext, Step, alive, plan, with_hardware};
 use super::start_order::StartOrder;
 use crate::error_chain::chain;
 use crate::{clock, lease};
@@ -62,6 +62,10 @@ impl WorkerContext {
         let record = state.vms.get(&vm);
         let claim = record.and_then(|record| record.claim.as_ref());
         let is_uncertain = claim.is_some_and(|claim| state.is_uncertain(claim.epoch));
+        let sealed_for = if let Observation::Known(here) = observed { here.sealed_for } else { None };
+        let is_seal_uncertain = sealed_for.is_some_and(|to| state.is_lost(to))
+            && record.is_some_and(|record| state.second_run_risk(record, None).is_some());
+        let migration = record.and_then(|record| Migrating::of(state, record));
         let record = record.filter(|_| other_boot || allowed_again);
         PlanContext {
             me,
@@ -80,6 +84,10 @@ impl WorkerContext {
             overdue: self.is_overdue(observed),
             is_stray: stray(state, me, vm, observed).is_some(),
             is_uncertain,
+            is_seal_uncertain,
+            migration,
+            has_booted_again: migration.is_some_and(|it| it.is_handed_over)
+                && app.hypervisor.storage().guest_lost_path(vm).exists(),
             turn: record.is_none_or(|record| self.order.is_turn(record, state, me)),
         }
     }
@@ -156,10 +164,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
         match step {
             Step::Nothing => {
                 let gone = matches!(observed, Observation::Absent);
-                let ours = app.raft.state().state.vms.get(&vm).is_some_and(|record| {
-                    record.claim.as_ref().is_some_and(|claim| claim.node == app.raft.node_id())
-                });
-                if gone && !ours {
+                if gone && !is_expected(&app.raft.state().state, app.raft.node_id(), vm) {
                     context.order.forget(vm);
                     return;
                 }
@@ -219,6 +224,12 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
         }
         last = Some(step);
     }
+}
+
+/// Whether `node` has a claim or a reservation for `vm`.
+pub fn is_expected(state: &State, node: NodeId, vm: VmId) -> bool {
+    let Some(vm) = state.vms.get(&vm) else { return false };
+    vm.claim.iter().chain(vm.destination.as_deref()).any(|claim| claim.node == node)
 }
 
 /// Whether the VM has had its turn: it was started, or failed to start. A VM that waits for its network, image or

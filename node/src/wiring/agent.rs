@@ -17,7 +17,7 @@ use crate::agent::images::{self, Images};
 use crate::agent::node_report::{self, NodeSettings};
 use crate::agent::orphans::Orphans;
 use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses, usage, vms};
-use crate::agent::{jobs, snapshot_schedule, volumes};
+use crate::agent::{jobs, migration, snapshot_schedule, volumes};
 use crate::app::Shared;
 use crate::config::Config;
 use crate::health::ProbePaths;
@@ -95,6 +95,7 @@ pub fn start(
     essential(tasks, stop, "images", images::run(images.clone(), stop.clone()));
     essential(tasks, stop, "deleted images", image_deletions::run(app.clone(), stop.clone()));
     essential(tasks, stop, "jobs", jobs::run(app.clone(), images.clone(), stop.clone()));
+    essential(tasks, stop, "incoming VMs", migration::incoming::run(app.clone(), stop.clone()));
     essential(tasks, stop, "snapshot schedules", snapshot_schedule::run(app.clone(), stop.clone()));
     essential(tasks, stop, "volumes", volumes::run(app.clone(), orphans.clone(), stop.clone()));
     essential(tasks, stop, "VMs", vms::run(app.clone(), images, orphans, boot_id, stop.clone()));

@@ -111,7 +111,7 @@ pub const PLANS: &[Plan] = &[
         module: &["http"],
         layers: &[
             &["server"],
-            &["images", "networks", "operations", "placement", "volumes"],
+            &["images", "incoming", "networks", "operations", "placement", "volumes"],
             &["nodes"],
             &["access", "cluster", "vms"],
             &["cells", "usage"],

@@ -118,6 +118,9 @@ impl Sim {
             overdue: false,
             is_stray: false,
             is_uncertain: false,
+            is_seal_uncertain: false,
+            migration: None,
+            has_booted_again: false,
             turn: true,
         }
     }

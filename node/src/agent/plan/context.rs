@@ -1,7 +1,7 @@
 //! The inputs of the plan, and predicates about them.
 
 use holm_model::vm::{Availability, Vm};
-use holm_model::{BootId, ClusterId, NodeId, Revision};
+use holm_model::{BootId, ClusterId, NodeId, OperationId, Revision, State};
 use holm_vmm::hypervisor::{Instance, InstanceState};
 
 use crate::lease;
@@ -35,8 +35,35 @@ pub struct PlanContext {
     pub is_stray: bool,
     /// Whether entries that the cluster has lost may have changed or ended the VM's claim.
     pub is_uncertain: bool,
+    /// Whether a lost entry may have handed the sealed epoch over to a node that still runs the VM.
+    pub is_seal_uncertain: bool,
+    /// The VM's running migration.
+    pub migration: Option<Migrating>,
+    /// Whether this node has started the VM after its hand-over, because the received guest was lost.
+    pub has_booted_again: bool,
     /// Whether it is this VM's turn among the VMs that start because the host was down.
     pub turn: bool,
+}
+
+/// The facts about a migration that are not in the VM's record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Migrating {
+    pub operation: OperationId,
+    pub is_live: bool,
+    /// Whether the VM's claim is on the destination.
+    pub is_handed_over: bool,
+}
+
+impl Migrating {
+    /// The running migration of `vm`.
+    pub fn of(state: &State, vm: &Vm) -> Option<Self> {
+        let (operation, migration) = state.migration_of(vm)?;
+        Some(Self {
+            operation: operation.id,
+            is_live: migration.is_live,
+            is_handed_over: operation.is_committing,
+        })
+    }
 }
 
 /// Whether another cluster placed this instance, so that this one must leave it alone.

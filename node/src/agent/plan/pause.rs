@@ -13,7 +13,10 @@ pub fn step(on: PlanContext, vm: &Vm, instance: &Instance) -> Option<Step> {
         return None;
     }
     // A request from before the host restarted is about a guest that no longer exists.
-    let is_wanted = vm.paused && vm.observed.as_ref().is_some_and(|observed| observed.boot_id == on.boot);
+    // A guest that has migrated here has no report yet, and keeps its pause.
+    let is_same_guest =
+        vm.observed.as_ref().map_or(instance.paused_by_user, |observed| observed.boot_id == on.boot);
+    let is_wanted = vm.paused && is_same_guest;
     match (is_wanted, instance.paused_by_user) {
         (true, false) => Some(Step::Pause { epoch: instance.epoch, run: instance.run }),
         (false, true) => Some(Step::Resume),

@@ -61,24 +61,26 @@ pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> St
     }
 }
 
+/// Why this node must not let the VM's guest begin to run at present.
+pub fn obstacle(on: PlanContext, vm: &Vm) -> Option<&'static str> {
+    if on.removed {
+        Some("this node was removed from the cluster")
+    } else if on.held {
+        Some("the guests of this host stay off, because the host is shutting down")
+    } else if needs_lease(vm) && on.fenced {
+        Some("this node is fenced and cannot start failover VMs")
+    } else if needs_lease(vm) && !on.lease.is_ready() {
+        Some("waiting for a lease and the current cluster state, which a failover VM needs")
+    } else {
+        None
+    }
+}
+
 /// Begins the record's run, if everything allows it; `here` is the instance of an earlier run.
 fn start(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Step {
     let run = vm.power.run;
-    if on.removed {
-        return Step::Wait("this node was removed from the cluster");
-    }
-    if on.held {
-        return Step::Wait("the guests of this host stay off, because the host is shutting down");
-    }
-    if needs_lease(vm) {
-        if on.fenced {
-            return Step::Wait("this node is fenced and cannot start failover VMs");
-        }
-        if !on.lease.is_ready() {
-            return Step::Wait(
-                "waiting for a lease and the current cluster state, which a failover VM needs",
-            );
-        }
+    if let Some(reason) = obstacle(on, vm) {
+        return Step::Wait(reason);
     }
     let Some(here) = here else { return Step::Start { epoch, run, confirm: true } };
     if !on.caught_up {

@@ -1,7 +1,8 @@
 //! The steps that the plan can choose.
 
+use holm_model::operation::Arrival;
 use holm_model::vm::{ObservedState, StopMode};
-use holm_model::{Epoch, Revision};
+use holm_model::{Epoch, OperationId, Revision};
 use holm_vmm::lease::LeaseId;
 
 /// One step for a VM. The worker performs it, observes again and asks for the next.
@@ -43,6 +44,14 @@ pub enum Step {
     FinishVacate(Epoch),
     /// The epoch is marked and the VM could not be built here: give the claim back.
     GiveBack { epoch: Epoch, reason: String },
+    /// Remove the seal of an epoch that was not handed over, and let its guest continue.
+    Unseal { epoch: Epoch, to: Epoch },
+    /// Let the guest that has migrated here continue.
+    ResumeIncoming { epoch: Epoch, keep_paused: bool },
+    /// Report how the VM has arrived. The executor adds the pause that it has measured.
+    FinishMigration { operation: OperationId, arrival: Arrival },
+    /// End the live migration of a guest that has ended. `restart` requests the next run.
+    FailMigration { operation: OperationId, restart: bool },
     /// Remove the last files of a VM that no longer belongs here.
     Forget,
 }

@@ -34,12 +34,6 @@ fn becoming(vm: Vm) -> Option<Vm> {
     Some(available(Availability::Failover, Availability::Pinned, vm))
 }
 
-fn changed(observed: Observation, change: impl FnOnce(&mut Instance)) -> Observation {
-    let Observation::Known(mut instance) = observed else { unreachable!("the tests change what is known") };
-    change(&mut instance);
-    Observation::Known(instance)
-}
-
 fn armed(lease: LeaseId) -> Observation {
     changed(here(10, 1, InstanceState::Running), |here| here.armed = Some(lease))
 }

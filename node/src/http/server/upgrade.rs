@@ -46,15 +46,20 @@ where
             false => Session::join(session, client, guest).await,
         }
     });
-    let headers = [
-        (header::CONNECTION, HeaderValue::from_static("upgrade")),
-        (header::UPGRADE, HeaderValue::from_static(protocol)),
-    ];
-    let mut response = (StatusCode::SWITCHING_PROTOCOLS, headers).into_response();
+    let mut response = switch_to(protocol);
     if is_framed {
         framing::confirm(&mut response);
     }
     response
+}
+
+/// The response that accepts an upgrade.
+pub fn switch_to(protocol: &'static str) -> Response {
+    let headers = [
+        (header::CONNECTION, HeaderValue::from_static("upgrade")),
+        (header::UPGRADE, HeaderValue::from_static(protocol)),
+    ];
+    (StatusCode::SWITCHING_PROTOCOLS, headers).into_response()
 }
 
 #[cfg(test)]

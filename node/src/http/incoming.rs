@@ -1,0 +1,84 @@
+//! The route by which the source of a migration connects to its destination. It is not part of the public API.
+
+use std::time::Duration;
+
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, Request, State};
+use axum::response::Response;
+use holm_api::{Code, header};
+use holm_model::{Epoch, NodeId, VmId};
+use hyper_util::rt::TokioIo;
+
+use crate::app::transfers::{Channel, IncomingLink};
+use crate::app::{App, Shared};
+use crate::http::server::caller::Credential;
+use crate::http::server::{Route, route, upgrade};
+use crate::listen::Origin;
+use crate::ops::{Failure, Result};
+use crate::peer::bulk::PROTOCOL;
+
+/// The source can apply the reservation before this node does.
+const REPLICA_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub fn routes() -> Vec<Route> {
+    vec![route!(POST, "/v1/from-nodes/{node}/incoming/{vm}/{epoch}/{channel}", connect, Reader, Cluster)]
+}
+
+async fn connect(
+    State(app): State<Shared>,
+    path: std::result::Result<Path<(NodeId, VmId, Epoch, Channel)>, PathRejection>,
+    mut request: Request,
+) -> Result<Response> {
+    let caller = calling_node(&request)?;
+    let Path((node, vm, epoch, channel)) =
+        path.map_err(|rejection| Failure::new(Code::NotFound, rejection.body_text()))?;
+    upgrade::require(request.headers(), PROTOCOL, "holm vm migrate")?;
+    let source = source_of(&app, node, vm, epoch).await?;
+    if caller.is_some_and(|caller| caller != source) {
+        return Err(Failure::new(Code::Forbidden, format!("only node {source} can send VM {vm}")));
+    }
+    let upgraded = hyper::upgrade::on(&mut request);
+    tokio::spawn(async move {
+        if let Ok(connection) = upgraded.await {
+            app.transfers.offer(IncomingLink {
+                vm,
+                epoch,
+                channel,
+                link: Box::new(TokioIo::new(connection)),
+            });
+        }
+    });
+    Ok(upgrade::switch_to(PROTOCOL))
+}
+
+/// The member that sent the request. None in an open cluster, whose nodes do not identify themselves.
+fn calling_node(request: &Request) -> Result<Option<NodeId>> {
+    let origin =
+        request.extensions().get::<Origin>().filter(|origin| matches!(origin, Origin::Remote { .. }));
+    let is_forwarded = request.headers().contains_key(header::CALLER);
+    match origin.map(|origin| Credential::of(origin, request.headers())) {
+        Some(Credential::Node(node)) if !is_forwarded => Ok(Some(node)),
+        // The gate refuses this in a closed cluster.
+        Some(Credential::None) => Ok(None),
+        _ => Err(Failure::new(Code::Forbidden, "only the nodes of this cluster can use this path")
+            .hint("use `holm vm migrate`")),
+    }
+}
+
+/// The node that holds the VM, if this node is `node` and has the reservation `epoch`.
+async fn source_of(app: &App, node: NodeId, vm: VmId, epoch: Epoch) -> Result<NodeId> {
+    let mut states = app.raft.watch();
+    // The check below reports a time-out.
+    let _ = tokio::time::timeout(REPLICA_TIMEOUT, async {
+        states.wait_for(|now| now.state.revision >= epoch.0).await.is_ok()
+    })
+    .await;
+    let (published, me) = (app.raft.state(), app.raft.node_id());
+    let record = published.state.vms.get(&vm).filter(|record| {
+        node == me && record.destination.as_ref().is_some_and(|to| (to.node, to.epoch) == (me, epoch))
+    });
+    let source = record.and_then(|record| record.claim.as_ref()).map(|claim| claim.node);
+    source.ok_or_else(|| {
+        Failure::new(Code::WrongState, format!("node {me} has no reservation for VM {vm} at epoch {epoch}"))
+    })
+}
