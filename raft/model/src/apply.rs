@@ -40,6 +40,7 @@ mod policy;
 mod port;
 mod preemption;
 mod project;
+mod reboot_turn;
 mod rebuild;
 mod recovery;
 mod release;
@@ -48,6 +49,7 @@ mod rescue;
 mod resize;
 mod restore;
 mod restored_volumes;
+mod rolling_reboot;
 mod scheduling;
 mod snapshot_restore;
 mod snapshot_schedule;
@@ -256,6 +258,11 @@ impl Cx<'_> {
             Command::HandOver(c) => self.hand_over(c),
             Command::FailMigration(c) => self.fail_migration(c),
             Command::FinishMigration(c) => self.finish_migration(c),
+            Command::BeginReboot(c) => self.begin_reboot(c),
+            Command::ResumeReboot(c) => self.resume_reboot(c),
+            Command::CancelReboot(c) => self.cancel_reboot(c),
+            Command::AdvanceReboot(c) => self.advance_reboot(c),
+            Command::ReportReboot(c) => self.report_reboot(c),
             Command::CloneVm(c) => self.clone_vm(c),
             Command::CreateVmImage(c) => self.create_vm_image(c),
             Command::VmImageStored(c) => self.vm_image_stored(c),

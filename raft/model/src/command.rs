@@ -19,6 +19,7 @@ mod operation;
 mod project;
 mod resize;
 mod restore;
+mod rolling_reboot;
 mod version;
 mod vm;
 mod vm_actions;
@@ -59,6 +60,9 @@ pub use self::operation::{AdvanceOperation, CancelOperation, FinishJob, Mileston
 pub use self::project::{CreateProject, DeleteProject, UpdateProject};
 pub use self::resize::{ReportHardware, ResizeCellVm, ResizeVm};
 pub use self::restore::{BeginRestore, CloseRestore};
+pub use self::rolling_reboot::{
+    AdvanceReboot, BeginReboot, CancelReboot, RebootDecision, RebootReport, ReportReboot, ResumeReboot,
+};
 pub use self::vm::{
     BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EvacuateVm, MoveVms, NoHost, PlaceVms, Placement,
     PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm, SetVmPolicies,
@@ -260,6 +264,11 @@ pub enum Command {
     HandOver(HandOver),
     FailMigration(FailMigration),
     FinishMigration(FinishMigration),
+    BeginReboot(BeginReboot),
+    ResumeReboot(ResumeReboot),
+    CancelReboot(CancelReboot),
+    AdvanceReboot(AdvanceReboot),
+    ReportReboot(ReportReboot),
 }
 
 impl Command {
@@ -375,6 +384,11 @@ impl Command {
             Self::HandOver(_) => "HandOver",
             Self::FailMigration(_) => "FailMigration",
             Self::FinishMigration(_) => "FinishMigration",
+            Self::BeginReboot(_) => "BeginReboot",
+            Self::ResumeReboot(_) => "ResumeReboot",
+            Self::CancelReboot(_) => "CancelReboot",
+            Self::AdvanceReboot(_) => "AdvanceReboot",
+            Self::ReportReboot(_) => "ReportReboot",
             Self::CloneVm(_) => "CloneVm",
             Self::CreateVmImage(_) => "CreateVmImage",
             Self::VmImageStored(_) => "VmImageStored",

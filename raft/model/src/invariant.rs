@@ -4,6 +4,7 @@ mod copies;
 mod disks;
 mod migrations;
 mod operations;
+mod rolling_reboot;
 mod snapshots;
 mod volumes;
 
@@ -82,6 +83,7 @@ pub fn check(state: &State) -> Result<(), String> {
     disks::check(state)?;
     migrations::check(state)?;
     operations::check(state)?;
+    rolling_reboot::check(state)?;
     snapshots::check(state)?;
     if state.waiting.iter().any(|id| !state.vms.contains_key(id)) {
         return Err("a VM that does not exist is waiting".to_owned());

@@ -24,6 +24,7 @@ pub mod operation;
 pub mod policy;
 pub mod port;
 pub mod project;
+pub mod rolling_reboot;
 pub mod scheduling;
 pub mod token_expiry;
 pub mod vm;

@@ -7,6 +7,7 @@ pub mod feasible;
 pub mod migration;
 pub mod names;
 pub mod quota;
+pub mod rebootable;
 pub mod required_node;
 pub mod resize;
 pub mod snapshot_schedule;

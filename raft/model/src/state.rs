@@ -23,6 +23,7 @@ mod ports;
 mod projects;
 pub mod replicated;
 mod restored_volumes;
+mod rolling_reboot;
 mod seeds;
 pub mod snapshot;
 pub mod table;

@@ -18,6 +18,7 @@ mod operations;
 mod reason;
 mod resize;
 mod resources;
+mod rolling_reboot;
 mod scheduling;
 mod snapshots;
 mod styles;
@@ -51,6 +52,7 @@ const TEMPLATES: Templates = Templates {
         operations::TEXTS,
         resize::TEXTS,
         resources::TEXTS,
+        rolling_reboot::TEXTS,
         scheduling::TEXTS,
         snapshots::TEXTS,
         transfers::TEXTS,

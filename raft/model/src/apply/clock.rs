@@ -57,6 +57,9 @@ impl Cx<'_> {
         if let Some(freeze) = self.state.freeze.as_mut().filter(|_| self.rules >= 3) {
             freeze.since = moved(freeze.since, c.by_ms);
         }
+        if let Some(turn) = self.state.reboot.as_mut().and_then(|run| run.turn.as_mut()) {
+            turn.since = moved(turn.since, c.by_ms);
+        }
         let message = codes::clock_moved(&(c.by_ms / 1_000));
         self.event(Kind::Cluster, "clock", "clock", "clock-moved", message);
         Ok(Outcome::Nothing)

@@ -58,6 +58,7 @@ pub fn begin_generation(
         cx.step_tokens(ClockStep { from, to: at, is_agreed: at >= Timestamp::WRITTEN });
     }
     cx.tell(number, source, kept);
+    cx.end_reboot_after_recovery();
     cx.mark_down(off);
     cx.fail_migrations_after_recovery();
     if !is_complete {

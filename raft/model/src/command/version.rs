@@ -53,6 +53,8 @@ impl Command {
             Self::CloneVm(_) | Self::CreateVmImage(_) | Self::VmImageStored(_) => 6,
             Self::RebuildVm(_) | Self::SetVmRescue(_) => 6,
             Self::BeginRestore(_) | Self::CloseRestore(_) => 6,
+            Self::BeginReboot(_) | Self::ResumeReboot(_) | Self::CancelReboot(_) => 6,
+            Self::AdvanceReboot(_) | Self::ReportReboot(_) => 6,
             Self::AdvanceOperation(_) | Self::CancelOperation(_) | Self::FinishJob(_) => 6,
             Self::CreateVm(vm) if vm.guest.restore.is_some() => 6,
             Self::CreateVms(vms) if vms.items.iter().any(|vm| vm.guest.restore.is_some()) => 6,

@@ -21,6 +21,7 @@ use crate::records::operation::Operation;
 use crate::records::policy::SchedulerPolicy;
 use crate::records::port::Port;
 use crate::records::project::Project;
+use crate::records::rolling_reboot::RollingReboot;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
 use crate::state::cells::Cells;
@@ -120,6 +121,9 @@ pub struct State {
     pub policy: ClusterPolicy,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub freeze: Option<Freeze>,
+    /// The latest rolling reboot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reboot: Option<Shared<RollingReboot>>,
     /// Projects by name; `default` only once it has a description.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub projects: OrdMap<String, Project>,

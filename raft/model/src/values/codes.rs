@@ -19,6 +19,7 @@ mod destinations;
 mod disks;
 mod filters;
 mod migrations;
+mod rolling_reboot;
 mod snapshots;
 mod transfers;
 mod volumes;
@@ -29,6 +30,7 @@ pub use self::destinations::*;
 pub use self::disks::*;
 pub use self::filters::*;
 pub use self::migrations::*;
+pub use self::rolling_reboot::*;
 pub use self::snapshots::*;
 pub use self::transfers::*;
 pub use self::volumes::*;
@@ -44,6 +46,7 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     all.extend(transfers::TABLE);
     all.extend(migrations::TABLE);
     all.extend(volumes::TABLE);
+    all.extend(rolling_reboot::TABLE);
     all.extend(snapshots::TABLE);
     all
 }

@@ -19,6 +19,7 @@ mod networks;
 mod projects;
 mod resizes;
 mod restores;
+mod rolling_reboot;
 mod rotation;
 mod samples;
 mod trouble;
@@ -167,6 +168,7 @@ fn snapshots_are_read_and_written_unchanged() {
         disk_snapshots::commands(),
         cells::commands(),
         resizes::commands(),
+        rolling_reboot::commands(),
         restores::commands(),
     ]
     .concat();

@@ -139,6 +139,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(members::commands());
     samples.extend(rotation::commands());
     samples.extend(clock::commands());
+    samples.extend(super::rolling_reboot::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -268,6 +269,11 @@ pub fn samples() -> Vec<Command> {
             | Command::FailMigration(_)
             | Command::FinishMigration(_)
             | Command::CloseRestore(_)
+            | Command::BeginReboot(_)
+            | Command::ResumeReboot(_)
+            | Command::CancelReboot(_)
+            | Command::AdvanceReboot(_)
+            | Command::ReportReboot(_)
             | Command::MoveVms(_) => {}
         }
     }

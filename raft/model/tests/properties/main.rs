@@ -10,6 +10,7 @@ mod messages;
 mod migration_rules;
 mod migrations;
 mod resize;
+mod rolling_reboot;
 mod snapshot_rules;
 mod snapshots;
 mod steps;

@@ -1,0 +1,140 @@
+//! The steps of one node's turn in a rolling reboot.
+
+use std::collections::BTreeSet;
+
+use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
+use crate::command::{
+    AdvanceReboot, DrainRequest, RebootDecision, RebootReport, ReportReboot, SetNodeMaintenance,
+};
+use crate::records::node::{HypervisorKind, Node};
+use crate::records::rolling_reboot::{
+    Baseline, MAINTENANCE_REASON, RebootResult, RebootStep, RollingReboot, Turn,
+};
+use crate::rules::rebootable::{check_now, check_turn};
+use crate::values::codes;
+use crate::values::id::BootId;
+use crate::values::reply::{Kind, Outcome, Reason};
+
+impl Cx<'_> {
+    pub(super) fn advance_reboot(&mut self, c: &AdvanceReboot) -> Result<Outcome, Reason> {
+        self.check_leadership(c.leadership)?;
+        let run =
+            self.state.running_reboot().ok_or_else(|| wrong_state(codes::reboot_not_running()))?.clone();
+        check_expected(Some(c.expected), run.revision)?;
+        match (&c.decision, run.turn.clone()) {
+            (RebootDecision::Fail(reason), _) => {
+                self.end_reboot(run, RebootResult::Failed { reason: reason.clip() })
+            }
+            (RebootDecision::Next, None | Some(Turn { step: RebootStep::Returning, .. })) => {
+                self.next_turn(run)
+            }
+            (decision, Some(mut turn)) => {
+                self.advance_turn(&mut turn, decision)?;
+                self.put_reboot(RollingReboot { turn: Some(turn), ..run });
+            }
+            (_, None) => return Err(Reason::StaleReport),
+        }
+        Ok(Outcome::Nothing)
+    }
+
+    fn next_turn(&mut self, mut run: RollingReboot) {
+        run.done.extend(run.turn.take().map(|turn| turn.node));
+        run.pending.retain(|id| self.state.nodes.contains_key(id));
+        let Some(node) = self.state.reboot_order(&run).first().copied() else {
+            return self.end_reboot(run, RebootResult::Succeeded);
+        };
+        run.pending.retain(|id| *id != node.id);
+        run.turn = Some(Turn {
+            node: node.id,
+            step: RebootStep::Checking,
+            since: self.at,
+            step_revision: self.revision,
+            boot_id: boot_of(node),
+            accepted_by: None,
+            before: baseline(node),
+            vms: BTreeSet::new(),
+        });
+        self.put_reboot(run);
+    }
+
+    fn advance_turn(&mut self, turn: &mut Turn, decision: &RebootDecision) -> Result<(), Reason> {
+        let node =
+            self.state.nodes.get(&turn.node).cloned().ok_or_else(|| not_found(Kind::Node, turn.node))?;
+        let step = match (decision, turn.step) {
+            (RebootDecision::Drain(request), RebootStep::Checking) => {
+                self.drain_for_reboot(turn, &node, *request)?;
+                RebootStep::Draining
+            }
+            (RebootDecision::Request, RebootStep::Draining) => {
+                check_now(self.state, &node).map_err(wrong_state)?;
+                turn.boot_id = boot_of(&node);
+                self.event(Kind::Node, node.id, &node.name, "reboot-requested", "");
+                RebootStep::Requested
+            }
+            (RebootDecision::Recover, RebootStep::Rebooting) if turn.has_rebooted(&node) => {
+                RebootStep::Recovering
+            }
+            (RebootDecision::Reopen, RebootStep::Recovering) => {
+                self.end_reboot_maintenance(turn);
+                RebootStep::Returning
+            }
+            _ => return Err(Reason::StaleReport),
+        };
+        self.enter_step(turn, step);
+        Ok(())
+    }
+
+    fn drain_for_reboot(&mut self, turn: &mut Turn, node: &Node, drain: DrainRequest) -> Result<(), Reason> {
+        check_turn(self.state, node, true).map_err(wrong_state)?;
+        self.set_node_maintenance(&SetNodeMaintenance {
+            node: node.id,
+            on: true,
+            reason: Some(MAINTENANCE_REASON.to_owned()),
+            drain: Some(drain),
+            expected: None,
+        })?;
+        // A resumed turn keeps the state from before its first attempt.
+        if !node.is_in_reboot_maintenance() {
+            turn.before = baseline(node);
+        }
+        turn.vms.extend(self.state.vms_on(node.id).map(|vm| vm.id));
+        Ok(())
+    }
+
+    pub(super) fn report_reboot(&mut self, c: &ReportReboot) -> Result<Outcome, Reason> {
+        let run = self.state.running_reboot().cloned().ok_or(Reason::StaleReport)?;
+        let turn = run.running_turn_of(c.node).filter(|turn| turn.boot_id == c.boot_id);
+        let mut turn = turn.cloned().ok_or(Reason::StaleReport)?;
+        let node = self.state.nodes.get(&c.node).cloned().ok_or_else(|| not_found(Kind::Node, c.node))?;
+        match (&c.report, turn.step) {
+            (RebootReport::Accepted { request }, RebootStep::Requested) if *request == turn.step_revision => {
+                check_now(self.state, &node).map_err(wrong_state)?;
+                turn.accepted_by = Some(c.incarnation);
+                self.enter_step(&mut turn, RebootStep::Rebooting);
+                self.event(Kind::Node, node.id, &node.name, "rebooting", "");
+                self.put_reboot(RollingReboot { turn: Some(turn), ..run });
+            }
+            (RebootReport::Failed { reason }, RebootStep::Rebooting)
+                if turn.accepted_by == Some(c.incarnation) =>
+            {
+                let reason = codes::reboot_command_failed(&node.name, reason).clip();
+                self.end_reboot(run, RebootResult::Failed { reason });
+            }
+            _ => return Err(Reason::StaleReport),
+        }
+        Ok(Outcome::Node(c.node))
+    }
+}
+
+fn boot_of(node: &Node) -> BootId {
+    node.report.as_ref().map(|report| report.boot_id).unwrap_or_default()
+}
+
+fn baseline(node: &Node) -> Baseline {
+    Baseline {
+        enabled: node.enabled,
+        disabled_reason: node.disabled_reason.clone(),
+        hypervisor: node.report.as_ref().map_or(HypervisorKind::Simulated, |report| report.hypervisor.kind),
+        conditions: node.conditions().map(|(name, _)| name.to_owned()).collect(),
+    }
+}

@@ -1,0 +1,148 @@
+//! The beginning and the end of a rolling reboot.
+
+use std::collections::BTreeSet;
+
+use crate::apply::context::{Cx, invalid, not_found, wrong_state};
+use crate::command::{BeginReboot, CancelReboot, ResumeReboot, SetNodeMaintenance};
+use crate::records::rolling_reboot::{
+    RebootEnd, RebootOptions, RebootResult, RebootStep, RollingReboot, TIMEOUT_S_MAX, Turn,
+};
+use crate::rules::rebootable::{check_node, check_turn};
+use crate::values::codes;
+use crate::values::id::Revision;
+use crate::values::message::Message;
+use crate::values::reply::{Kind, Outcome, Reason};
+
+impl Cx<'_> {
+    pub(super) fn begin_reboot(&mut self, c: &BeginReboot) -> Result<Outcome, Reason> {
+        check_options(c.options)?;
+        if c.nodes.is_empty() {
+            return Err(invalid("nodes", codes::empty()));
+        }
+        if self.state.running_reboot().is_some() {
+            return Err(wrong_state(codes::reboot_running()));
+        }
+        let mut seen = BTreeSet::new();
+        for id in &c.nodes {
+            let node = self.state.nodes.get(id).ok_or_else(|| not_found(Kind::Node, id))?;
+            if !seen.insert(id) {
+                return Err(invalid("nodes", codes::listed_twice(&node.name)));
+            }
+            check_turn(self.state, node, false).map_err(wrong_state)?;
+        }
+        self.reboot_event("reboot-started", Message::default());
+        self.put_reboot(RollingReboot {
+            began: self.revision,
+            started_at: self.at,
+            actor: self.actor.name.clone(),
+            options: c.options,
+            done: Vec::new(),
+            turn: None,
+            pending: c.nodes.clone(),
+            end: None,
+            revision: self.revision,
+        });
+        Ok(Outcome::Nothing)
+    }
+
+    pub(super) fn resume_reboot(&mut self, c: &ResumeReboot) -> Result<Outcome, Reason> {
+        check_options(c.options)?;
+        let mut run =
+            self.reboot_that_began(c.run).ok_or_else(|| wrong_state(codes::reboot_not_stopped()))?;
+        match run.end.take().map(|end| end.result) {
+            None => return Err(wrong_state(codes::reboot_running())),
+            Some(RebootResult::Succeeded) => return Err(wrong_state(codes::reboot_not_stopped())),
+            Some(RebootResult::Failed { .. } | RebootResult::Cancelled { .. }) => {}
+        }
+        run.turn = run.turn.filter(|turn| self.state.nodes.contains_key(&turn.node));
+        if let Some(turn) = &mut run.turn {
+            let node = &self.state.nodes[&turn.node];
+            let step = if turn.has_rebooted(node) {
+                turn.step.max(RebootStep::Recovering)
+            } else {
+                check_turn(self.state, node, true).map_err(wrong_state)?;
+                turn.accepted_by = None;
+                RebootStep::Checking
+            };
+            self.enter_step(turn, step);
+        }
+        for node in self.state.reboot_order(&run) {
+            check_node(node).map_err(wrong_state)?;
+        }
+        run.options = c.options;
+        self.reboot_event("reboot-resumed", Message::default());
+        self.put_reboot(run);
+        Ok(Outcome::Nothing)
+    }
+
+    pub(super) fn cancel_reboot(&mut self, c: &CancelReboot) -> Result<Outcome, Reason> {
+        let run = self.reboot_that_began(c.run).filter(RollingReboot::is_running);
+        let run = run.ok_or_else(|| wrong_state(codes::reboot_not_running()))?;
+        self.end_reboot(run, RebootResult::Cancelled { by: self.actor.name.clone() });
+        Ok(Outcome::Nothing)
+    }
+
+    /// A recovered state can be old, and must not reboot hosts without a new request.
+    pub(super) fn end_reboot_after_recovery(&mut self) {
+        if let Some(run) = self.state.running_reboot().cloned() {
+            self.end_reboot(run, RebootResult::Failed { reason: codes::reboot_cluster_recovered() });
+        }
+    }
+
+    /// Ends the run. A node that has not accepted the request to reboot returns to service, and can be fenced again.
+    pub(super) fn end_reboot(&mut self, mut run: RollingReboot, result: RebootResult) {
+        let is_withdrawn = |turn: &&Turn| matches!(turn.step, RebootStep::Draining | RebootStep::Requested);
+        if let Some(turn) = run.turn.as_ref().filter(is_withdrawn) {
+            self.end_reboot_maintenance(turn);
+        }
+        match &result {
+            RebootResult::Succeeded => self.reboot_event("reboot-succeeded", Message::default()),
+            RebootResult::Failed { reason } => self.reboot_event("reboot-failed", reason.clone()),
+            RebootResult::Cancelled { .. } => self.reboot_event("reboot-cancelled", Message::default()),
+        }
+        run.end = Some(RebootEnd { at: self.at, result });
+        self.put_reboot(run);
+    }
+
+    /// Ends the maintenance unless an operator has replaced it, and restores an earlier cordon.
+    pub(super) fn end_reboot_maintenance(&mut self, turn: &Turn) {
+        let node = turn.node;
+        if !self.state.nodes.get(&node).is_some_and(|node| node.is_in_reboot_maintenance()) {
+            return;
+        }
+        let off = SetNodeMaintenance { node, on: false, reason: None, drain: None, expected: None };
+        self.set_node_maintenance(&off).expect("a maintenance that exists can be ended");
+        let mut record = self.state.nodes[&node].clone();
+        record.enabled = turn.before.enabled;
+        record.disabled_reason.clone_from(&turn.before.disabled_reason);
+        self.state.nodes.insert(node, record);
+    }
+
+    pub(super) fn enter_step(&self, turn: &mut Turn, step: RebootStep) {
+        (turn.step, turn.since, turn.step_revision) = (step, self.at, self.revision);
+    }
+
+    pub(super) fn put_reboot(&mut self, run: RollingReboot) {
+        self.state.reboot = Some(RollingReboot { revision: self.revision, ..run }.into());
+    }
+
+    fn reboot_that_began(&self, began: Revision) -> Option<RollingReboot> {
+        self.state.reboot.as_deref().filter(|run| run.began == began).cloned()
+    }
+
+    fn reboot_event(&mut self, what: &str, message: Message) {
+        let Some(cluster) = &self.state.cluster else { return };
+        let (id, name) = (cluster.id, cluster.name.clone());
+        self.event(Kind::Cluster, id, &name, what, message);
+    }
+}
+
+fn check_options(options: RebootOptions) -> Result<(), Reason> {
+    if !(1..=TIMEOUT_S_MAX).contains(&options.timeout_s) {
+        return Err(invalid("node_timeout_s", codes::reboot_time_range(&1, &TIMEOUT_S_MAX)));
+    }
+    if options.settle_s > TIMEOUT_S_MAX {
+        return Err(invalid("settle_s", codes::reboot_time_range(&0, &TIMEOUT_S_MAX)));
+    }
+    Ok(())
+}

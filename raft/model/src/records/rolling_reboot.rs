@@ -1,0 +1,164 @@
+//! A rolling reboot: the hosts of some nodes reboot one after another. The state keeps only the latest one.
+//!
+//! ```text
+//!   checking ─► draining ─► requested ─► rebooting ─► recovering ─► returning ─► the next node
+//!               └────────────── the node is in maintenance ───────┘
+//! ```
+//!
+//! The leader's controller makes every step except the one to `rebooting`, which the node makes before it runs its reboot command.
+//! If the run ends before that step, the node returns to service. Afterwards it stays in maintenance, because its host may go down
+//! at any time.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::records::node::{HypervisorKind, Node};
+use crate::values::id::{BootId, Incarnation, NodeId, Revision, Timestamp, VmId};
+use crate::values::message::Message;
+
+/// The capability with which a node reports its setting. It is absent if the node does not allow reboots.
+pub const CAPABILITY: &str = "reboot";
+/// The value of [`CAPABILITY`] on a node that allows reboots.
+pub const ALLOWED: &str = "allowed";
+/// The value of [`CAPABILITY`] on a node of a development cluster.
+pub const NEVER: &str = "never";
+/// The value of [`CAPABILITY`] on a node that allows reboots, but lacks the program of its reboot command.
+pub const NO_COMMAND: &str = "command-missing";
+/// The reason of a maintenance that a rolling reboot began. A rolling reboot ends no other maintenance.
+pub const MAINTENANCE_REASON: &str = "cluster-reboot";
+/// The largest time limit of a step, and the longest time to settle.
+pub const TIMEOUT_S_MAX: u32 = 24 * 3_600;
+
+/// One rolling reboot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RollingReboot {
+    /// The revision that began the run, which identifies it.
+    pub began: Revision,
+    pub started_at: Timestamp,
+    pub actor: String,
+    pub options: RebootOptions,
+    /// The nodes whose turn is over, in order.
+    pub done: Vec<NodeId>,
+    /// The turn in progress, or the one in which the run stopped.
+    pub turn: Option<Turn>,
+    /// The nodes whose turn has not begun.
+    pub pending: Vec<NodeId>,
+    /// None while the run continues.
+    pub end: Option<RebootEnd>,
+    pub revision: Revision,
+}
+
+/// The operator's choices.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RebootOptions {
+    /// Whether VMs migrate back to their node after its reboot.
+    pub return_vms: bool,
+    /// The time limit of each step of a node.
+    pub timeout_s: u32,
+    /// The shortest time between a node's first report after its reboot and the end of its maintenance.
+    pub settle_s: u32,
+}
+
+/// The turn of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Turn {
+    pub node: NodeId,
+    pub step: RebootStep,
+    /// When the step began.
+    pub since: Timestamp,
+    /// The revision that began the step.
+    pub step_revision: Revision,
+    /// The boot that is to end. A host with any other boot id ignores the request.
+    pub boot_id: BootId,
+    /// The process that accepted the request. No other process runs the reboot command for it.
+    pub accepted_by: Option<Incarnation>,
+    pub before: Baseline,
+    /// The VMs that are to return to the node.
+    pub vms: BTreeSet<VmId>,
+}
+
+/// The state of a node before its maintenance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Baseline {
+    pub enabled: bool,
+    pub disabled_reason: Option<Message>,
+    pub hypervisor: HypervisorKind,
+    /// The names of the node's conditions.
+    pub conditions: BTreeSet<String>,
+}
+
+/// The steps of a node's turn, in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum RebootStep {
+    /// The leader checks the node and the quorum.
+    Checking,
+    /// The node's VMs migrate to other nodes.
+    Draining,
+    /// The node has not yet accepted the request to reboot.
+    Requested,
+    /// The node has accepted the request, and has not yet reported a new boot.
+    Rebooting,
+    /// The node has rebooted, and must catch up and show no new problems.
+    Recovering,
+    /// The maintenance has ended, and VMs migrate back if that was requested.
+    Returning,
+}
+
+/// When and how a run ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RebootEnd {
+    pub at: Timestamp,
+    pub result: RebootResult,
+}
+
+/// How a run ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RebootResult {
+    Succeeded,
+    Failed { reason: Message },
+    Cancelled { by: String },
+}
+
+impl RollingReboot {
+    pub fn is_running(&self) -> bool {
+        self.end.is_none()
+    }
+
+    /// The turn in progress, if it is that of `node`.
+    pub fn running_turn_of(&self, node: NodeId) -> Option<&Turn> {
+        self.turn.as_ref().filter(|turn| self.is_running() && turn.node == node)
+    }
+}
+
+impl Turn {
+    /// Whether the node accepted the request, and has reported another boot since.
+    pub fn has_rebooted(&self, node: &Node) -> bool {
+        self.step >= RebootStep::Rebooting
+            && node.report.as_ref().is_some_and(|report| report.boot_id != self.boot_id)
+    }
+}
+
+impl RebootStep {
+    /// The step as users read it.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Checking => "checking",
+            Self::Draining => "draining",
+            Self::Requested => "requested",
+            Self::Rebooting => "rebooting",
+            Self::Recovering => "recovering",
+            Self::Returning => "returning",
+        }
+    }
+}
+
+impl Node {
+    /// Whether a rolling reboot began the node's present maintenance.
+    pub fn is_in_reboot_maintenance(&self) -> bool {
+        self.maintenance.as_ref().is_some_and(|it| it.reason.as_deref() == Some(MAINTENANCE_REASON))
+    }
+}
