@@ -31,7 +31,10 @@ pub mod value;
 pub mod vm;
 pub mod vm_backup;
 pub mod vm_copy;
+pub mod vm_create;
 pub mod vm_metadata;
+pub mod vm_migrate;
+pub mod vm_settings;
 pub mod volume;
 
 use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};

@@ -88,6 +88,13 @@ impl Output {
         }
     }
 
+    /// Prints a note for people. Formats for programs keep stderr for warnings and their error.
+    pub fn tell(&self, text: &str) {
+        if self.format == Format::Table {
+            note(text);
+        }
+    }
+
     /// The text of a list.
     pub fn render_list<R: Record>(&self, records: &[R]) -> String {
         match self.format {

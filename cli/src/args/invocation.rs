@@ -41,7 +41,7 @@ const RENAMED: &[(&str, &str, &str)] = &[
 
 /// Fields whose members have their own options. The members of other fields are keys that the user chose.
 const NESTED: [&str; 2] = ["networks", "inventory"];
-const UNIT_SUFFIXES: [&str; 4] = ["_s", "_ms", "_mib", "_gib"];
+const UNIT_SUFFIXES: [&str; 5] = ["_bytes_per_s", "_s", "_ms", "_mib", "_gib"];
 
 static CURRENT: OnceLock<Invocation> = OnceLock::new();
 

@@ -64,6 +64,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("vm evacuate", "post /v1/vms/{}/evacuate", ""),
     ("vm list", "get /v1/vms", "limit name"),
     ("vm log", "get /v1/vms/{}/log", ""),
+    ("vm migrate", "post /v1/vms/{}/migrate", ""),
     ("vm move", "post /v1/vms/{}/move", ""),
     ("vm port-forward", "get /v1/vms/{}/tunnel", ""),
     ("vm reboot", "post /v1/vms/{}/reboot", ""),

@@ -67,6 +67,14 @@ pub fn bytes(text: &str) -> Result<u64, String> {
     quantity::size(text, 1).map_err(|error| error.to_string())
 }
 
+/// A rate: `50M`, `1.5 GiB/s`; a bare number is bytes per second.
+///
+/// # Errors
+/// A sentence that names the accepted forms.
+pub fn bytes_per_s(text: &str) -> Result<u64, String> {
+    bytes(text.trim().trim_end_matches("/s"))
+}
+
 /// `KEY=VALUE`.
 ///
 /// # Errors
@@ -237,6 +245,8 @@ mod tests {
         assert_eq!((memory_mib("2G"), memory_mib("512"), memory_mib("1.7G")), (Ok(2048), Ok(512), Ok(1742)));
         assert_eq!((disk_gib("20"), disk_gib("1.5G"), disk_gib("1T")), (Ok(20), Ok(2), Ok(1024)));
         assert_eq!((bytes("64K"), bytes("100")), (Ok(65_536), Ok(100)));
+        assert_eq!((bytes_per_s("50M"), bytes_per_s("1 KiB/s")), (Ok(52_428_800), Ok(1024)));
+        assert_eq!((milliseconds("2"), milliseconds("300ms")), (Ok(2000), Ok(300)));
         assert_eq!((seconds("90"), seconds("1.5s"), seconds("2m")), (Ok(90), Ok(2), Ok(120)));
         assert_eq!(seconds("99999w"), Err("the duration `99999w` is too long".into()));
     }

@@ -34,13 +34,6 @@ fn target(vm: &str, snapshot: &str, rest: &str) -> Result<String, Error> {
     path::of("vms", vm, below.trim_start_matches("/v1"))
 }
 
-/// Prints a note for people. Formats for programs keep stderr for warnings and their error.
-fn tell(cx: &Context, text: &str) {
-    if cx.output.format == Format::Table {
-        note(text);
-    }
-}
-
 async fn list(cx: &Context, typed: &List) -> Result<(), Error> {
     let (mut snapshots, mut schedules): (Vec<Snapshot>, Vec<SnapshotSchedule>) = match &typed.vm {
         Some(vm) => (

@@ -10,6 +10,7 @@ mod evacuate;
 mod explain;
 mod list;
 mod log;
+mod migrate;
 mod move_to_cell;
 mod networks;
 pub mod pending;
@@ -63,6 +64,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Set(typed) => set::run(cx, &typed).await,
         Verb::Resize(typed) => Box::pin(resize::run(cx, &typed)).await,
         Verb::Evacuate(typed) => Box::pin(evacuate::run(cx, &typed)).await,
+        Verb::Migrate(typed) => Box::pin(migrate::run(cx, &typed)).await,
         Verb::Move(typed) => Box::pin(move_to_cell::run(cx, &typed)).await,
         Verb::Backup(typed) => Box::pin(backup::run(cx, &typed)).await,
         Verb::Restore(typed) => Box::pin(restore::run(cx, &typed)).await,

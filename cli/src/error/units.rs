@@ -17,6 +17,7 @@ const PUNCTUATION: [char; 5] = [',', '.', ';', ':', ')'];
 /// Writes the amounts of `field` in `message` in the largest unit that fits. The field's name ends with its unit.
 pub fn with_units(field: &str, message: &str) -> String {
     let (unit, show): (&str, fn(u64) -> String) = match field.rsplit_once('_') {
+        _ if field.ends_with("_bytes_per_s") => ("bytes", text::rate),
         Some((_, "s")) => ("second", |seconds| duration(seconds.saturating_mul(1000))),
         Some((_, "ms")) => ("millisecond", duration),
         Some((_, "mib")) => ("MiB", |mib| text::amount("MEMORY_MB", mib)),
@@ -72,6 +73,11 @@ mod tests {
                 "lease_ttl_ms",
                 "is 0, must be 8400 to 600000",
                 "is 0 seconds, must be 8.4 seconds to 10 minutes",
+            ),
+            (
+                "bandwidth_bytes_per_s",
+                "is 50, must be 65536 or more",
+                "is 50 B/s, must be 64.0 KiB/s or more",
             ),
             ("memory_mib", "must be 16 to 16777216", "must be 16 MiB to 16 TiB"),
             (

@@ -16,6 +16,7 @@ mod flavor;
 mod group;
 mod image;
 pub mod migrating_drain;
+pub mod migration;
 mod network;
 mod node;
 pub mod node_limits;

@@ -67,6 +67,11 @@ pub fn bytes(bytes: u64) -> String {
     }
 }
 
+/// A rate in binary units: `4.2 MiB/s`.
+pub fn rate(bytes_per_s: u64) -> String {
+    format!("{}/s", bytes(bytes_per_s))
+}
+
 /// A part of a whole, both in the unit of the whole: `0.5/15.0 GiB`.
 pub fn share(part: u64, whole: u64) -> String {
     match unit_of(whole) {

@@ -45,16 +45,21 @@ impl Dev {
 
     /// Runs `holm` with further variables.
     pub fn holm_with(&self, args: &[&str], variables: &[(&str, &str)]) -> Output {
+        self.command(args, variables).output().expect("holm can be started")
+    }
+
+    /// A command that runs `holm` against this cluster.
+    pub fn command(&self, args: &[&str], variables: &[(&str, &str)]) -> Command {
         let endpoints = self.nodes().into_iter().map(|node| node["api"].as_str().unwrap_or("").to_owned());
-        Command::new(&self.holm)
+        let mut command = Command::new(&self.holm);
+        command
             .args(args)
             .env_clear()
             .env("HOLMD_NETWORKS", "false")
             .env("HOLM_DEV_DIR", self.path())
             .envs(variables.iter().copied())
-            .env("HOLM_ENDPOINTS", endpoints.collect::<Vec<_>>().join(","))
-            .output()
-            .expect("holm can be started")
+            .env("HOLM_ENDPOINTS", endpoints.collect::<Vec<_>>().join(","));
+        command
     }
 
     /// The output of `holm` with `args`, which must succeed.

@@ -32,6 +32,7 @@ mod vm_actions;
 mod vm_backup;
 mod vm_backup_volumes;
 mod vm_copy;
+mod vm_migrate;
 mod vm_restore;
 mod vm_restore_killed;
 mod vms;

@@ -82,6 +82,7 @@ async fn prepare(running: &TestContext) -> Result<()> {
         lease_ttl_ms: Some(TERMS.ttl_ms),
         margin_ms: Some(TERMS.margin_ms),
         autostart_wait_ms: Some(AUTOSTART_WAIT_MS),
+        ..PatchClusterPolicy::default()
     };
     client.call::<ClusterPolicy>(Request::patch("/v1/policy", &policy)).await?;
     client.import_kernel(IMAGE, running.cluster.test_guest("banner")?).await?;

@@ -29,6 +29,8 @@ const POLICY: PatchClusterPolicy = PatchClusterPolicy {
     margin_ms: Some(2_000),
     // Longer than these daemons need to find each other.
     autostart_wait_ms: Some(20_000),
+    migrations_per_node: None,
+    migration_bandwidth_bytes_per_s: None,
 };
 
 #[tokio::test(flavor = "multi_thread")]

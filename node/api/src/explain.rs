@@ -37,6 +37,9 @@ pub struct Explanation {
     /// Suggested steps to resolve the refusals. The step that applies to the most nodes comes first.
     #[serde(default)]
     pub advice: Vec<Advice>,
+    /// How the VM would migrate to another node now. Omitted for a VM that is not placed, and in a dry run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<crate::MigrationPlan>,
     /// In a dry run with `count`, the node for each VM, in order. The VM's id breaks ties between nodes, so real VMs
     /// can be placed differently.
     #[serde(default)]

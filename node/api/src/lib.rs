@@ -25,6 +25,7 @@ pub mod keep;
 pub mod keypair;
 pub mod list;
 pub mod message;
+pub mod migration;
 pub mod network;
 pub mod node;
 pub mod operation;
@@ -78,6 +79,9 @@ pub use image::{Image, ImageDisk, ImageKind, Upload};
 pub use keep::{Availability, DiskLoss, EvacuateVm, PatchVm, RestartPolicy};
 pub use keypair::{CreateKeypair, Keypair};
 pub use list::List;
+pub use migration::{
+    MigrateVm, MigrateVmQuery, MigrationCost, MigrationObstacle, MigrationPlan, VmMigration,
+};
 pub use network::{
     CreateNetwork, HostInterface, HostInterfaces, Network, NetworkKind, PatchVmNetworks, Port, PortRequest,
     SetVmNetworks,

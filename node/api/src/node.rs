@@ -91,6 +91,10 @@ pub struct Node {
     /// VMs that exist on the host but that this cluster never placed there. Holm does not change them.
     #[serde(default)]
     pub orphans: Vec<Orphan>,
+    /// Names of the VMs that are migrating to the node. Their reservations count as `used` in the inventory. Omitted if there
+    /// are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incoming: Vec<String>,
     /// Number of VMs with a claim on the node.
     pub vms: u64,
     pub created_at: Timestamp,

@@ -16,13 +16,14 @@ use crate::time::Timestamp;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Operation {
     pub id: Uuid,
-    /// `restore`. Later releases add more kinds.
+    /// `restore`, `snapshot`, `snapshot-restore`, `clone`, `rebuild`, `image` or `migration`. Later releases add more kinds.
     pub kind: String,
     pub description: String,
     pub project: String,
     pub target: OperationTarget,
     /// The parameters of this kind of operation. A restore has `source`, `taken_at`, `created_vm` and, unless it is a move
-    /// between cells, `place`.
+    /// between cells, `place`. A migration has `from`, `mode` (`live` or `cold`) and `cause`. It gets `to` with its
+    /// destination, and `pause_ms` when the guest's pause has been measured.
     pub details: BTreeMap<String, String>,
     /// The caller who began the operation.
     pub actor: String,
@@ -61,7 +62,7 @@ pub struct OperationTarget {
 /// The progress of a running operation. It is about one second old.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OperationProgress {
-    /// `waiting_for_node`, `waiting_for_client`, `receiving_disk`, `storing_disk` or `unknown`.
+    /// For example, `waiting_for_node`, `queued`, `copying_disks`, `copying_memory` or `unknown`.
     pub step: String,
     /// A description of the step.
     pub message: String,
@@ -74,9 +75,9 @@ pub struct OperationProgress {
 /// The result of a finished operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OperationResult {
-    /// `succeeded`, `cancelled`, `superseded`, `damaged_input`, `vm_deleted` or `node_lost`.
+    /// For example, `succeeded`, `cancelled`, `vm_deleted`, `migration_failed` or `guest_restarted`.
     pub code: String,
-    /// The arguments of the code: `by`, `node` or `successor`.
+    /// The arguments of the code: `by`, `node`, `reason` or `successor`.
     pub args: BTreeMap<String, String>,
     /// A description of the result.
     pub message: String,

@@ -1,4 +1,4 @@
-//! The cluster's policy for leases and fencing, and announced network work.
+//! The cluster's policy for leases, fencing and migrations, and announced network work.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -22,6 +22,13 @@ pub struct ClusterPolicy {
     pub fences_at_once: u64,
     /// Whether failover is possible. It requires three nodes.
     pub failover_possible: bool,
+    /// Number of migrations in which one node takes part at the same time, as source or destination. Null if the node runs
+    /// an earlier release.
+    #[serde(default)]
+    pub migrations_per_node: Option<BoundedValue>,
+    /// The bandwidth of a migration whose request gives none. Null if it is unlimited.
+    #[serde(default)]
+    pub migration_bandwidth_bytes_per_s: Option<u64>,
     /// Revision of the policy's last change. It is 0 for the default.
     pub revision: u64,
 }
@@ -45,6 +52,11 @@ pub struct PatchClusterPolicy {
     pub margin_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub autostart_wait_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub migrations_per_node: Option<u32>,
+    /// 0 removes the limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub migration_bandwidth_bytes_per_s: Option<u64>,
 }
 
 /// Body of `PUT /v1/freeze`.

@@ -303,6 +303,9 @@ pub struct Vm {
     /// Id of the operation that is running on the VM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<Uuid>,
+    /// The VM's migration to another node, while it is running. It does not change `status`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<crate::VmMigration>,
     /// The VM's restore from a backup, until it is closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<Restore>,

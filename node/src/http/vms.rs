@@ -10,6 +10,7 @@ pub mod create;
 pub mod disk;
 pub mod flavors;
 pub mod keypairs;
+mod migrate;
 mod networks;
 pub mod records;
 pub mod recovery;
@@ -27,6 +28,7 @@ pub fn routes() -> Vec<Route> {
         copy::routes(),
         records::routes(),
         actions::routes(),
+        migrate::routes(),
         recovery::routes(),
         resize::routes(),
         console::routes(),

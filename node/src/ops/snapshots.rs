@@ -10,15 +10,9 @@ use holm_model::{Command, Proposal, Reply, SnapshotId, State, VmId, apply_hypoth
 use holm_vmm::storage::Cost;
 use holm_wording::Worded;
 
-use super::{
-    Accepted, Basis, Failure, Intent, Project, Result, checked_name, node_name, perform, run_blocking,
-    timestamp,
-};
-use crate::app::{App, chain};
-
-/// The assumed rate at which a node reads and hashes the disks of a paused guest. A snapshot measures the real rate before it
-/// pauses the guest.
-const COMPARED_BYTES_PER_MS: u64 = 400_000;
+use super::vms::disk_cost;
+use super::{Accepted, Basis, Failure, Intent, Project, Result, checked_name, node_name, perform, timestamp};
+use crate::app::App;
 
 /// Finds a snapshot of a VM by their names or ids.
 ///
@@ -63,7 +57,7 @@ pub async fn dry_run(
         instant: can_reflink,
         copy_bytes,
         space_gib: space_gib(data_bytes),
-        expected_pause_ms: if is_on { copy_bytes.div_ceil(COMPARED_BYTES_PER_MS) } else { 0 },
+        expected_pause_ms: if is_on { disk_cost::expected_pause_ms(copy_bytes) } else { 0 },
     })
 }
 
@@ -74,14 +68,7 @@ async fn measure(app: &App, intent: &Intent, vm: VmId, body: &CreateSnapshot) ->
     body.name.as_deref().map(checked_name).transpose()?;
     let published = app.raft.state();
     let record = intent.project.find_vm(&published.state, &vm.to_string())?;
-    let disks: Vec<_> = published.state.local_disks_of(record).iter().map(|disk| disk.id).collect();
-    let storage = app.hypervisor.storage();
-    let cost = run_blocking(move || storage.cost(vm, &disks)).await?.map_err(|error| {
-        Failure::new(
-            Code::Internal,
-            format!("cannot measure the disks of VM `{}`: {}", record.name, chain(&error)),
-        )
-    })?;
+    let cost = disk_cost::measure(app, &published.state, record).await?;
     let command = Command::CreateSnapshot(command::CreateSnapshot {
         id: SnapshotId(uuid::Uuid::now_v7()),
         vm,

@@ -1,6 +1,7 @@
 //! Bad input: every request is refused with a problem that names the field, and changes nothing.
 
 mod keep;
+mod migration;
 mod placement;
 mod volumes;
 
@@ -338,6 +339,7 @@ async fn bad_input_is_refused_by_name_and_changes_nothing() {
         images(),
         placement::cases(),
         keep::cases(),
+        migration::cases(),
         volumes::cases(),
     ];
     let mut wrong = Vec::new();

@@ -39,6 +39,7 @@ mod log;
 mod migration;
 mod migration_faults;
 mod migration_killed;
+mod migration_requests;
 mod names;
 mod network_conflicts;
 mod networks;

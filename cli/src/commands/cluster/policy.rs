@@ -8,7 +8,7 @@ use hyper::Method;
 use crate::args::policy::{Set, Verb};
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::record::policy::in_words;
+use crate::output::record::policy::{in_words, migration_limits};
 
 const TARGET: &str = "/v1/policy";
 
@@ -24,14 +24,25 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         lease_ttl_ms: typed.lease_ttl.map(|time| ms("--lease-ttl", time)).transpose()?,
         margin_ms: typed.margin.map(|time| ms("--margin", time)).transpose()?,
         autostart_wait_ms: typed.autostart_wait.map(|time| ms("--autostart-wait", time)).transpose()?,
+        migrations_per_node: typed.migrations_per_node,
+        migration_bandwidth_bytes_per_s: typed.migration_bandwidth,
     };
     let policy: ClusterPolicy =
         cx.client.write(Method::PATCH, TARGET, &body, "holm cluster policy show").await?;
-    let sentence = format!(
-        "the policy was changed to {}. It applies to each node from its next lease",
-        in_words(&policy)
-    );
-    cx.output.done(&policy, &sentence)
+    let mut sentences = Vec::new();
+    if typed.lease_ttl.or(typed.margin).or(typed.autostart_wait).is_some() {
+        sentences.push(format!(
+            "the policy was changed to {}. It applies to each node from its next lease",
+            in_words(&policy)
+        ));
+    }
+    if typed.migrations_per_node.is_some() || typed.migration_bandwidth.is_some() {
+        sentences.push(format!(
+            "the policy was changed to {}. It does not affect migrations that are already copying",
+            migration_limits(&policy)
+        ));
+    }
+    cx.output.done(&policy, &sentences.join("\n"))
 }
 
 fn ms(option: &str, duration: Duration) -> Result<u64, Error> {

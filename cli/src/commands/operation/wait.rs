@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::{Operation, OperationState};
+use holm_api::{Operation, OperationProgress, OperationState};
 use tokio::time::sleep;
 
 use super::read;
@@ -45,9 +45,13 @@ pub async fn until_succeeded(
     if let Some(reason) = stopped {
         let id = short_id(&operation);
         let hint = operation.next_step.clone();
+        let cancel = match operation.may_cancel {
+            true => format!(". To cancel the operation, run `holm operation cancel {id}`"),
+            false => String::new(),
+        };
         return Err(Error::OutcomeUnknown {
             detail: format!("operation {id} is still running: {}. {reason}", progress(&operation)),
-            hint: hint.or_else(|| Some(format!("to wait again, run `holm operation wait {id}`"))),
+            hint: hint.or_else(|| Some(format!("to wait again, run `holm operation wait {id}`{cancel}"))),
         });
     }
     if operation.state == OperationState::Succeeded {
@@ -93,8 +97,23 @@ struct Display {
     bar: Progress,
     /// Formats for programs keep stderr for their error.
     has_lines: bool,
-    /// The step of the last line, and when it was printed.
-    last: Option<(String, Instant)>,
+    last: Option<Line>,
+}
+
+/// The progress that the last line showed.
+struct Line {
+    step: String,
+    done_bytes: u64,
+    at: Instant,
+}
+
+impl Line {
+    /// The rate since this line, if `current` has advanced in the same step.
+    fn rate_until(&self, current: &OperationProgress, now: Instant) -> Option<u64> {
+        let bytes = current.done_bytes.checked_sub(self.done_bytes).filter(|_| self.step == current.step)?;
+        let rate = (u128::from(bytes) * 1000).checked_div(now.duration_since(self.at).as_millis())?;
+        u64::try_from(rate).ok().filter(|rate| *rate > 0)
+    }
 }
 
 impl Display {
@@ -108,10 +127,41 @@ impl Display {
                 None => self.bar.step(&line),
             }
         } else if self.has_lines
-            && self.last.as_ref().is_none_or(|(step, at)| *step != current.step || at.elapsed() >= LINE_EVERY)
+            && self
+                .last
+                .as_ref()
+                .is_none_or(|last| last.step != current.step || last.at.elapsed() >= LINE_EVERY)
         {
-            note(&line);
-            self.last = Some((current.step.clone(), Instant::now()));
+            let at = Instant::now();
+            match self.last.as_ref().and_then(|last| last.rate_until(current, at)) {
+                Some(rate) => note(&format!("{line}, {}", text::rate(rate))),
+                None => note(&line),
+            }
+            self.last = Some(Line { step: current.step.clone(), done_bytes: current.done_bytes, at });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rate_is_shown_only_for_progress_within_one_step() {
+        let last = Line { step: "copying_disks".into(), done_bytes: 1000, at: Instant::now() };
+        for (step, done_bytes, expected) in [
+            ("copying_disks", 7000, Some(200)),
+            ("copying_disks", 1000, None),
+            ("copying_disks", 10, None),
+            ("copying_memory", 7000, None),
+        ] {
+            let current = OperationProgress {
+                step: step.into(),
+                message: String::new(),
+                done_bytes,
+                total_bytes: None,
+            };
+            assert_eq!(last.rate_until(&current, last.at + LINE_EVERY), expected, "{current:?}");
         }
     }
 }

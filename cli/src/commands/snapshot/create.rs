@@ -6,7 +6,7 @@ use holm_api::snapshot::DEFAULT_MAX_PAUSE_S;
 use holm_api::{CreateSnapshot, Operation, Snapshot, SnapshotCost};
 use hyper::Method;
 
-use super::{target, tell};
+use super::target;
 use crate::args::snapshot::Create;
 use crate::client::path;
 use crate::commands::{Context, operation};
@@ -33,7 +33,7 @@ pub async fn run(cx: &Context, typed: &Create) -> Result<(), Error> {
         return cx.output.one(&cost);
     }
     if !cost.instant && cost.copy_bytes > 0 {
-        tell(cx, &cost_sentences(&cost));
+        cx.output.tell(&cost_sentences(&cost));
     }
     let begun: Operation = cx.client.write(Method::POST, &path, &body, &look).await?;
     let Some(limit) = typed.wait.limit() else {

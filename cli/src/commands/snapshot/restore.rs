@@ -6,7 +6,7 @@ use holm_api::vm::Power;
 use holm_api::{Operation, RestoreSnapshot, Vm};
 use hyper::Method;
 
-use super::{target, tell};
+use super::target;
 use crate::args::snapshot::{Restore, Target};
 use crate::client::path;
 use crate::commands::vm::wait::{self, Goal};
@@ -33,7 +33,7 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
         cx.client.write(Method::POST, &target(&id, snapshot, "/restore")?, &body, &look).await?;
     warn(&untouched(&begun));
     if before.power == Power::On {
-        tell(cx, &format!("VM {name} is shut down for the restore, and is started again afterwards"));
+        cx.output.tell(&format!("VM {name} is shut down for the restore, and is started again afterwards"));
     }
     let Some(limit) = typed.wait.limit() else {
         return cx.output.done(&begun, &accepted(&begun));

@@ -10,10 +10,11 @@ use serde::de::DeserializeOwned;
 
 use super::wait::{self, Goal};
 use super::{networks, set, user_data};
-use crate::args::vm::{Create, OnNoHost as Typed};
+use crate::args::vm_create::{Create, OnNoHost as Typed};
 use crate::client::path;
 use crate::commands::{Context, image, ssh_keys};
 use crate::error::Error;
+use crate::output::record::migration::simulated_mark;
 use crate::output::record::vm::place;
 use crate::output::text;
 
@@ -121,7 +122,7 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
 
 fn sentence(vm: &Vm, took: Duration) -> String {
     let simulated = vm.hypervisor.as_ref().filter(|h| h.kind == holm_api::HypervisorKind::Simulated);
-    let note = if simulated.is_some() { " (simulated: no guest runs)" } else { "" };
+    let note = simulated_mark(simulated.is_some());
     let node = place(vm);
     let of = &vm.flavor;
     // The user knows a flavor's sizes; typed sizes are printed as they were understood.

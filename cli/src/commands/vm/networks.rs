@@ -3,7 +3,7 @@
 use holm_api::{Code, PatchVmNetworks, Port, PortRequest, SetVmNetworks, Vm};
 use hyper::Method;
 
-use crate::args::vm::{Networks, Set};
+use crate::args::vm_settings::{Networks, Set};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;

@@ -5,7 +5,7 @@ use hyper::Method;
 
 use super::networks;
 use super::power::seconds;
-use crate::args::vm::{self as typed, Recovery, Set};
+use crate::args::vm_settings::{self as typed, Recovery, Set};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;

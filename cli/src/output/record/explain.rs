@@ -122,6 +122,9 @@ fn detail(explained: &Explanation, now: Now, hosts: &str) -> String {
     if !explained.advice.is_empty() {
         text += &format!("\nWhat helps against the refusals:\n{}", indented(&what_helps(&explained.advice)));
     }
+    if let Some(migration) = &explained.migration {
+        text += &format!("\n{}", migration.detail(now));
+    }
     if !explained.placements.is_empty() {
         text += &format!("\n{}", planned(explained));
     }

@@ -74,6 +74,7 @@ pub fn building() -> Vm {
         snapshots: Vec::new(),
         snapshot_schedule: None,
         operation: None,
+        migration: None,
         restore: None,
         origin: None,
         pending: None,
@@ -269,6 +270,7 @@ pub fn node(n: u64, name: &str) -> Node {
         drain: None,
         maintenance: None,
         orphans: vec![],
+        incoming: vec![],
         conditions: BTreeMap::new(),
         vms: 1,
         created_at: at("08:00:00"),
@@ -474,6 +476,8 @@ pub fn cluster_policy() -> ClusterPolicy {
         fence_after_ms: 20_000,
         fences_at_once: 1,
         failover_possible: true,
+        migrations_per_node: Some(BoundedValue { value: 1, least: 1, most: 16 }),
+        migration_bandwidth_bytes_per_s: Some(50 << 20),
         revision: 0,
     }
 }

@@ -56,6 +56,7 @@ impl Record for Node {
             field("Role", self.role),
             optional("Witness", self.witness.then_some("yes (votes, but runs no VMs)")),
             field("VMs", self.vms),
+            field("Incoming VMs", self.incoming.join(", ")),
             field("Zone", &self.availability_zone),
             field("Aggregates", self.aggregates.join(", ")),
             field("Labels", pairs(&self.labels)),

@@ -61,7 +61,11 @@ impl Record for Operation {
 
 /// The prefix of the id that commands accept.
 pub fn short_id(operation: &Operation) -> String {
-    operation.id.to_string()[..SHORT_ID].to_owned()
+    shortened(operation.id)
+}
+
+pub(super) fn shortened(id: impl ToString) -> String {
+    id.to_string()[..SHORT_ID].to_owned()
 }
 
 /// The step and the bytes, such as `receiving the disk, 0.5/2.0 GiB (25%)`. Empty for a finished operation.

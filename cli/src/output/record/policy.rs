@@ -1,4 +1,4 @@
-//! The output for the policy of leases and fencing, and for announced network work, with explanations.
+//! The output for the policy of leases, fencing and migrations, and for announced network work, with explanations.
 
 use std::time::Duration;
 
@@ -41,6 +41,22 @@ impl Record for ClusterPolicy {
         let autostart =
             "after booting, a node waits this long for the cluster before it starts its pinned VMs";
         row("autostart-wait", &self.autostart_wait_ms, autostart);
+        if let Some(BoundedValue { value, least, most }) = self.migrations_per_node {
+            let means = "a node takes part in at most this many migrations at the same time";
+            numbers.row(vec![
+                "migrations-per-node".into(),
+                value.to_string(),
+                format!("{least} to {most}"),
+                means.into(),
+            ]);
+            let means = "a migration without --bandwidth sends at most this fast";
+            numbers.row(vec![
+                "migration-bandwidth".into(),
+                bandwidth(self),
+                "a rate or unlimited".into(),
+                means.into(),
+            ]);
+        }
         let fencing = match self.failover_possible {
             true => {
                 format!(
@@ -60,6 +76,16 @@ impl Record for ClusterPolicy {
 pub fn in_words(policy: &ClusterPolicy) -> String {
     let (ttl, margin) = (span(policy.lease_ttl_ms.value), span(policy.margin_ms.value));
     format!("lease-ttl {ttl}, margin {margin}, autostart-wait {}", span(policy.autostart_wait_ms.value))
+}
+
+/// The limits of migrations in one line: `migrations-per-node 1, migration-bandwidth unlimited`.
+pub fn migration_limits(policy: &ClusterPolicy) -> String {
+    let per_node = policy.migrations_per_node.map_or(0, |per_node| per_node.value);
+    format!("migrations-per-node {per_node}, migration-bandwidth {}", bandwidth(policy))
+}
+
+fn bandwidth(policy: &ClusterPolicy) -> String {
+    policy.migration_bandwidth_bytes_per_s.map_or_else(|| "unlimited".to_owned(), text::rate)
 }
 
 fn nodes(policy: &ClusterPolicy) -> String {

@@ -1,6 +1,7 @@
 //! The output for all records in every format, kept as golden files: a change shows in review.
 
 mod cluster;
+mod migration;
 mod node;
 mod placement;
 mod planning;

@@ -4,7 +4,9 @@
 use holm_api::vm::{HostReason, ObservedState, Power, TaskState};
 use holm_api::{Advice, Decision, Vm, VmStatus};
 
-use super::{Record, amounts, field, hypervisor, hypervisor_in_full, network, optional, project, simulated};
+use super::{
+    Record, amounts, field, hypervisor, hypervisor_in_full, migration, network, optional, project, simulated,
+};
 use crate::output::table;
 use crate::output::text::{self, Now};
 
@@ -57,6 +59,7 @@ impl Record for Vm {
             field("Snapshots", self.snapshots.join(", ")),
             optional("Snapshot schedule", self.snapshot_schedule.as_ref().map(super::snapshot::brief)),
             optional("Operation", self.operation),
+            optional("Migration", self.migration.as_ref().map(migration::running)),
             optional(
                 "Rescue",
                 self.rescue.as_ref().map(|image| {
@@ -151,6 +154,9 @@ impl Record for Vm {
             let next_step = vm.awaited_restore()?.next_step.as_ref()?;
             Some(format!("The restore of VM {} is unfinished. {next_step}", vm.name))
         }));
+        lines.extend(records.iter().filter_map(|vm| {
+            Some(format!("VM {} is migrating {}", vm.name, migration::running(vm.migration.as_ref()?)))
+        }));
         lines
     }
 }
@@ -234,6 +240,9 @@ pub fn status(vm: &Vm) -> String {
     }
     if vm.rescue.is_some() {
         text += " (rescue)";
+    }
+    if vm.migration.is_some() {
+        text += " (migrating)";
     }
     if vm.awaited_restore().is_some() {
         text += " (restore unfinished)";

@@ -43,6 +43,8 @@ fn shapes_of_drain_and_policy_are_stable() {
         fence_after_ms: 20_000,
         fences_at_once: 1,
         failover_possible: true,
+        migrations_per_node: Some(BoundedValue { value: 1, least: 1, most: 16 }),
+        migration_bandwidth_bytes_per_s: Some(50 << 20),
         revision: 0,
     };
     let freeze = Freeze { since: at(1), until: at(31), reason: None, left_ms: None, over: true, revision: 8 };

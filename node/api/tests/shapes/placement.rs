@@ -64,6 +64,7 @@ fn shapes_of_event_explanation_and_delete_are_stable() {
         decision: None,
         eviction: Some(Eviction { node: "n1".to_owned(), victims: vec!["batch".to_owned()] }),
         advice: vec![advice()],
+        migration: None,
         placements: vec![PlannedPlacement { vm: "web-1".to_owned(), node: Some("n1".to_owned()), why: None }],
         refused: Vec::new(),
         warnings: Vec::new(),

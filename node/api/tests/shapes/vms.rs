@@ -29,6 +29,7 @@ fn vm() -> Vm {
         snapshots: Vec::new(),
         snapshot_schedule: None,
         operation: None,
+        migration: None,
         restore: None,
         origin: None,
         pending: None,

@@ -124,6 +124,9 @@ pub async fn pass_on(
             let decision = record.get("decision").and_then(|made| serde_json::from_value(made.clone()).ok());
             let steps = steps(state, vm, decision.as_ref());
             record.insert("steps".to_owned(), serde_json::to_value(steps).expect("plain data"));
+        } else if record.contains_key("may_cancel") {
+            // With the cell of an operation, the client can follow it without a search of all cells.
+            record.insert("cell".to_owned(), cell.name.clone().into());
         } else if record.contains_key("node_id") {
             record.insert("cell".to_owned(), cell.name.clone().into());
             record.insert("cell_up".to_owned(), true.into());

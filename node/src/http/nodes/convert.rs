@@ -92,6 +92,7 @@ pub fn node(
             .as_ref()
             .map(|of| api::Maintenance { since: timestamp(of.since), reason: of.reason.clone() }),
         orphans: orphans(report),
+        incoming: state.incoming(node.id).map(|vm| vm_name(state, vm.id)).collect(),
         vms: vms_on(state, node.id),
         created_at: timestamp(node.created_at),
         revision: node.revision.0,

@@ -6,6 +6,7 @@ use holm_api::{Explanation, ReadQuery};
 use crate::app::Shared;
 use crate::http::server::{Answer, Named, ProjectHeader, Query, Route, route};
 use crate::ops::placement::explain::explanation;
+use crate::ops::vms::migrate;
 use crate::ops::{Failure, Project, Result, Snapshot, run_blocking};
 
 pub fn routes() -> Vec<Route> {
@@ -13,6 +14,8 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Explain a VM's placement, node by node.
+///
+/// For a VM that has a node, `migration` shows where it would migrate now, or the obstacles.
 #[utoipa::path(get, path = "/v1/vms/{vm}/explain", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Explanation)))]
@@ -26,7 +29,9 @@ async fn explain(
     let published = snapshot.published();
     let explained = run_blocking(move || {
         let state = &published.state;
-        Ok::<_, Failure>(explanation(state, &project, project.find_vm(state, &name)?))
+        let vm = project.find_vm(state, &name)?;
+        let migration = migrate::explain(state, &project, vm);
+        Ok::<_, Failure>(Explanation { migration, ..explanation(state, &project, vm) })
     });
     Ok(Answer::read(&snapshot, explained.await??))
 }

@@ -51,6 +51,7 @@ pub fn explanation_by(state: &Model, project: &Project, policy: &Policy, vm: &Vm
         decision: vm.decision.as_ref().map(|made| convert::decision(state, project, made)),
         eviction: explained.eviction.as_ref().map(|eviction| convert::eviction(state, project, eviction)),
         advice: convert::advice(state, &explained.advice),
+        migration: None,
         placements: Vec::new(),
         refused: Vec::new(),
         warnings: ignored(state, &vm.spec),

@@ -68,6 +68,7 @@ pub fn explain_cell_vm(state: &State, vm: &CellVm, now: model::Timestamp) -> api
         decision: None,
         eviction: None,
         advice: Vec::new(),
+        migration: None,
         placements: Vec::new(),
         refused: Vec::new(),
         warnings: Vec::new(),

@@ -19,6 +19,7 @@ fn waiting() -> Explanation {
         node: None,
         summary: "1 of 2 nodes would take it; it is placed with the next decision".into(),
         hosts: vec![],
+        migration: None,
         placements: vec![],
         refused: vec![],
         decision: Some(decision()),

@@ -1,0 +1,79 @@
+//! `holm vm migrate`: shows the plan, begins the operation, and waits until the VM is on its new node.
+
+use std::time::{Duration, Instant};
+
+use holm_api::vm::Power;
+use holm_api::{MigrateVm, MigrationPlan, Operation, Vm};
+use hyper::Method;
+use serde::Deserialize;
+
+use super::wait::{self, Goal};
+use crate::args::vm_migrate::Migrate;
+use crate::client::path;
+use crate::commands::{Context, operation};
+use crate::error::Error;
+use crate::output::record::migration::{data, migrated, simulated_mark};
+use crate::output::record::operation::{accepted, short_id};
+use crate::output::warn;
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Response {
+    Begun(Box<Operation>),
+    AlreadyThere(Box<MigrationPlan>),
+}
+
+pub async fn run(cx: &Context, typed: &Migrate) -> Result<(), Error> {
+    let start = Instant::now();
+    let body = MigrateVm {
+        node: typed.node.clone(),
+        cold: typed.cold,
+        max_pause_ms: typed.max_pause,
+        bandwidth_bytes_per_s: typed.bandwidth,
+    };
+    let (target, look) =
+        (path::of("vms", &typed.vm, "/migrate")?, format!("holm operation list --vm {}", typed.vm));
+    let plan: MigrationPlan =
+        cx.client.write(Method::POST, &format!("{target}?dry_run=true"), &body, &look).await?;
+    if typed.dry_run {
+        cx.output.one(&plan)?;
+        return plan
+            .to
+            .map(drop)
+            .ok_or_else(|| Error::failed(format!("VM {} cannot migrate as requested", plan.vm)));
+    }
+    let begun = match cx.client.write(Method::POST, &target, &body, &look).await? {
+        Response::Begun(begun) => *begun,
+        Response::AlreadyThere(plan) => return cx.output.done(&*plan, &plan.summary),
+    };
+    warn(&plan.warnings);
+    let Some(limit) = typed.wait.limit() else {
+        return cx.output.done(&begun, &format!("{}{}", accepted(&begun), simulated_mark(plan.simulated)));
+    };
+    cx.output.tell(&introduction(&begun, &plan));
+    let done = operation::wait::until_succeeded(cx, begun, limit).await?;
+    let vm = arrived(cx, &done, limit.saturating_sub(start.elapsed())).await?;
+    cx.output.done(&done, &migrated(&done, &vm, start.elapsed()))
+}
+
+fn introduction(begun: &Operation, plan: &MigrationPlan) -> String {
+    let id = short_id(begun);
+    let data =
+        plan.cost.as_ref().and_then(data).map(|data| format!(", which copies {data}")).unwrap_or_default();
+    format!(
+        "{} is operation {id}{data}.\nCtrl-C ends only the wait. To cancel the migration, run `holm operation cancel {id}`.",
+        begun.description
+    )
+}
+
+/// Reads the VM after its migration. A cold migration starts the VM only after the operation has succeeded.
+async fn arrived(cx: &Context, done: &Operation, limit: Duration) -> Result<Vm, Error> {
+    let arrival = async {
+        let vm: Vm = cx.client.get(&path::of("vms", &done.target.id.to_string(), "")?).await?;
+        match vm.power == Power::On && !vm.pause_requested {
+            true => wait::until(cx, vm, Goal::Running, limit).await,
+            false => Ok(vm),
+        }
+    };
+    arrival.await.map_err(|error| error.about(&format!("VM {} was migrated", done.target.name)))
+}
