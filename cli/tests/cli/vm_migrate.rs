@@ -86,6 +86,7 @@ fn slow_migration_outlives_ctrl_c_and_can_be_cancelled() {
     let id = vm["migration"]["operation"].as_str().expect("the VM shows its migration");
     assert_eq!(vm["status"], "ACTIVE");
     assert_has(&good(&site, "vm list"), &["ACTIVE (migrating)", "VM web is migrating live from n1 to n2"]);
+    assert_eq!(good(&site, "vm list --status MIGRATING -o name"), "web\n");
     assert_has(&good(&site, "node show n2"), &["Incoming VMs:"]);
     assert_has(&good(&site, "vm explain web"), &[id]);
 

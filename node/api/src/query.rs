@@ -87,7 +87,7 @@ pub struct VmListQuery {
     /// Returns only VMs in this cell (name or id).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cell: Option<String>,
-    /// Returns only VMs with this status.
+    /// Returns only VMs with this status. `MIGRATING` returns the VMs that have a `migration`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(inline)]
     pub status: Option<VmStatus>,

@@ -34,8 +34,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "resize_lacks_capacity",
-        "the new size of VM `{vm}` does not fit on its node `{node}` ({shortage}). Choose a smaller size, or shrink \
-         or delete other VMs there. `holm node show {node}` shows its capacity",
+        "the new size of VM `{vm}` does not fit on its node `{node}` ({shortage}). Choose a smaller size, free \
+         some capacity there, or move the VM with `holm vm migrate {vm} --node NODE`. `holm node show {node}` shows its capacity",
     ),
     (
         "dedicated_cpus_need_vm_off",

@@ -59,7 +59,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     (
         "volume_on_other_node",
         "volume `{volume}` is stored on node `{volume_node}`, but VM `{vm}` belongs on node `{vm_node}`. A local volume \
-         cannot move. Attach it to a VM on `{volume_node}`, or create one with `holm vm create NAME --volume {volume}`",
+         moves only with its VM. Run `holm vm migrate {vm} --node {volume_node}` first, or create a VM on that node with \
+         `holm vm create NAME --volume {volume}`",
     ),
     (
         "volumes_on_different_nodes",

@@ -178,7 +178,9 @@ impl Listed for Vm {
         let wanted = move |vm: &vm::Vm| {
             (query.all_projects || vm.project == project)
                 && node.is_none_or(|node| vm.claim.as_ref().is_some_and(|claim| claim.node == node))
-                && query.status.is_none_or(|status| vm.status == status)
+                && query.status.is_none_or(|status| {
+                    vm.status == status || status == VmStatus::Migrating && state.migration_of(vm).is_some()
+                })
                 && query.name.as_ref().is_none_or(|name| vm.name == *name)
                 && filter.accepts(&vm.metadata, || {
                     state.ports_of(vm.id).iter().map(|port| (port.mac, port.ip)).collect()

@@ -1,7 +1,7 @@
 //! Adds bounds and spellings to the description of requests, from the constants that values are checked against. A
 //! field means the same in every request, so its name is enough to find them.
 
-use holm_model::{cluster_policy, limits, policy, vm};
+use holm_model::{cluster_policy, limits, operation, policy, vm};
 use utoipa::Number;
 use utoipa::openapi::path::{Parameter, ParameterIn};
 use utoipa::openapi::schema::{AdditionalProperties, Object, Schema, SchemaType, Type};
@@ -80,6 +80,11 @@ fn bound(name: &str, schema: &mut Object) {
         "lease_ttl_ms" => within(schema, cluster_policy::LEASE_TTL_MS_MIN, cluster_policy::LEASE_TTL_MS_MAX),
         "margin_ms" => within(schema, cluster_policy::MARGIN_MS_MIN, cluster_policy::MARGIN_MS_MAX),
         "autostart_wait_ms" => within(schema, 0, cluster_policy::AUTOSTART_WAIT_MS_MAX),
+        "migrations_per_node" => within(schema, 1, cluster_policy::MIGRATIONS_PER_NODE_MAX.into()),
+        "max_pause_ms" => within(schema, 1, operation::MAX_PAUSE_MS_MAX),
+        "bandwidth_bytes_per_s" => {
+            schema.minimum = Some(Number::UInt(operation::RATE_BYTES_PER_S_MIN as usize))
+        }
         "cmdline" => spelled(schema, "^[^\\x00-\\x1f\\x7f]*$", limits::CMDLINE_MAX),
         "reason" | "description" => spelled(schema, "^[^\\x00-\\x1f\\x7f]*$", limits::MESSAGE_MAX),
         "path" => spelled(schema, "^/[^/]", limits::PATH_MAX),
