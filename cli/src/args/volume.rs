@@ -10,7 +10,7 @@ use super::value::{BoundedWait, disk_gib};
 pub enum Verb {
     /// Create a local volume, or register shared storage as a volume.
     ///
-    /// A local volume gets its node when you first attach it, and then keeps its VM on that node. To use a volume, run
+    /// A local volume gets its node when you first attach it, and moves only when its VM migrates. To use a volume, run
     /// `holm vm attach` or `holm vm create --volume`.
     Create(Create),
     /// List the volumes.

@@ -19,21 +19,25 @@ pub async fn upgrade(app: &App, intent: &Intent) -> Result<Accepted> {
     .await
 }
 
-/// Changes the policy for leases and fencing.
+/// Changes the policy for leases, fencing and migrations.
 pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     if *body == PatchClusterPolicy::default() {
         return Err(Failure::new(Code::MissingField, "the request does not change any setting")
             .field("lease_ttl_ms")
-            .hint("specify `lease_ttl_ms`, `margin_ms` or `autostart_wait_ms`"));
+            .hint(
+                "specify `lease_ttl_ms`, `margin_ms`, `autostart_wait_ms`, `migrations_per_node` or \
+                 `migration_bandwidth_bytes_per_s`",
+            ));
     }
     perform(&app.raft, intent, Basis::Local, |_| {
         Ok(Command::SetClusterPolicy(command::SetClusterPolicy {
             lease_ttl_ms: body.lease_ttl_ms,
             margin_ms: body.margin_ms,
             autostart_wait_ms: body.autostart_wait_ms,
+            migrations_per_node: body.migrations_per_node,
+            migration_rate_bytes_per_s: body.migration_bandwidth_bytes_per_s,
             expected: intent.expected,
-            ..Default::default()
         }))
     })
     .await

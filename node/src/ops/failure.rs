@@ -131,9 +131,9 @@ impl From<Reason> for Failure {
                 new(Code::InUse).hint("first remove these nodes from the aggregate")
             }
             Reason::InUse { kind: Kind::Node, .. } => new(Code::InUse).hint(
-                "move these VMs with `holm vm migrate VM` or `holm node drain NODE`, and delete the VMs that remain. If the machine is \
-                 permanently off, `holm node remove --confirm-node-off` (REST: `?confirm_node_off=true`) \
-                 abandons them",
+                "move these VMs with `holm vm migrate VM` or `holm node drain NODE`, and delete the VMs that remain. \
+                 If the machine is permanently off, `holm node remove --confirm-node-off` (REST: \
+                 `?confirm_node_off=true`) abandons them",
             ),
             Reason::InUse { kind: Kind::Zone | Kind::Label, .. } => new(Code::InUse)
                 .hint("move these VMs to other nodes first (`holm vm migrate VM`), or delete them"),

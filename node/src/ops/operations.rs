@@ -1,6 +1,7 @@
 //! Long operations: finding, listing and cancelling them, and the calls with which a node does their work.
 
 mod jobs;
+mod migrations;
 mod render;
 mod work;
 

@@ -22,7 +22,7 @@ async fn contradictions(phase: VmPhase) -> Vec<String> {
     let daemon = Daemon::first().await;
     let own = TABLE.iter().filter(|row| may_allow(row, phase)).map(|row| row.name);
     let names: Vec<_> = own.chain([SHARED_VM]).collect();
-    Site::prepare(&daemon).await.bring_into(phase, &names).await;
+    let _other_node = Site::prepare(&daemon).await.bring_into(phase, &names).await;
     let mut found = Vec::new();
     for row in TABLE {
         let name = if may_allow(row, phase) { row.name } else { SHARED_VM };

@@ -1,11 +1,11 @@
-//! `/v1/policy` and `/v1/freeze`: the policy for leases and fencing, and announced network work.
+//! `/v1/policy` and `/v1/freeze`: the policy for leases, fencing and migrations, and announced network work.
 
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{BeginFreeze, BoundedValue, ClusterPolicy, Code, Freeze, PatchClusterPolicy, ReadQuery};
 use holm_model::cluster_policy::{
     self, AUTOSTART_WAIT_MS_MAX, FAILOVER_NODES_MIN, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, MARGIN_MS_MAX,
-    MARGIN_MS_MIN,
+    MARGIN_MS_MIN, MIGRATIONS_PER_NODE_MAX,
 };
 use holm_model::{State as Model, Timestamp};
 use holm_sched::controllers::fencing;
@@ -24,7 +24,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Show the cluster's policy for leases, fencing and the start of VMs after a reboot.
+/// Show the cluster's policy for leases, fencing, migrations and the start of VMs after a reboot.
 #[utoipa::path(get, path = "/v1/policy", tag = "policy", params(ReadQuery),
     responses((status = 200, body = ClusterPolicy)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<ClusterPolicy>> {
@@ -104,7 +104,8 @@ fn shown(state: &Model) -> ClusterPolicy {
         autostart_wait_ms,
         longest_ttl_ms,
         revision,
-        ..
+        migrations_per_node,
+        migration_rate_bytes_per_s,
     } = state.policy;
     let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {
@@ -114,6 +115,8 @@ fn shown(state: &Model) -> ClusterPolicy {
         fence_after_ms: longest_ttl_ms.saturating_add(margin_ms),
         fences_at_once: fencing::at_once(state) as u64,
         failover_possible: state.nodes.len() >= FAILOVER_NODES_MIN,
+        migrations_per_node: Some(bounded(migrations_per_node.into(), 1, MIGRATIONS_PER_NODE_MAX.into())),
+        migration_bandwidth_bytes_per_s: migration_rate_bytes_per_s,
         revision: revision.0,
     }
 }

@@ -39,8 +39,12 @@ pub fn down_destination<'a>(state: &'a State, migration: &Migration) -> Option<&
 /// The words that follow the VM's name if the migration succeeded, and if it was cancelled.
 pub fn outcomes(state: &State, migration: &Migration) -> (String, String) {
     let to = destination(state, migration).unwrap_or_default();
-    let pause = migration.pause_ms.map(|ms| format!(". Its guest was paused for {ms} ms")).unwrap_or_default();
-    (format!("has migrated to node `{to}`{pause}"), format!("stays on node `{}`", node_name(state, migration.from)))
+    let pause =
+        migration.pause_ms.map(|ms| format!(". Its guest was paused for {ms} ms")).unwrap_or_default();
+    (
+        format!("has migrated to node `{to}`{pause}"),
+        format!("stays on node `{}`", node_name(state, migration.from)),
+    )
 }
 
 fn mode(migration: &Migration) -> &'static str {

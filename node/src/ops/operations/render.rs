@@ -8,7 +8,7 @@ use holm_model::operation::{Operation, OperationResult, Progress, Step, Work};
 use holm_raft::{Handle, ProgressView};
 use holm_wording::Worded;
 
-use super::jobs;
+use super::{jobs, migrations};
 use crate::ops::{node_name, timestamp};
 
 /// Renders the operations of one state.
@@ -32,14 +32,14 @@ impl<'a> Renderer<'a> {
         api::Operation {
             id: id.0,
             kind: operation.work.kind().to_owned(),
-            description: description(operation),
+            description: description(self.state, operation),
             project: project.clone(),
             target: api::OperationTarget {
                 kind: target.kind.to_string().to_lowercase(),
                 id: target.id,
                 name: target.name.clone(),
             },
-            details: details(&operation.work),
+            details: details(self.state, &operation.work),
             actor: actor.clone(),
             node: operation.node.map(|node| node_name(self.state, node)),
             cell: None,
@@ -50,7 +50,7 @@ impl<'a> Renderer<'a> {
                 .and_then(Operation::continue_command)
                 .map(|command| command.worded()),
             may_cancel: operation.is_running() && operation.can_be_undone(),
-            result: operation.end.as_ref().map(|end| result(operation, &end.result)),
+            result: operation.end.as_ref().map(|end| result(self.state, operation, &end.result)),
             started_at: timestamp(operation.started_at),
             finished_at: operation.end.as_ref().map(|end| timestamp(end.at)),
             revision: operation.revision.0,
@@ -62,6 +62,11 @@ impl<'a> Renderer<'a> {
         let Some(node) = operation.node.filter(|_| self.down_node(operation).is_none()) else {
             return Progress::at(Step::WaitingForNode);
         };
+        if let Some(step) =
+            operation.migration().and_then(|found| migrations::recorded_step(operation, found))
+        {
+            return Progress::at(step);
+        }
         let idle = match operation.work {
             _ if !self.progress.covers(node) => Step::Unknown,
             Work::Restore(_) => Step::WaitingForClient,
@@ -86,7 +91,11 @@ impl<'a> Renderer<'a> {
         let Operation { id, target, node, .. } =
             Some(operation).filter(|operation| operation.is_running())?;
         let cancel = format!("or give up with `holm operation cancel {id}`");
-        match self.down_node(operation) {
+        let down_destination = || migrations::down_destination(self.state, operation.migration()?);
+        match self.down_node(operation).or_else(down_destination) {
+            Some(node) if operation.is_committing && operation.migration().is_some() => {
+                Some(format!("The VM now belongs to node `{node}`, which is down. Start that node"))
+            }
             Some(node) => Some(format!("Node `{node}` is down. Start it, {cancel}")),
             None if self.stays_without_node(operation) => Some(format!(
                 "The VM has lost its node and its disk. Delete it with `holm vm delete {}`, and then run `holm vm restore` \
@@ -113,7 +122,7 @@ fn render_progress(operation: &Operation, progress: Progress) -> api::OperationP
         Step::CopyingDisks => ("copying_disks", "copying the disks"),
         Step::FetchingImage => ("fetching_image", "fetching the image"),
         Step::StoringImage => ("storing_image", "storing the image"),
-        Step::Queued => ("queued", "waiting for its turn"),
+        Step::Queued => ("queued", "waiting for other migrations or for a destination"),
         Step::CopyingMemory => ("copying_memory", "copying the memory"),
         Step::HandingOver => ("handing_over", "handing the VM over"),
         Step::Reconnecting => ("reconnecting", "reconnecting to the destination"),
@@ -123,17 +132,17 @@ fn render_progress(operation: &Operation, progress: Progress) -> api::OperationP
     api::OperationProgress { step: step.to_owned(), message: message.to_owned(), done_bytes, total_bytes }
 }
 
-fn description(operation: &Operation) -> String {
+fn description(state: &State, operation: &Operation) -> String {
     let name = &operation.target.name;
     match &operation.work {
         Work::Restore(restore) if restore.request.place.is_none() => format!("Receive the disk of VM {name}"),
         Work::Restore(restore) => format!("Restore VM {name} as of {}", restore.request.taken_at),
         Work::Job(job) => jobs::description(job, name),
-        Work::Migration(_) => format!("Migrate VM {name}"),
+        Work::Migration(migration) => migrations::description(state, migration, name),
     }
 }
 
-fn details(work: &Work) -> BTreeMap<String, String> {
+fn details(state: &State, work: &Work) -> BTreeMap<String, String> {
     let details = match work {
         Work::Restore(restore) => vec![
             ("source", Some(restore.request.source.to_string())),
@@ -142,12 +151,12 @@ fn details(work: &Work) -> BTreeMap<String, String> {
             ("created_vm", Some(restore.created_vm.to_string())),
         ],
         Work::Job(job) => jobs::details(job),
-        Work::Migration(migration) => vec![("pause_ms", migration.pause_ms.map(|ms| ms.to_string()))],
+        Work::Migration(migration) => migrations::details(state, migration),
     };
     details.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
 }
 
-fn result(operation: &Operation, result: &OperationResult) -> api::OperationResult {
+fn result(state: &State, operation: &Operation, result: &OperationResult) -> api::OperationResult {
     let (code, args) = match result {
         OperationResult::Succeeded => ("succeeded", vec![]),
         OperationResult::Cancelled { by } => ("cancelled", vec![("by", by.clone())]),
@@ -171,13 +180,14 @@ fn result(operation: &Operation, result: &OperationResult) -> api::OperationResu
     api::OperationResult {
         code: code.to_owned(),
         args: args.into_iter().map(|(key, value)| (key.to_owned(), value)).collect(),
-        message: result_message(operation, result),
+        message: result_message(state, operation, result),
     }
 }
 
 /// The result as sentences, without a final full stop.
-pub(super) fn result_message(operation: &Operation, result: &OperationResult) -> String {
+pub(super) fn result_message(state: &State, operation: &Operation, result: &OperationResult) -> String {
     let name = &operation.target.name;
+    let of_migration;
     let (done, undone) = match &operation.work {
         Work::Restore(restore) => (
             "has its restored disk",
@@ -191,7 +201,10 @@ pub(super) fn result_message(operation: &Operation, result: &OperationResult) ->
             },
         ),
         Work::Job(job) => jobs::outcomes(job, operation.is_committing),
-        Work::Migration(_) => ("was migrated", "stays on its node"),
+        Work::Migration(migration) => {
+            of_migration = migrations::outcomes(state, migration);
+            (of_migration.0.as_str(), of_migration.1.as_str())
+        }
     };
     match result {
         OperationResult::Succeeded => format!("VM {name} {done}"),
@@ -201,7 +214,7 @@ pub(super) fn result_message(operation: &Operation, result: &OperationResult) ->
         OperationResult::VmDeleted => format!("VM {name} was deleted"),
         OperationResult::Failed { reason } => format!("The node reported: {reason}. VM {name} {undone}"),
         OperationResult::MigrationFailed { reason } => {
-            format!("VM {name} {undone}, because {}", reason.worded())
+            format!("VM {name} was not migrated: {}", reason.worded())
         }
         OperationResult::GuestRestarted { node } => {
             format!(

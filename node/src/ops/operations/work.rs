@@ -38,10 +38,15 @@ pub async fn advance(app: &App, actor: &Actor, operation: OperationId, milestone
 pub async fn until_ended(app: &App, id: OperationId) -> Failure {
     let mut states = app.raft.watch();
     loop {
-        let ended = match states.borrow_and_update().state.operations.get(&id) {
-            Some(operation) => operation.end.as_ref().map(|end| result_message(operation, &end.result)),
+        let published = states.borrow_and_update().clone();
+        let state = &published.state;
+        let ended = match state.operations.get(&id) {
+            Some(operation) => {
+                operation.end.as_ref().map(|end| result_message(state, operation, &end.result))
+            }
             None => Some("Its record was removed".to_owned()),
         };
+        drop(published);
         if let Some(result) = ended {
             return Failure::new(Code::WrongState, format!("operation {id} has ended. {result}"));
         }

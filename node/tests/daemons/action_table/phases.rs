@@ -3,12 +3,15 @@
 //! Simulated guests leave a transitional phase at once. To hold a VM there, the test makes its files unreadable, because the
 //! node then waits instead of acting.
 
+use std::path::PathBuf;
+
 use holm_model::actions::{VmAction, VmPhase};
 use hyper::Method;
 use serde_json::{Value, json};
 
 use super::requests::send;
 use crate::daemon::Daemon;
+use crate::migration_requests::until_usable;
 
 /// The VM on which all actions are tried that its phase cannot allow.
 pub const SHARED_VM: &str = "refuses";
@@ -24,9 +27,7 @@ pub struct Site<'a>(&'a Daemon);
 
 impl<'a> Site<'a> {
     pub async fn prepare(daemon: &'a Daemon) -> Self {
-        let total = |total: usize| json!({"total": total, "reserved": 0, "allocation_ratio": 1});
-        let inventory = json!({"VCPU": total(VCPUS), "MEMORY_MB": total(1 << 20), "DISK_GB": total(1 << 20)});
-        daemon.patch("/v1/nodes/n1", json!({"inventory": inventory})).await.expect(200);
+        Self(daemon).enlarge("n1").await;
         let mut disk = vec![0; 1 << 20];
         disk[510..512].copy_from_slice(&[0x55, 0xaa]);
         daemon.send(Method::POST, "/v1/images?name=disk&kind=raw-disk", &[], disk.into()).await.expect(201);
@@ -41,9 +42,9 @@ impl<'a> Site<'a> {
         Self(daemon)
     }
 
-    /// Creates the VMs `names`, and brings them into `phase`.
-    pub async fn bring_into(&self, phase: VmPhase, names: &[&str]) {
-        let daemon = self.0;
+    /// Creates the VMs `names`, and brings them into `phase`. Returns the second node, if the phase needs one.
+    pub async fn bring_into(&self, phase: VmPhase, names: &[&str]) -> Option<Daemon> {
+        let (daemon, mut other_node) = (self.0, None);
         match phase {
             VmPhase::Waiting | VmPhase::Unplaced | VmPhase::Building => {
                 self.set_enabled(false).await;
@@ -84,9 +85,36 @@ impl<'a> Site<'a> {
             }
             VmPhase::Copying => self.hold_and(VmAction::Snapshot, names).await,
             VmPhase::Replacing => self.hold_and(VmAction::Rebuild, names).await,
-            VmPhase::Migrating => self.hold_and(VmAction::Migrate, names).await,
+            VmPhase::Migrating => other_node = Some(self.queue_migrations(names).await),
         }
         self.until(names, phase.as_str(), |vm| vm["phase"] == phase.as_str()).await;
+        other_node
+    }
+
+    /// Adds a node, and queues the migrations of `names` behind one that is too slow to finish.
+    async fn queue_migrations(&self, names: &[&str]) -> Daemon {
+        self.run(&["slow"], false).await;
+        std::fs::write(self.folder("slow").await.join("root.img"), vec![7; 32 << 20])
+            .expect("a file can be written");
+        let other_node = Daemon::joined("n2", self.0).await;
+        until_usable(self.0, "n2").await;
+        self.enlarge("n2").await;
+        for name in ["slow"].iter().chain(names) {
+            let slowly = json!({"bandwidth_bytes_per_s": 64 << 10});
+            self.0.post(&format!("/v1/vms/{name}/migrate"), slowly).await.expect(202);
+        }
+        other_node
+    }
+
+    async fn enlarge(&self, node: &str) {
+        let total = |total: usize| json!({"total": total, "reserved": 0, "allocation_ratio": 1});
+        let inventory = json!({"VCPU": total(VCPUS), "MEMORY_MB": total(1 << 20), "DISK_GB": total(1 << 20)});
+        self.0.patch(&format!("/v1/nodes/{node}"), json!({"inventory": inventory})).await.expect(200);
+    }
+
+    async fn folder(&self, name: &str) -> PathBuf {
+        let vm = self.0.get(&format!("/v1/vms/{name}")).await.expect(200).json;
+        self.0.data_dir().join("vms").join(vm["id"].as_str().expect("a VM has an id"))
     }
 
     async fn create(&self, names: &[&str], on_no_host: &str) {
@@ -119,8 +147,7 @@ impl<'a> Site<'a> {
 
     async fn hold(&self, names: &[&str]) {
         for name in names {
-            let vm = self.0.get(&format!("/v1/vms/{name}")).await.expect(200).json;
-            let folder = self.0.data_dir().join("vms").join(vm["id"].as_str().expect("a VM has an id"));
+            let folder = self.folder(name).await;
             std::fs::create_dir_all(&folder).expect("a folder can be created");
             std::fs::write(folder.join("epoch.json"), "unreadable").expect("a file can be written");
         }

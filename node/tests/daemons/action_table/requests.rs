@@ -28,7 +28,6 @@ fn request(action: VmAction, vm: &str) -> (Method, &'static str, Value) {
         VmAction::Stop => post("/stop", json!({"force": true})),
         VmAction::Reboot => post("/reboot", json!({})),
         VmAction::Pause => post("/pause", json!({})),
-        VmAction::Migrate => post("/migrate", json!({})),
         VmAction::Resume => post("/resume", json!({})),
         VmAction::Delete => (Method::DELETE, "", Value::Null),
         VmAction::Rename => post("/rename", new_name),
@@ -56,6 +55,8 @@ fn request(action: VmAction, vm: &str) -> (Method, &'static str, Value) {
         VmAction::Rebuild => post("/rebuild", json!({"image": "disk"})),
         VmAction::Rescue => post("/rescue", json!({"image": "disk"})),
         VmAction::Unrescue => post("/unrescue", json!({})),
+        // The VM's own node is the only one in most phases.
+        VmAction::Migrate => post("/migrate", json!({"node": "n1"})),
     }
 }
 
