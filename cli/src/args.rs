@@ -23,6 +23,7 @@ pub mod policy;
 pub mod project;
 pub mod quota;
 pub mod rebalance;
+pub mod reboot;
 pub mod resize;
 pub mod scheduler;
 pub mod snapshot;
@@ -282,6 +283,7 @@ impl Noun {
             Self::Project(verb) => matches!(verb, project::Verb::List | project::Verb::Show(_)),
             Self::Cell(verb) => matches!(verb, cell::Verb::List | cell::Verb::Show(_) | cell::Verb::Top),
             Self::Quota(verb) => matches!(verb, quota::Verb::List | quota::Verb::Show(_)),
+            Self::Cluster(ClusterVerb::Reboot(typed)) => typed.status,
             Self::Cluster(ClusterVerb::Status | ClusterVerb::Policy(policy::Verb::Show)) => true,
             _ => false,
         }
@@ -303,6 +305,12 @@ pub enum ClusterVerb {
         #[arg(long, value_name = "DURATION", value_parser = value::duration)]
         settled: Option<std::time::Duration>,
     },
+    /// Reboot the hosts of the nodes one after another, without stopping a guest.
+    ///
+    /// Each node is drained by migration, rebooted and checked. The leader is last. The rolling reboot never risks the
+    /// quorum, stops at the first problem, and continues if this command ends. Each node must allow reboots in its
+    /// holmd.toml.
+    Reboot(reboot::Reboot),
     /// Suspend failover during work on the network.
     ///
     /// During the freeze, no node is fenced. Failover VMs keep running on nodes that lose contact, and are not

@@ -170,6 +170,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Cluster(ClusterVerb::Rebalance(typed)) => cluster::rebalance::run(cx, &typed).await,
         Noun::Cluster(ClusterVerb::WhatIf { lose, drain }) => cluster::what_if::run(cx, &lose, &drain).await,
         Noun::Cluster(ClusterVerb::Candidates(typed)) => cluster::candidates::run(cx, &typed).await,
+        Noun::Cluster(ClusterVerb::Reboot(typed)) => Box::pin(cluster::reboot::run(cx, &typed)).await,
         Noun::Cluster(ClusterVerb::Status) => cluster::status::run(cx).await,
         Noun::Cluster(ClusterVerb::Backup(typed)) => cluster::backup::save(cx, &typed).await,
         Noun::Cluster(ClusterVerb::Upgrade { settled }) => cluster::upgrade::run(cx, settled).await,

@@ -25,6 +25,7 @@ pub mod orphans;
 mod pause;
 pub mod peer_addresses;
 pub mod plan;
+pub mod reboot;
 mod recovery_survey;
 pub mod report;
 pub mod snapshot_schedule;

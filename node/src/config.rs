@@ -3,6 +3,7 @@
 
 mod devices;
 mod error;
+mod reboot;
 mod sections;
 
 use std::net::ToSocketAddrs;
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::devices::{CpuConfig, PciConfig};
 pub use self::error::Error;
+pub use self::reboot::RebootConfig;
 pub use self::sections::{
     HypervisorChoice, HypervisorConfig, InventoryConfig, Listen, LogConfig, LogFormat, NetworksConfig,
     WebConfig,
@@ -52,6 +54,8 @@ pub struct Config {
     pub networks: NetworksConfig,
     #[serde(default, skip_serializing_if = "WebConfig::is_empty")]
     pub web: WebConfig,
+    #[serde(default, skip_serializing_if = "RebootConfig::is_default")]
+    pub reboot: RebootConfig,
     #[serde(default)]
     pub log: LogConfig,
 }
@@ -147,6 +151,10 @@ impl Config {
         }
         for pci in &self.pci {
             pci.check().map_err(|message| Error::Invalid { field: "pci", message })?;
+        }
+        if self.reboot.command.first().is_none_or(String::is_empty) {
+            let message = r#"names no program. Use a list such as ["systemctl", "reboot"]"#.to_owned();
+            return Err(Error::Invalid { field: "reboot.command", message });
         }
         if self.peer.listen == self.api.listen {
             let message = format!(

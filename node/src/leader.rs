@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use holm_model::node::Node;
-use holm_model::{Command, NodeId, State};
-use holm_raft::Handle;
+use holm_model::{Command, NodeId, Revision, State};
+use holm_raft::{Handle, Published};
 use holm_sched::{Controller, Facts, IdleDecision};
 use tokio_util::sync::CancellationToken;
 
@@ -15,6 +15,8 @@ use tokio_util::sync::CancellationToken;
 const PERIOD: Duration = Duration::from_millis(500);
 /// A leader that was not scheduled for this long has not heard its nodes: their silence counts from now.
 const STALL_THRESHOLD: Duration = Duration::from_secs(2);
+/// How long a node may take to store an entry, and still count as caught up for most of the time.
+const MARK_PERIOD: Duration = Duration::from_secs(5);
 
 /// Runs the controllers whenever this process leads, until cancelled.
 pub async fn run(raft: Handle, stop: CancellationToken) {
@@ -40,6 +42,7 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
     let mut began = Instant::now();
     let mut ticked = Instant::now();
     let mut due = Instant::now();
+    let mut mark = LogMark::at(&raft.state());
     let mut rests: Vec<Option<IdleDecision>> = controllers.iter().map(|_| None).collect();
     loop {
         let (leading, term) = {
@@ -61,7 +64,7 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
         let asked = controllers.iter().zip(&mut rests).filter(|(of, _)| is_due || !of.is_timed());
         for (controller, rest) in asked {
             let published = raft.state();
-            let facts = facts(&published.state, raft, began);
+            let facts = facts(&published.state, raft, began, mark.follow(&published));
             for command in controller.decide_unless_at_rest(rest, &published.state, &facts) {
                 let actor = format!("controller/{}", controller.name());
                 let name = command.name();
@@ -89,6 +92,31 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
     }
 }
 
+/// The log index that a node must have stored to count as caught up. The end of a busy log would never be reached, and a fixed
+/// distance from the end would accept a node whose disk hangs in a quiet cluster.
+struct LogMark {
+    index: u64,
+    set_at: Instant,
+    /// The revision of the rolling reboot at that time.
+    reboot: Option<Revision>,
+}
+
+impl LogMark {
+    fn at(published: &Published) -> Self {
+        let reboot = published.state.reboot.as_ref().map(|run| run.revision);
+        Self { index: published.log_index, set_at: Instant::now(), reboot }
+    }
+
+    /// Moves the mark regularly and with each step of a rolling reboot, and returns it.
+    fn follow(&mut self, published: &Published) -> u64 {
+        let now = Self::at(published);
+        if now.reboot != self.reboot || self.set_at.elapsed() >= MARK_PERIOD {
+            *self = now;
+        }
+        self.index
+    }
+}
+
 /// Hands leadership over if this node is being drained or maintained, and another node can lead.
 async fn hand_over(raft: &Handle) {
     let published = raft.state();
@@ -111,7 +139,7 @@ async fn hand_over(raft: &Handle) {
 
 /// How long each node has been silent, by its acknowledgements to the replication; never longer than this process has
 /// led.
-fn facts(state: &State, raft: &Handle, began: Instant) -> Facts {
+fn facts(state: &State, raft: &Handle, began: Instant, mark: u64) -> Facts {
     let (me, status) = (raft.node_id(), raft.status());
     let status = status.borrow();
     let listened = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -120,6 +148,7 @@ fn facts(state: &State, raft: &Handle, began: Instant) -> Facts {
     let silent_ms: BTreeMap<NodeId, u64> =
         state.nodes.keys().map(|node| (*node, silent(node).min(listened))).collect();
     let unheard = state.nodes.keys().filter(|node| silent(node) > listened).copied().collect();
+    let caught_up = status.matched.iter().filter(|(_, index)| **index >= mark).map(|(node, _)| *node);
     let leases = raft.lease_facts();
     Facts {
         now: raft.now(),
@@ -128,5 +157,7 @@ fn facts(state: &State, raft: &Handle, began: Instant) -> Facts {
         fenceable: leases.fenceable,
         longer_leases_ended: leases.longer_leases_ended,
         thawed: leases.thawed,
+        voters: status.voters.iter().copied().collect(),
+        caught_up: caught_up.chain([me]).collect(),
     }
 }

@@ -24,6 +24,7 @@ mod project;
 pub mod projects;
 pub mod quotas;
 mod read;
+pub mod reboot;
 pub mod recovery;
 pub mod snapshots;
 mod stream;

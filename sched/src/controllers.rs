@@ -8,6 +8,7 @@ pub mod migration;
 mod node_health;
 pub mod overdue;
 mod placement;
+pub mod reboot;
 pub mod restart;
 
 pub use cells::Cells;
@@ -17,6 +18,7 @@ pub use migration::Migration;
 pub use node_health::{DOWN_AFTER_MS, NodeHealth, UP_BELOW_MS};
 pub use overdue::Overdue;
 pub use placement::{NO_HOST_MAX, Placement, RETRY_DOUBLINGS, RETRY_PAUSE_MS, TOLD_MAX};
+pub use reboot::Reboot;
 pub use restart::Restart;
 
 use crate::controllers::controller::Controller;
@@ -31,6 +33,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(Placement),
         Box::new(Drain),
         Box::new(Migration),
+        Box::new(Reboot),
         Box::new(Cells),
     ]
 }

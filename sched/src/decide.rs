@@ -12,6 +12,7 @@ pub mod n_plus_one;
 pub mod preempt;
 pub mod queue;
 pub mod reasons;
+pub mod reboot;
 pub(crate) mod relocate;
 pub mod replay;
 pub mod reserve;

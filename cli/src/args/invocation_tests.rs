@@ -27,6 +27,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("cluster policy set", "patch /v1/policy", ""),
     ("cluster rebalance", "get /v1/rebalance", ""),
     ("cluster rebalance", "post /v1/rebalance", ""),
+    ("cluster reboot", "post /v1/cluster/reboot", ""),
     ("cluster what-if", "get /v1/what-if", ""),
     ("events", "get /v1/events", "limit"),
     ("flavor create", "post /v1/flavors", ""),

@@ -5,6 +5,7 @@ pub mod candidates;
 pub mod freeze;
 pub mod policy;
 pub mod rebalance;
+pub mod reboot;
 pub mod status;
 pub mod upgrade;
 pub mod what_if;

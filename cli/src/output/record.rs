@@ -27,6 +27,7 @@ pub mod policy;
 mod project;
 mod quota;
 mod rebalance;
+mod reboot;
 mod scheduler;
 pub mod snapshot;
 pub mod usage;

@@ -23,6 +23,7 @@ mod proxied_streams;
 mod proxy;
 mod published_ports;
 mod resize;
+mod rolling_reboot;
 mod s3;
 mod secrets;
 mod snapshots;

@@ -8,6 +8,7 @@ use uuid::Uuid;
 
 use crate::node::NodeRef;
 use crate::policy::Freeze;
+use crate::reboot::RebootSummary;
 use crate::time::Timestamp;
 
 /// The cluster, as seen by the node that handles the request.
@@ -35,6 +36,9 @@ pub struct Cluster {
     /// The active failover freeze, if there is one.
     #[serde(default)]
     pub freeze: Option<Freeze>,
+    /// The latest rolling reboot, unless it has succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reboot: Option<RebootSummary>,
     /// Present if the cluster was ever recovered from quorum loss or restored from a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<ClusterRecovery>,

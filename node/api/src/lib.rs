@@ -36,6 +36,7 @@ pub mod quantity;
 pub mod query;
 pub mod quota;
 pub mod rebalance;
+pub mod reboot;
 pub mod resize;
 pub mod restore;
 pub mod scheduler;
@@ -104,6 +105,7 @@ pub use query::{
 };
 pub use quota::{LendQuota, Quota, QuotaClass, SetQuota};
 pub use rebalance::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, UnmovableVms};
+pub use reboot::{RebootCluster, RebootClusterQuery, RebootNode, RebootStep, RebootSummary, RollingReboot};
 pub use resize::{PendingHardware, ResizeVm};
 pub use restore::{BeginRestore, Origin, Predecessor, Restore, RestoreVolume};
 pub use scheduler::{NPlusOne, SchedulerPolicy, SetSchedulerPolicy};

@@ -12,7 +12,7 @@ use holm_model::host_devices::Offer;
 use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
-use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId};
+use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot};
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
 use holm_vmm::host;
 use tokio_util::sync::CancellationToken;
@@ -26,7 +26,7 @@ use super::orphans::Orphans;
 use super::recovery_survey::RecoverySurvey;
 use crate::app::Shared;
 use crate::clock;
-use crate::config::InventoryConfig;
+use crate::config::{InventoryConfig, RebootConfig};
 use crate::health::{self, Facts, HostProbe, ProbePaths};
 use crate::propose::propose_after;
 
@@ -56,6 +56,7 @@ pub struct NodeSettings {
     /// Firmware that boots disk images, if it is not in a usual place.
     pub firmware: Option<PathBuf>,
     pub cpu: Cpu,
+    pub reboot: RebootConfig,
     /// Directories and addresses that the health checks examine.
     pub places: ProbePaths,
 }
@@ -192,6 +193,8 @@ async fn next_report(
     let mut capabilities =
         host_facts::capabilities(&here.cpu, &facts, boots_disks, landlock::check(), host.watchdog);
     capabilities.extend(topology.capabilities());
+    capabilities
+        .extend(here.reboot.capability().map(|value| (rolling_reboot::CAPABILITY.into(), value.into())));
     let load = || load::thousandths(topology.cpus().unwrap_or(1));
     let reported_load = last.map_or(0, |last| last.load_thousandths);
     let mut report = NodeReport {

@@ -32,6 +32,9 @@ pub struct Run {
     /// first start after the move.
     #[arg(long)]
     pub moved: bool,
+    /// Never reboot this host, whatever holmd.toml allows. `holm dev` sets the variable.
+    #[arg(long, hide = true, env = "HOLMD_DEVELOPMENT")]
+    pub development: bool,
     /// Time after which an unreachable voter is replaced by another node. For tests only.
     #[arg(
         long,

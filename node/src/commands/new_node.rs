@@ -48,6 +48,7 @@ pub fn config(node: &mut Node) -> Result<Config> {
         pci: Vec::new(),
         networks: NetworksConfig::default(),
         web: WebConfig::default(),
+        reboot: Default::default(),
         log: LogConfig::default(),
     })
 }

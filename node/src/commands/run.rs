@@ -62,6 +62,7 @@ fn restart() -> std::io::Error {
 fn configuration(args: Run) -> Result<Config> {
     let mut config = Config::read(&args.data_dir)?;
     config.insecure |= args.insecure;
+    config.reboot.is_development = args.development;
     let options: &[_] = if args.run_dir.is_some() { &[("run_dir", "--run-dir")] } else { &[] };
     if let Some(run_dir) = args.run_dir {
         config.run_dir = run_dir;

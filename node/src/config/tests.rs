@@ -16,6 +16,7 @@ fn config(listen: &str) -> Config {
         networks: NetworksConfig::default(),
         pci: Vec::new(),
         web: Default::default(),
+        reboot: RebootConfig::default(),
         log: LogConfig::default(),
     }
 }

@@ -10,6 +10,7 @@ pub mod metrics;
 pub mod policy;
 pub mod projects;
 pub mod quotas;
+pub mod reboot;
 
 use crate::http::server::Route;
 
@@ -24,6 +25,7 @@ pub fn routes() -> Vec<Route> {
         events::routes(),
         health::routes(),
         backup::routes(),
+        reboot::routes(),
     ]
     .concat()
 }

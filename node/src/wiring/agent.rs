@@ -16,6 +16,7 @@ use crate::agent::host_parts::DedicatedParts;
 use crate::agent::images::{self, Images};
 use crate::agent::node_report::{self, NodeSettings};
 use crate::agent::orphans::Orphans;
+use crate::agent::reboot;
 use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses, usage, vms};
 use crate::agent::{jobs, migration, snapshot_schedule, volumes};
 use crate::app::Shared;
@@ -61,6 +62,7 @@ pub fn start(
         },
         firmware: config.hypervisor.firmware.clone(),
         cpu: Cpu::read(),
+        reboot: config.reboot.clone(),
         places: places(config, data_dir, &app.images),
     };
     let images = Images::new(app.clone());
@@ -76,6 +78,14 @@ pub fn start(
         lease::renewal::run(app.raft.clone(), app.lease.clone(), boot_id, stop.clone()),
     );
     essential(tasks, stop, "fence", fence::run(app.clone(), boot_id, stop.clone()));
+    if let Some(command) = config.reboot.allowed_command() {
+        essential(
+            tasks,
+            stop,
+            "reboot",
+            reboot::run(app.raft.clone(), boot_id, command.to_vec(), stop.clone()),
+        );
+    }
     let networks = config.networks.enabled.then(|| holm_net::Settings {
         run_dir: config.run_dir.clone(),
         cluster: app.raft.identity().cluster,

@@ -1,6 +1,7 @@
 //! Daemons for tests of REST: started as in `holm-harness`, with requests that return unparsed answers. Everything is
 //! stopped and removed when a test ends, even if it panics; a failed test prints the daemons' logs.
 
+mod host;
 mod requests;
 
 use std::net::IpAddr;
@@ -246,6 +247,11 @@ impl Daemon {
     }
 
     async fn three_prepared(prepare: impl Fn(&mut Self)) -> Vec<Self> {
+        Self::three_configured(prepare, |_| {}).await
+    }
+
+    /// `configure` runs when a node has its settings, before its first start.
+    async fn three_configured(prepare: impl Fn(&mut Self), configure: impl Fn(&Self)) -> Vec<Self> {
         let mut nodes: Vec<Self> = Vec::new();
         for name in ["n1", "n2", "n3"] {
             let mut daemon = Self::prepared(name, &Setup::simulated(1));
@@ -254,6 +260,7 @@ impl Daemon {
                 None => daemon.process.init("test").expect("a cluster can be made"),
                 Some(first) => daemon.join(first),
             }
+            configure(&daemon);
             nodes.push(daemon.serving().await);
         }
         let first = &nodes[0];

@@ -52,6 +52,7 @@ mod refusals;
 mod removal;
 mod repair;
 mod resize;
+mod rolling_reboot;
 mod rotation;
 mod snapshots;
 mod snapshots_killed;

@@ -24,6 +24,10 @@ pub struct Facts {
     pub longer_leases_ended: bool,
     /// The freeze of which every lease has ended.
     pub thawed: Option<Revision>,
+    /// The voters by Raft's own membership.
+    pub voters: BTreeSet<NodeId>,
+    /// Nodes that have stored the log up to a recent entry, and up to the latest change of a rolling reboot.
+    pub caught_up: BTreeSet<NodeId>,
 }
 
 /// A decision to change nothing, and the inputs it was made on. The driver keeps it, so that a controller is not asked

@@ -31,6 +31,7 @@ mod placement;
 mod preempt;
 mod properties;
 mod rebalance;
+mod reboot;
 mod reference;
 mod reference_parts;
 mod reserve;

@@ -67,6 +67,7 @@ fn healthy() -> Observations {
             applied_index: 20,
             last_log_index: 20,
             snapshot_index: 0,
+            reboot: None,
             recovery: None,
             freeze: None,
             revision: 9,

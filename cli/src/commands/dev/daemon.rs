@@ -65,6 +65,8 @@ pub fn start(holmd: &Path, node: &DevNode, hypervisor: Hypervisor) -> Result<Pro
         .arg("--run-dir")
         .arg(&node.run_dir)
         .args(["--hypervisor", &hypervisor.name()])
+        // The daemon then never reboots this machine. Daemons of earlier releases would refuse an option, and cannot reboot.
+        .env("HOLMD_DEVELOPMENT", "true")
         .stdin(Stdio::null())
         .stdout(log)
         .stderr(errors)

@@ -44,6 +44,7 @@ impl Record for Cluster {
             field("Log", format!("{log}, snapshot at {} (on {})", self.snapshot_index, self.node.name)),
             field("Version", version(self)),
             optional("Freeze", self.freeze.as_ref().map(|of| freeze_state(of, now))),
+            optional("Reboot", self.reboot.as_ref().map(super::reboot::summary)),
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
         ]);
         let mut members = Table::new(&["NODE", "ROLE", "STATUS", "HEARD", "LOG", "API"]);

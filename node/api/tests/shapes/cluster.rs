@@ -114,6 +114,7 @@ fn shapes_of_cluster_checkpoint_and_health_are_stable() {
         applied_index: 40,
         last_log_index: 41,
         snapshot_index: 0,
+        reboot: None,
         recovery: None,
         freeze: Some(freeze()),
         revision: 38,

@@ -258,6 +258,7 @@ impl Sim {
             fenceable,
             longer_leases_ended: lead.ledger.longer_leases_ended(&daemon.state, now_ms),
             thawed: lead.ledger.thawed(&daemon.state, now_ms),
+            ..Facts::default()
         }
     }
 }

@@ -94,6 +94,7 @@ async fn cluster(app: &App, state: &Model) -> Result<Cluster> {
         last_log_index: status.last_log_index,
         snapshot_index: status.snapshot_index,
         freeze: state.freeze.as_ref().map(|freeze| policy::shown_freeze(freeze, app.raft.now())),
+        reboot: ops::reboot::render::summary(state),
         recovery: (!state.generations.is_empty()).then(|| recovery(state)),
         revision: state.revision.0,
     })

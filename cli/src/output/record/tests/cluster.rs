@@ -48,6 +48,7 @@ fn clusters_are_printed_in_all_formats() {
         applied_index: 90,
         last_log_index: 90,
         snapshot_index: 50,
+        reboot: None,
         recovery: None,
         freeze: None,
         revision: 84,

@@ -1,0 +1,41 @@
+//! The arguments of `holm cluster reboot`.
+
+use clap::Args;
+
+use super::value;
+
+const OPTIONS: [&str; 7] = ["nodes", "return_vms", "node_timeout", "settle", "dry_run", "no_wait", "resume"];
+
+#[derive(Debug, Args)]
+pub struct Reboot {
+    /// The names or ids of the nodes to reboot, in order. The leader is always last [default: all nodes].
+    #[arg(value_name = "NODE")]
+    pub nodes: Vec<String>,
+    /// Migrate each node's VMs back after its reboot.
+    #[arg(long)]
+    pub return_vms: bool,
+    /// Stop if a node needs longer than this to be drained, to reboot, to recover or to get its VMs back [default: 30m].
+    #[arg(long, value_name = "DURATION", value_parser = value::seconds)]
+    pub node_timeout: Option<u32>,
+    /// How long to watch a rebooted node for new problems before it takes VMs again [default: 15s].
+    #[arg(long, value_name = "DURATION", value_parser = value::seconds)]
+    pub settle: Option<u32>,
+    /// Check for obstacles and show the order of the nodes, without changing the cluster.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Return as soon as the rolling reboot has begun.
+    #[arg(long)]
+    pub no_wait: bool,
+    /// Continue a rolling reboot that has stopped or was cancelled. Nodes that have rebooted are not rebooted again.
+    #[arg(long, conflicts_with = "nodes")]
+    pub resume: bool,
+    /// Show the latest rolling reboot.
+    #[arg(long, conflicts_with_all = OPTIONS)]
+    pub status: bool,
+    /// Wait for the rolling reboot that is running, and show its progress.
+    #[arg(long, conflicts_with_all = OPTIONS, conflicts_with = "status")]
+    pub follow: bool,
+    /// End the rolling reboot. A node that is already rebooting stays in maintenance.
+    #[arg(long, conflicts_with_all = OPTIONS, conflicts_with_all = ["status", "follow"])]
+    pub cancel: bool,
+}

@@ -1,0 +1,114 @@
+//! `holm cluster reboot`. The cluster does the work, so Ctrl-C ends only the wait.
+
+use std::time::{Duration, Instant};
+
+use holm_api::{Cluster, OperationState, RebootCluster, RebootClusterQuery, RollingReboot};
+use hyper::Method;
+
+use crate::args::Format;
+use crate::args::reboot::Reboot;
+use crate::client::{Client, Endpoint, path};
+use crate::commands::Context;
+use crate::error::Error;
+use crate::output::note;
+use crate::progress::Progress;
+
+const TARGET: &str = "/v1/cluster/reboot";
+const LOOK: &str = "holm cluster reboot --status";
+const FOLLOW: &str = "to see its progress, run `holm cluster reboot --follow`";
+const POLL: Duration = Duration::from_millis(250);
+/// How much longer than the time limit of a node the command waits for a cluster that does not respond.
+const GRACE: Duration = Duration::from_secs(60);
+
+pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
+    if typed.status {
+        return cx.output.one(&cx.client.get::<RollingReboot>(TARGET).await?);
+    }
+    if typed.cancel {
+        let run: RollingReboot = cx.client.write(Method::DELETE, TARGET, &(), LOOK).await?;
+        let next_step = run.next_step.as_ref().map(|step| format!("\nhint: {step}")).unwrap_or_default();
+        return cx.output.done(&run, &format!("{}{next_step}", run.message));
+    }
+    // The node that responds now can be the first to go down.
+    let client = with_all_members(&cx.client).await?;
+    if typed.follow {
+        return wait(cx, &client, cx.client.get(TARGET).await?).await;
+    }
+    let body = RebootCluster {
+        nodes: Some(typed.nodes.clone()).filter(|nodes| !nodes.is_empty()),
+        resume: typed.resume,
+        return_vms: typed.return_vms.then_some(true),
+        node_timeout_s: typed.node_timeout,
+        settle_s: typed.settle,
+    };
+    let target = path::with_query(TARGET, &RebootClusterQuery { dry_run: typed.dry_run }, &[]);
+    let run: RollingReboot = cx.client.write(Method::POST, &target, &body, LOOK).await?;
+    if typed.dry_run {
+        return cx.output.one(&run);
+    }
+    if typed.no_wait {
+        return cx.output.done(&run, &format!("the rolling reboot has begun\nhint: {FOLLOW}"));
+    }
+    if cx.output.format == Format::Table && matches!(cx.client.answered(), Endpoint::Unix(_)) {
+        note(&format!("the rolling reboot continues when this host goes down. Afterwards, {FOLLOW}"));
+    }
+    wait(cx, &client, run).await
+}
+
+/// A client that also tries the other nodes. A local socket has no credentials for them.
+async fn with_all_members(client: &Client) -> Result<Client, Error> {
+    let cluster: Cluster = client.get("/v1/cluster").await?;
+    let (mut endpoints, first) = (client.endpoints().to_vec(), client.answered());
+    if !matches!(first, Endpoint::Unix(_)) {
+        let members = cluster.members.iter().filter_map(|member| first.sibling(&member.api_addr).ok());
+        endpoints.extend(members.filter(|member| !client.endpoints().contains(member)));
+    }
+    Ok(Client::new(endpoints))
+}
+
+async fn wait(cx: &Context, client: &Client, mut run: RollingReboot) -> Result<(), Error> {
+    tokio::select! {
+        biased;
+        followed = follow(client, &mut run, cx.output.format == Format::Table) => followed?,
+        _ = tokio::signal::ctrl_c() => return Err(unknown("you interrupted the wait, but the rolling reboot continues")),
+    }
+    if run.state == OperationState::Succeeded {
+        return cx.output.done(&run, &run.message);
+    }
+    // A script needs the record too.
+    if cx.output.format != Format::Table {
+        cx.output.one(&run)?;
+    }
+    Err(Error::Failed { detail: run.message, hint: run.next_step })
+}
+
+/// Reads `run` again until it has ended. `has_lines`: each step is printed on a line of its own.
+async fn follow(client: &Client, run: &mut RollingReboot, has_lines: bool) -> Result<(), Error> {
+    let (progress, mut shown, mut responded) = (Progress::new(), String::new(), Instant::now());
+    while run.state == OperationState::Running {
+        let done = run.nodes.iter().filter(|node| node.done).count();
+        let line = format!("[{}/{}] {}", done + 1, run.nodes.len(), run.message);
+        if line != shown {
+            progress.step(&line);
+            if has_lines && !progress.is_shown() {
+                note(&line);
+            }
+            shown = line;
+        }
+        tokio::time::sleep(POLL).await;
+        let patience = Duration::from_secs(run.node_timeout_s.into()) + GRACE;
+        match client.get::<RollingReboot>(TARGET).await {
+            Ok(current) if current.id == run.id => (*run, responded) = (current, Instant::now()),
+            Ok(_) => return Err(unknown("this rolling reboot has ended, and another one has begun")),
+            Err(error) if error.exit_code() == 3 && responded.elapsed() < patience => {}
+            Err(error) => {
+                return Err(unknown(&format!("cannot read the rolling reboot, which may continue: {error}")));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn unknown(detail: &str) -> Error {
+    Error::OutcomeUnknown { detail: detail.to_owned(), hint: Some(FOLLOW.to_owned()) }
+}

@@ -1,0 +1,199 @@
+//! Takes the nodes of a [rolling reboot](holm_model::rolling_reboot) through their steps. Each step either completes, waits for
+//! something until its time limit, or fails the run.
+
+mod returning;
+mod verdict;
+
+use holm_model::command::{AdvanceReboot, Command, DrainRequest, RebootDecision};
+use holm_model::node::{DrainMigration, DrainPinned, Node};
+use holm_model::rebootable::{check_drained_node, check_now};
+use holm_model::rolling_reboot::{RebootOptions, RebootStep, Turn};
+use holm_model::vm::DEFAULT_STOP_TIMEOUT_S;
+use holm_model::{Message, NodeId, State, codes};
+
+use self::verdict::{Delay, Verdict, check_no_guest_restarted};
+use crate::controllers::controller::{Controller, Facts};
+use crate::controllers::node_health::UP_BELOW_MS;
+use crate::decide::drain_outlook::may_run;
+use crate::decide::migrating_drain::{Status, status};
+use crate::decide::reboot::{obstacles_of, running_blockers};
+
+/// The time limit of the steps that need only messages between the nodes.
+pub const SHORT_STEP_S: u32 = 60;
+/// Conditions that a healthy node can have after a reboot. Its time service often sets the clock then.
+const HARMLESS: &[&str] = &["ClockJump"];
+
+/// Reboots nodes in turn.
+#[derive(Clone, Copy, Debug)]
+pub struct Reboot;
+
+impl Controller for Reboot {
+    fn name(&self) -> &'static str {
+        "reboot"
+    }
+
+    fn decide(&self, state: &State, facts: &Facts) -> Vec<Command> {
+        let (Some(leadership), Some(run)) = (state.leadership, state.running_reboot()) else {
+            return Vec::new();
+        };
+        let advance = |decision| {
+            let (leadership, expected) = (leadership.revision, run.revision);
+            vec![Command::AdvanceReboot(AdvanceReboot { leadership, expected, decision })]
+        };
+        let Some(turn) = &run.turn else { return advance(RebootDecision::Next) };
+        let Some(node) = state.nodes.get(&turn.node) else {
+            return advance(RebootDecision::Fail(codes::reboot_node_removed(&turn.node)));
+        };
+        let step = Step { state, facts, options: run.options, turn, node };
+        match step.verdict() {
+            Ok(decision) => advance(decision),
+            Err(Delay::Settling) => Vec::new(),
+            Err(Delay::Return(begin)) => vec![Command::BeginMigration(begin)],
+            Err(Delay::Failed(reason)) => advance(RebootDecision::Fail(reason)),
+            Err(Delay::Waiting(reason)) if step.has_lasted(step.limit_s()) => {
+                advance(RebootDecision::Fail(codes::reboot_timed_out(&step.limit_s(), &reason)))
+            }
+            Err(Delay::Waiting(_)) => Vec::new(),
+        }
+    }
+}
+
+/// The present step of a node.
+struct Step<'a> {
+    state: &'a State,
+    facts: &'a Facts,
+    options: RebootOptions,
+    turn: &'a Turn,
+    node: &'a Node,
+}
+
+impl Step<'_> {
+    fn verdict(&self) -> Verdict {
+        match self.turn.step {
+            RebootStep::Checking => self.checking(),
+            RebootStep::Draining => self.draining(),
+            RebootStep::Requested => self.requested(),
+            RebootStep::Rebooting => self.rebooting(),
+            RebootStep::Recovering => self.recovering(),
+            RebootStep::Returning if self.options.return_vms => {
+                returning::verdict(self.state, self.turn, self.node)
+            }
+            RebootStep::Returning => Ok(RebootDecision::Next),
+        }
+    }
+
+    fn limit_s(&self) -> u32 {
+        let RebootOptions { timeout_s, settle_s, .. } = self.options;
+        match self.turn.step {
+            RebootStep::Checking | RebootStep::Requested => timeout_s.min(SHORT_STEP_S),
+            RebootStep::Recovering => timeout_s + settle_s,
+            RebootStep::Draining | RebootStep::Rebooting | RebootStep::Returning => timeout_s,
+        }
+    }
+
+    fn has_lasted(&self, seconds: u32) -> bool {
+        self.facts.now.since_ms(self.turn.since) >= u64::from(seconds) * 1_000
+    }
+
+    fn checking(&self) -> Verdict {
+        fail_at_first(obstacles_of(self.state, self.node, self.options, true))?;
+        self.await_voters()?;
+        let (stop_timeout_s, migration) = (DEFAULT_STOP_TIMEOUT_S, Some(DrainMigration::default()));
+        Ok(RebootDecision::Drain(DrainRequest { stop_timeout_s, pinned: DrainPinned::Keep, migration }))
+    }
+
+    fn draining(&self) -> Verdict {
+        let (state, node) = (self.state, self.node);
+        check_drained_node(state, node).map_err(Delay::Failed)?;
+        check_no_guest_restarted(state, self.turn)?;
+        match status(state, node) {
+            None => return Err(Delay::Failed(codes::reboot_maintenance_changed(&node.name))),
+            Some(Status::Blocked(blockers)) => fail_at_first(running_blockers(node, &blockers))?,
+            Some(Status::Done) => {}
+            Some(Status::Working) => {
+                let arriving =
+                    state.migrations().into_iter().filter(|(_, migration)| migration.from == node.id);
+                let names = arriving.map(|(operation, _)| &operation.target.name);
+                let name = names.chain(state.vms_on(node.id).map(|vm| &vm.name)).next().cloned();
+                return Err(Delay::Waiting(codes::reboot_vm_remains(&name.unwrap_or_default(), &node.name)));
+            }
+        }
+        // An operator may have given the drain a fallback that keeps guests on the node.
+        if let Some(vm) =
+            state.vms_on(node.id).find(|vm| may_run(vm)).or_else(|| state.incoming(node.id).next())
+        {
+            return Err(Delay::Waiting(codes::reboot_vm_remains(&vm.name, &node.name)));
+        }
+        // A leader in maintenance hands its leadership over by itself.
+        check_now(state, node).map_err(Delay::Waiting)?;
+        self.await_voters()?;
+        Ok(RebootDecision::Request)
+    }
+
+    /// Withdraws the request as soon as a voter falls silent, which is earlier than the state shows it as down.
+    fn requested(&self) -> Verdict {
+        check_drained_node(self.state, self.node).map_err(Delay::Failed)?;
+        if let Some(voter) = self.other_voters().find(|voter| self.is_silent(voter.id)) {
+            return Err(Delay::Failed(codes::reboot_node_behind(&voter.name)));
+        }
+        check_now(self.state, self.node).map_err(Delay::Waiting)?;
+        Err(Delay::Waiting(codes::reboot_not_accepted(&self.node.name)))
+    }
+
+    fn rebooting(&self) -> Verdict {
+        match (self.turn.has_rebooted(self.node), self.node.up) {
+            (true, _) => Ok(RebootDecision::Recover),
+            (false, true) => Err(Delay::Waiting(codes::reboot_not_begun(&self.node.name))),
+            (false, false) => Err(Delay::Waiting(codes::reboot_not_back(&self.node.name))),
+        }
+    }
+
+    /// A node that lost its vote while it was away recovers as a learner. The next turn checks the voters of its own time.
+    fn recovering(&self) -> Verdict {
+        let (node, before) = (self.node, &self.turn.before);
+        let is_new = |name: &str| !before.conditions.contains(name) && !HARMLESS.contains(&name);
+        let problem = if !node.up {
+            codes::reboot_node_down(&node.name)
+        } else if node.fence.is_some() {
+            codes::reboot_node_fenced(&node.name)
+        } else if !self.is_caught_up(node.id) {
+            codes::reboot_node_behind(&node.name)
+        } else if let Some((name, condition)) = node.conditions().find(|(name, _)| is_new(name)) {
+            codes::reboot_new_condition(&node.name, &name, &condition.message)
+        } else if node.report.as_ref().is_some_and(|report| report.hypervisor.kind != before.hypervisor) {
+            // A node that chooses its hypervisor by itself simulates VMs if the new kernel lacks KVM.
+            codes::reboot_hypervisor_changed(&node.name)
+        } else if self.has_lasted(self.options.settle_s) {
+            return Ok(RebootDecision::Reopen);
+        } else {
+            return Err(Delay::Settling);
+        };
+        Err(Delay::Waiting(problem))
+    }
+
+    /// The state's own checks count the recorded voters, so those must be the ones that Raft uses.
+    fn await_voters(&self) -> Result<(), Delay> {
+        if !self.state.voters.iter().eq(&self.facts.voters) {
+            return Err(Delay::Waiting(codes::reboot_voters_changing()));
+        }
+        let behind = self.other_voters().find(|voter| !self.is_caught_up(voter.id));
+        behind.map_or(Ok(()), |voter| Err(Delay::Waiting(codes::reboot_node_behind(&voter.name))))
+    }
+
+    fn other_voters(&self) -> impl Iterator<Item = &Node> {
+        let others = self.state.voters.iter().filter(|voter| **voter != self.node.id);
+        others.filter_map(|voter| self.state.nodes.get(voter))
+    }
+
+    fn is_caught_up(&self, node: NodeId) -> bool {
+        self.facts.caught_up.contains(&node) && !self.is_silent(node)
+    }
+
+    fn is_silent(&self, node: NodeId) -> bool {
+        self.facts.silent_ms.get(&node).is_some_and(|silent_ms| *silent_ms > UP_BELOW_MS)
+    }
+}
+
+fn fail_at_first(obstacles: Vec<Message>) -> Result<(), Delay> {
+    obstacles.into_iter().next().map_or(Ok(()), |obstacle| Err(Delay::Failed(obstacle)))
+}

@@ -1,0 +1,383 @@
+//! Rolling reboots: the order of the steps, the guards of the quorum, and the state in which a problem leaves the node.
+
+use holm_model::command::{
+    BeginLeadership, BeginReboot, CancelReboot, FailMigration, FinishMigration, HandOver, RebootReport,
+    RecordVoters, ReportReboot, ResumeReboot, SetNodeMaintenance,
+};
+use holm_model::node::{Condition, HypervisorKind};
+use holm_model::operation::Arrival;
+use holm_model::rolling_reboot::{RebootOptions, RebootResult, RebootStep, RollingReboot, Turn};
+use holm_model::vm::OnNoHost;
+use holm_model::{BootId, Command, Incarnation, Message, NodeId, Timestamp, VmId};
+use holm_sched::controllers::{Drain, Migration, Reboot};
+use holm_sched::decide::reboot::obstacles;
+use holm_sched::{Controller, Facts};
+use holm_wording::Worded;
+use uuid::Uuid;
+
+use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
+
+const OPTIONS: RebootOptions = RebootOptions { return_vms: true, timeout_s: 600, settle_s: 0 };
+
+/// A cluster with its leader's facts. Node 1 leads, and `vm1` runs on node 2.
+struct Site {
+    cluster: Cluster,
+    facts: Facts,
+    vm: VmId,
+}
+
+type Change = fn(&mut Site);
+
+impl Site {
+    fn of(nodes: u64) -> Self {
+        let mut cluster = Cluster::of(&vec![MEDIUM; nodes as usize]);
+        let others = || (1..=nodes).filter(|n| *n != nodes.min(2));
+        others().for_each(|n| cluster.set_up(n, false));
+        let vm = cluster.vm(SMALL_VM);
+        cluster.placed_on(vm);
+        cluster.run(vm);
+        others().for_each(|n| cluster.set_up(n, true));
+        for n in 1..=nodes {
+            cluster
+                .report_with(n, |report| drop(report.capabilities.insert("reboot".into(), "allowed".into())));
+        }
+        let facts = Facts { caught_up: (1..=nodes).map(NodeId).collect(), ..Facts::default() };
+        let mut site = Self { cluster, facts, vm };
+        site.vote(&[1, 2, 3][..nodes.min(3) as usize]);
+        site
+    }
+
+    /// A site whose rolling reboot of nodes 2, 3 and 1 has just reached `step` of node 2.
+    fn at(step: RebootStep) -> Self {
+        let mut site = Self::of(3);
+        site.begin(OPTIONS);
+        while site.run().turn.as_ref().is_none_or(|turn| turn.step != step) {
+            site.proceed();
+        }
+        site
+    }
+
+    fn vote(&mut self, voters: &[u64]) {
+        self.facts.voters = voters.iter().copied().map(NodeId).collect();
+        let (leadership, voters) = (self.cluster.leadership(), self.facts.voters.clone());
+        self.cluster.done(Command::RecordVoters(RecordVoters { leadership, voters }));
+    }
+
+    fn begin(&mut self, options: RebootOptions) {
+        let nodes = self.cluster.state.nodes.keys().copied().collect();
+        self.cluster.done(Command::BeginReboot(BeginReboot { nodes, options }));
+    }
+
+    fn run(&self) -> &RollingReboot {
+        self.cluster.state.reboot.as_deref().expect("it has begun")
+    }
+
+    fn turn(&self) -> Turn {
+        self.run().turn.clone().expect("a node has its turn")
+    }
+
+    /// Runs one controller, and returns whether it did anything.
+    fn decide(&mut self, controller: &dyn Controller) -> bool {
+        let commands =
+            controller.decide(&self.cluster.state, &Facts { now: self.cluster.now, ..self.facts.clone() });
+        let has_decided = !commands.is_empty();
+        self.cluster.carry_out(commands);
+        has_decided
+    }
+
+    /// Makes the next change that a working cluster would make.
+    fn proceed(&mut self) {
+        if self.decide(&Reboot) || self.decide(&Drain) || self.decide(&Migration) {
+            return;
+        }
+        let Turn { node, step, boot_id, step_revision: request, .. } = self.turn();
+        let incarnation = Incarnation::default();
+        match step {
+            _ if self.cluster.record(self.vm).destination.is_some() => {
+                self.arrive(Arrival::Resumed { pause_ms: None })
+            }
+            RebootStep::Draining => {
+                let node = NodeId(node.0 % 3 + 1);
+                self.cluster.done(Command::BeginLeadership(BeginLeadership { node, term: 2, incarnation }));
+            }
+            RebootStep::Requested => {
+                let report = RebootReport::Accepted { request };
+                self.cluster.done(Command::ReportReboot(ReportReboot { node, boot_id, incarnation, report }));
+            }
+            RebootStep::Rebooting => self.boot(node.0),
+            _ => panic!("{:?} waits", self.run()),
+        }
+    }
+
+    fn finish(&mut self) {
+        for _ in 0..100 {
+            if self.run().is_running() {
+                self.proceed();
+            }
+        }
+        assert_eq!(self.run().end.as_ref().map(|end| &end.result), Some(&RebootResult::Succeeded));
+    }
+
+    fn boot(&mut self, node: u64) {
+        let boot_id = BootId(Uuid::from_u128(self.cluster.state.revision.0.into()));
+        self.cluster.report_with(node, |report| report.boot_id = boot_id);
+    }
+
+    fn arrive(&mut self, arrival: Arrival) {
+        let vm = self.cluster.record(self.vm).clone();
+        let (from, to) = (vm.claim.expect("it is placed"), vm.destination.expect("it migrates"));
+        self.cluster.done(Command::HandOver(HandOver {
+            vm: vm.id,
+            node: from.node,
+            from: from.epoch,
+            to: to.epoch,
+        }));
+        let operation = vm.operation.expect("it migrates");
+        self.cluster.done(Command::FinishMigration(FinishMigration { operation, node: to.node, arrival }));
+    }
+
+    fn until_reserved(&mut self) {
+        while self.cluster.record(self.vm).destination.is_none() {
+            self.proceed();
+        }
+    }
+
+    fn until_empty(&mut self) {
+        self.until_reserved();
+        self.arrive(Arrival::Resumed { pause_ms: None });
+    }
+
+    fn fail_migration(&mut self) {
+        self.until_reserved();
+        let operation = self.cluster.record(self.vm).operation.expect("it migrates");
+        self.cluster.done(Command::FailMigration(FailMigration {
+            operation,
+            reason: "full".into(),
+            restart: false,
+        }));
+    }
+
+    fn maintain(&mut self, node: u64, on: bool) {
+        let change = SetNodeMaintenance { node: NodeId(node), on, reason: None, drain: None, expected: None };
+        self.cluster.done(Command::SetNodeMaintenance(change));
+    }
+
+    fn add_condition(&mut self, name: &str) {
+        let condition = Condition { since: Timestamp(1), message: "details".into() };
+        self.cluster.report_with(2, |report| drop(report.conditions.insert(name.into(), condition)));
+    }
+
+    fn node_of_vm(&self) -> u64 {
+        self.cluster.record(self.vm).claim.as_ref().expect("it is placed").node.0
+    }
+
+    fn is_in_maintenance(&self, node: u64) -> bool {
+        self.cluster.state.nodes[&NodeId(node)].maintenance.is_some()
+    }
+
+    fn obstacles(&self, options: RebootOptions) -> Vec<String> {
+        let nodes: Vec<NodeId> = self.cluster.state.nodes.keys().copied().collect();
+        obstacles(&self.cluster.state, &nodes, options).iter().map(code).collect()
+    }
+}
+
+fn code(message: &Message) -> String {
+    message.as_coded().expect("it has a code").code().to_owned()
+}
+
+#[test]
+fn the_leader_is_last_and_vms_return_only_on_request() {
+    for return_vms in [true, false] {
+        let mut site = Site::of(3);
+        site.cluster.cordon(3, "new fan");
+        site.begin(RebootOptions { return_vms, ..OPTIONS });
+        while site.run().done.is_empty() {
+            site.proceed();
+        }
+        assert_eq!(site.node_of_vm(), if return_vms { 2 } else { 1 });
+        site.finish();
+        assert_eq!(site.run().done, [2, 3, 1].map(NodeId));
+        let nodes = site.cluster.state.nodes.values();
+        let reasons: Vec<_> = nodes.map(|node| (node.enabled, node.disabled_reason.clone())).collect();
+        assert_eq!(reasons, [(true, None), (true, None), (false, Some("new fan".into()))]);
+    }
+}
+
+#[test]
+fn known_obstacles_are_named_before_anything_moves() {
+    let table: &[(u64, Change, &[&str])] = &[
+        (3, |_| {}, &[]),
+        (1, |_| {}, &["reboot_single_node"]),
+        (2, |_| {}, &["reboot_loses_quorum", "reboot_loses_quorum"]),
+        (
+            3,
+            |site| site.cluster.set_up(3, false),
+            &["reboot_voter_down", "reboot_node_down", "reboot_voter_down"],
+        ),
+        (4, |site| site.cluster.set_up(4, false), &["reboot_node_down"]),
+        (4, |site| site.maintain(4, true), &["reboot_node_in_maintenance"]),
+        (
+            3,
+            |site| site.cluster.report_with(3, |report| report.capabilities.clear()),
+            &["reboot_not_allowed"],
+        ),
+        (3, |site| site.cluster.cordon(2, "fan"), &["reboot_return_to_cordoned"]),
+        (3, |site| [1, 3].into_iter().for_each(|n| site.cluster.cordon(n, "fan")), &["reboot_vm_blocked"]),
+        (
+            3,
+            |site| {
+                let fixed = site.cluster.vm_with(SMALL_VM, Some(3), OnNoHost::Queue);
+                site.cluster.placed_on(fixed);
+                site.cluster.run(fixed);
+            },
+            &["reboot_vm_blocked"],
+        ),
+    ];
+    for (row, (nodes, change, expected)) in table.iter().enumerate() {
+        let mut site = Site::of(*nodes);
+        change(&mut site);
+        assert_eq!(site.obstacles(OPTIONS), *expected, "row {row}");
+    }
+}
+
+#[test]
+fn a_migration_that_works_in_only_one_direction_is_foreseen() {
+    let mut site = Site::of(3);
+    site.cluster.cordon(3, "fan");
+    for (node, version) in [(1, "v54.0"), (2, "v53.0")] {
+        site.cluster.report_with(node, |report| report.hypervisor.version = version.into());
+    }
+    assert_eq!(site.obstacles(OPTIONS), ["reboot_return_failed"]);
+    assert_eq!(site.obstacles(RebootOptions { return_vms: false, ..OPTIONS }), ["reboot_vm_blocked"]);
+}
+
+#[test]
+fn a_problem_stops_the_run_at_once_or_at_the_time_limit() {
+    use RebootStep::{Checking, Draining, Rebooting, Recovering, Requested, Returning};
+    // The step, the problem, the seconds until the run stops, its reason, and whether node 2 stays in maintenance.
+    let table: &[(RebootStep, Change, u64, &str, bool)] = &[
+        (Checking, |site| site.cluster.set_up(3, false), 0, "voter `n3` is down", false),
+        (Checking, |site| site.maintain(3, true), 0, "voter `n3` is in maintenance", false),
+        (
+            Checking,
+            |site| site.facts.caught_up.retain(|node| node.0 != 3),
+            60,
+            "`n3` does not respond to the leader, or has not caught up",
+            false,
+        ),
+        (Checking, |site| site.facts.voters.retain(|node| node.0 != 3), 60, "voters is changing", false),
+        (Draining, |_| {}, 600, "VM `vm1` has not left", false),
+        (Draining, |site| site.cluster.set_up(3, false), 0, "voter `n3` is down", false),
+        (Draining, |site| site.cluster.set_up(2, false), 0, "node `n2` is down", false),
+        (Draining, |site| site.maintain(2, false), 0, "ended or changed the maintenance", false),
+        (Draining, |site| site.maintain(2, true), 0, "ended or changed the maintenance", true),
+        (Draining, |site| (0..2).for_each(|_| site.fail_migration()), 0, "VM `vm1` cannot leave", false),
+        (
+            Draining,
+            |site| {
+                site.until_empty();
+                site.facts.caught_up.retain(|node| node.0 != 3);
+            },
+            600,
+            "`n3` does not respond to the leader, or has not caught up",
+            false,
+        ),
+        (
+            Draining,
+            |site| {
+                site.until_reserved();
+                site.arrive(Arrival::GuestLost);
+            },
+            0,
+            "`vm1` was restarted",
+            false,
+        ),
+        (Requested, |_| {}, 60, "has not accepted", false),
+        (
+            Requested,
+            |site| site.facts.silent_ms.extend([(NodeId(3), 2_001)]),
+            0,
+            "`n3` does not respond",
+            false,
+        ),
+        (Rebooting, |_| {}, 600, "still runs with its old boot id", true),
+        (Rebooting, |site| site.cluster.set_up(2, false), 600, "has not come back", true),
+        (Recovering, |site| site.facts.caught_up.retain(|node| node.0 != 2), 600, "has not caught up", true),
+        (Recovering, |site| site.add_condition("NicDown"), 600, "new problem NicDown", true),
+        (
+            Recovering,
+            |site| {
+                site.cluster.report_with(2, |report| report.hypervisor.kind = HypervisorKind::CloudHypervisor)
+            },
+            600,
+            "different hypervisor",
+            true,
+        ),
+        (Returning, Site::fail_migration, 0, "cannot return to node `n2`: full", false),
+        (Returning, Site::until_reserved, 600, "has not returned", false),
+    ];
+    for (step, change, after_s, reason, stays) in table {
+        let mut site = Site::at(*step);
+        change(&mut site);
+        if *after_s > 0 {
+            site.cluster.now.0 += after_s * 1_000 - 1;
+            assert!(!site.decide(&Reboot), "{reason}: {:?}", site.run());
+            site.cluster.now.0 += 1;
+        }
+        site.decide(&Reboot);
+        let Some(RebootResult::Failed { reason: found }) = site.run().end.as_ref().map(|end| &end.result)
+        else {
+            panic!("{reason}: {:?}", site.run());
+        };
+        assert!(found.worded().contains(reason), "{reason}: {}", found.worded());
+        assert_eq!((site.turn().node, site.is_in_maintenance(2)), (NodeId(2), *stays), "{reason}");
+    }
+}
+
+#[test]
+fn a_cancelled_run_resumes_and_reboots_each_node_once() {
+    use RebootStep::{Checking, Draining, Rebooting, Recovering, Requested, Returning};
+    for step in [Checking, Draining, Requested, Rebooting, Recovering, Returning] {
+        let mut site = Site::at(step);
+        let run = site.run().began;
+        site.cluster.done(Command::CancelReboot(CancelReboot { run }));
+        assert_eq!(site.is_in_maintenance(2), matches!(step, Rebooting | Recovering), "{step:?}");
+        if step == Rebooting {
+            site.boot(2);
+        }
+        site.cluster.done(Command::ResumeReboot(ResumeReboot { run, options: OPTIONS }));
+        site.finish();
+        assert!(
+            site.cluster.state.nodes.values().all(|node| node.past_boots.len() == 1 && node.enabled),
+            "{step:?}"
+        );
+        assert_eq!(site.node_of_vm(), 2, "{step:?}");
+    }
+}
+
+#[test]
+fn a_rebooted_node_settles_and_may_keep_its_old_conditions() {
+    let mut site = Site::of(3);
+    site.add_condition("DiskLow");
+    site.begin(RebootOptions { settle_s: 15, ..OPTIONS });
+    while site.run().turn.as_ref().is_none_or(|turn| turn.step != RebootStep::Recovering) {
+        site.proceed();
+    }
+    site.add_condition("ClockJump");
+    site.cluster.now.0 += 14_999;
+    assert!(!site.decide(&Reboot));
+    site.cluster.now.0 += 1;
+    assert!(site.decide(&Reboot) && !site.is_in_maintenance(2));
+}
+
+#[test]
+fn a_node_that_lost_its_vote_meanwhile_does_not_stop_the_run() {
+    let mut site = Site::of(4);
+    site.begin(OPTIONS);
+    while site.run().turn.as_ref().is_none_or(|turn| turn.step != RebootStep::Rebooting) {
+        site.proceed();
+    }
+    site.vote(&[1, 3, 4]);
+    site.finish();
+    assert_eq!(site.run().done, [2, 3, 4, 1].map(NodeId));
+}
