@@ -20,6 +20,7 @@ mod migration_facts;
 mod migration_steps;
 pub mod network;
 mod network_records;
+mod network_trails;
 pub mod node_report;
 pub mod orphans;
 mod pause;

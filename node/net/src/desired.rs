@@ -23,6 +23,9 @@ pub struct DesiredState {
     /// Addresses of the other nodes. Tunnels accept frames from these only.
     #[serde(default)]
     pub members: BTreeSet<IpAddr>,
+    /// The id of this node.
+    #[serde(default)]
+    pub node: u64,
 }
 
 /// A port on which a daemon listens.
@@ -35,7 +38,7 @@ pub struct Service {
     pub is_here: bool,
 }
 
-/// A network with at least one port on this node.
+/// A network with a port on this node, or with a guest that has migrated from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Network {
     /// Number of the network, unique in the cluster.
@@ -46,6 +49,22 @@ pub struct Network {
     pub ports: Vec<Port>,
     /// Ports of the network on other nodes.
     pub remote: Vec<RemotePort>,
+    /// Guests that have migrated from this node. Connections that began here still lead through it.
+    #[serde(default)]
+    pub departed: Vec<Ipv4Addr>,
+    #[serde(default)]
+    pub relays: Vec<Relay>,
+}
+
+/// Sends a migrated guest's TCP connections that this node does not know to a node on which the guest ran before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Relay {
+    pub guest: Ipv4Addr,
+    /// Whether the packets come from the guest itself. Otherwise another node relays them to this one.
+    pub is_first: bool,
+    /// The id and the address of the earlier node.
+    pub node: u64,
+    pub address: IpAddr,
 }
 
 /// How guests reach other machines.
@@ -86,6 +105,9 @@ pub struct Port {
     /// Whether the tap must have several queues. With `None`, an existing tap is kept and a new one has one queue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_multi_queue: Option<bool>,
+    /// Whether the VM is migrating to this node. Its tap exists, but its traffic still goes to the other node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_incoming: bool,
 }
 
 /// A port of the node that leads to a port of the guest.
@@ -135,6 +157,12 @@ impl DesiredState {
 }
 
 impl Network {
+    /// A network without guests.
+    pub fn new(number: u16, name: String, kind: Kind) -> Self {
+        let (ports, remote, departed, relays) = Default::default();
+        Self { number, name, kind, ports, remote, departed, relays }
+    }
+
     /// The address to which guests send all packets that leave their subnet.
     pub fn gateway(&self) -> Option<Ipv4Addr> {
         match &self.kind {
@@ -157,6 +185,19 @@ impl Network {
         let [high, low] = self.number.to_be_bytes();
         // Locally administered, and different from all MACs of VMs.
         [0x02, 0x48, 0x4d, 0x00, high, low]
+    }
+
+    /// The MAC of a node's tunnel. Unlike the gateway's MAC, it leads to this one node.
+    pub fn node_mac(&self, node: u64) -> Mac {
+        let ([high, low], [.., a, b, c]) = (self.number.to_be_bytes(), node.to_be_bytes());
+        [0x0e, high, low, a, b, c]
+    }
+
+    /// The address that stands for a node in the bridge's routes and neighbours. It is in the reserved range
+    /// 240.0.0.0/4, and no packet carries it.
+    pub fn next_hop(&self, node: u64) -> Ipv4Addr {
+        let ([high, low], [.., a, b]) = (self.number.to_be_bytes(), node.to_be_bytes());
+        Ipv4Addr::new(0xf0 | high, low, a, b)
     }
 }
 

@@ -49,8 +49,8 @@ pub enum Kind {
 pub struct Bridge {
     pub mac: Mac,
     pub addresses: BTreeSet<Ipv4Addr>,
-    /// Addresses of guests on this host, each with a route of its own: another daemon here may have guests in the same
-    /// subnet.
+    /// Addresses of guests that are on this host or have migrated from it, and of the nodes that it relays to. Each has
+    /// a route of its own: another daemon here may have guests in the same subnet.
     pub routes: BTreeSet<Ipv4Addr>,
     /// Guests on other nodes, for whom the host answers ARP requests.
     pub neighbours: BTreeMap<Ipv4Addr, Mac>,
@@ -65,6 +65,8 @@ pub struct Bridge {
 pub struct Tunnel {
     pub number: u32,
     pub local: IpAddr,
+    /// Other nodes relay the connections of migrated guests to this MAC.
+    pub mac: Mac,
     /// The node of each guest on another node, by the guest's MAC.
     pub guests: BTreeMap<Mac, IpAddr>,
     /// Whether the tunnel neither learns nor floods, so that it carries only frames to known guests.
@@ -118,7 +120,7 @@ pub fn devices(scope: Scope, wanted: &DesiredState, underlay: Underlay, owner: u
             devices.extend(lans.get(lan).into_iter().flat_map(|place| place.devices.clone()));
             continue;
         }
-        if let Some(tunnel) = tunnel(network, underlay) {
+        if let Some(tunnel) = tunnel(network, underlay, wanted.node) {
             devices.insert(scope.tunnel(network.number), part(Kind::Tunnel(tunnel)));
         }
         let bridge = Device { bridge: None, ..part(Kind::Bridge(bridge(network, underlay))) };
@@ -127,25 +129,39 @@ pub fn devices(scope: Scope, wanted: &DesiredState, underlay: Underlay, owner: u
     devices
 }
 
+/// The guests on other nodes, and the nodes to which connections are relayed.
+fn remote(network: &Network) -> impl Iterator<Item = RemotePort> {
+    let nodes = network.relays.iter().map(|relay| RemotePort {
+        mac: network.node_mac(relay.node),
+        ip: Some(network.next_hop(relay.node)),
+        node: relay.address,
+    });
+    network.remote.iter().copied().chain(nodes)
+}
+
 fn bridge(network: &Network, underlay: Underlay) -> Bridge {
-    let (near, far): (Vec<&RemotePort>, Vec<&RemotePort>) =
-        network.remote.iter().partition(|port| port.node == underlay.local);
+    let (near, far): (Vec<_>, Vec<_>) = remote(network).partition(|port| port.node == underlay.local);
+    let proxied: BTreeSet<Ipv4Addr> = near.iter().filter_map(|port| port.ip).collect();
+    let here = network.ports.iter().filter(|port| !port.is_incoming).filter_map(|port| port.ip);
+    // The daemon that has a guest on this host also has the route to it.
+    let departed = network.departed.iter().copied().filter(|ip| !proxied.contains(ip));
+    let next_hops = network.relays.iter().map(|relay| network.next_hop(relay.node));
     Bridge {
         mac: network.gateway_mac(),
         addresses: network.gateway().into_iter().collect(),
-        routes: network.ports.iter().filter_map(|port| port.ip).collect(),
+        routes: here.chain(departed).chain(next_hops).collect(),
         neighbours: far.iter().filter_map(|port| Some((port.ip?, port.mac))).collect(),
-        proxied: near.iter().filter_map(|port| port.ip).collect(),
+        proxied,
         is_router: true,
     }
 }
 
 /// The tunnel of a network; none while no guest of the network is on another node.
-fn tunnel(network: &Network, underlay: Underlay) -> Option<Tunnel> {
-    let reachable = network.remote.iter().filter(|port| port.node.is_ipv4() == underlay.local.is_ipv4());
+fn tunnel(network: &Network, underlay: Underlay, node: u64) -> Option<Tunnel> {
+    let reachable = remote(network).filter(|port| port.node.is_ipv4() == underlay.local.is_ipv4());
     // Several nodes on one host reach each other's guests by the host's routes.
     let guests: BTreeMap<Mac, IpAddr> =
         reachable.filter(|port| port.node != underlay.local).map(|port| (port.mac, port.node)).collect();
-    let number = u32::from(network.number);
-    (!guests.is_empty()).then_some(Tunnel { number, local: underlay.local, guests, is_quiet: true })
+    let (number, mac) = (u32::from(network.number), network.node_mac(node));
+    (!guests.is_empty()).then_some(Tunnel { number, local: underlay.local, mac, guests, is_quiet: true })
 }

@@ -40,6 +40,8 @@ pub enum Error {
     Look(#[source] io::Error),
     #[error("cannot set the firewall rules for Holm's networks")]
     Tables(#[source] io::Error),
+    #[error("cannot set the firewall rules that keep the connections of migrated VMs open")]
+    Relays(#[source] io::Error),
     #[error(transparent)]
     Step(#[from] StepError),
     #[error("cannot enable packet forwarding on {interface}")]
@@ -150,6 +152,8 @@ impl Host {
         let is_here = |node: IpAddr| node.is_loopback() || observed.interface_with(node).is_some();
         let remote = wanted.networks.iter_mut().flat_map(|network| &mut network.remote);
         remote.filter(|port| is_here(port.node)).for_each(|port| port.node = self.address);
+        // These daemons share this host's tracked connections.
+        wanted.networks.iter_mut().for_each(|network| network.relays.retain(|to| !is_here(to.address)));
         // These daemons publish their ports themselves.
         wanted.published_elsewhere.retain(|port| !is_here(port.node.into()));
     }
@@ -169,6 +173,8 @@ impl Host {
             errors.push(Error::Tables(error));
             return errors;
         }
+        // Networks also work on a kernel that cannot relay.
+        errors.extend(self.replace(&[Family::Ipv4], &todo.tables).map_err(Error::Relays).err());
         for interface in &todo.forward {
             let error = |source| Error::Forward { interface: interface.clone(), source };
             errors.extend(settings::forward(interface, true).map_err(error).err());
@@ -197,15 +203,19 @@ impl Host {
         errors
     }
 
-    /// Replaces all tables of this daemon by `tables`.
+    /// Replaces this daemon's tables for frames and for packets by those in `tables`.
     ///
     /// # Errors
     /// When the kernel refuses; the old tables then stay as they were.
     pub fn replace_tables(&self, tables: &[Table]) -> io::Result<()> {
+        self.replace(&[Family::Bridge, Family::Inet], tables)
+    }
+
+    fn replace(&self, families: &[Family], tables: &[Table]) -> io::Result<()> {
         let name = self.scope.table();
         let found = Nftables::tables(&name)?;
         let mut messages = Vec::new();
-        for family in [Family::Bridge, Family::Inet] {
+        for &family in families {
             let there = found.iter().find(|found| found.family == family);
             match tables.iter().find(|table| table.family == family) {
                 Some(table) if there.is_some_and(|there| there.is(table)) => {}

@@ -255,8 +255,7 @@ mod tests {
         let lan =
             Lan { device: "eth0".into(), vlan: Some(5), subnet: None, gateway: None, unmanaged_only: true };
         let kind = NetworkKind::Lan(lan.clone());
-        let network =
-            Network { number: 2, name: "office".into(), kind, ports: Vec::new(), remote: Vec::new() };
+        let network = Network::new(2, "office".into(), kind);
         let wanted = DesiredState { networks: vec![network], ..DesiredState::default() };
         let plan = plan(Scope::of(Path::new("/run/holm")), &wanted, observed);
         assert_eq!(plan.problems, []);

@@ -28,6 +28,8 @@ pub fn leases(
         // Several networks may be on one LAN.
         all.entry(server.bridge.clone()).or_default().extend(leases);
     }
+    // A bridge that only relays connections needs no servers.
+    all.retain(|_, leases| !leases.is_empty());
     all
 }
 

@@ -167,7 +167,7 @@ fn link_of(link: &LinkMessage) -> (Interface, Option<Device>) {
     let port = port.unwrap_or_default();
     let kind = match data {
         Some(InfoData::Bridge(_)) => Some(Kind::Bridge(Bridge { mac: interface.mac, ..Bridge::default() })),
-        Some(InfoData::Vxlan(data)) => tunnel(data, is_quiet(port)),
+        Some(InfoData::Vxlan(data)) => tunnel(data, interface.mac, is_quiet(port)),
         Some(InfoData::Tun(data)) => Some(Kind::Tap {
             owner: owner(data),
             is_hairpin: port.contains(&InfoBridgePort::HairpinMode(true)),
@@ -209,7 +209,7 @@ pub const QUIET: [InfoBridgePort; 5] = [
     InfoBridgePort::NeighSupress(true),
 ];
 
-fn tunnel(data: &[InfoVxlan], is_quiet: bool) -> Option<Kind> {
+fn tunnel(data: &[InfoVxlan], mac: Mac, is_quiet: bool) -> Option<Kind> {
     let number = attribute(data, |one| if let InfoVxlan::Id(id) = one { Some(*id) } else { None })?;
     let local = attribute(data, |one| match one {
         InfoVxlan::Local(ip) => Some(IpAddr::V4(*ip)),
@@ -217,7 +217,7 @@ fn tunnel(data: &[InfoVxlan], is_quiet: bool) -> Option<Kind> {
         _ => None,
     });
     let local = local.unwrap_or(IpAddr::V6(Ipv6Addr::UNSPECIFIED));
-    Some(Kind::Tunnel(Tunnel { number, local, guests: BTreeMap::new(), is_quiet }))
+    Some(Kind::Tunnel(Tunnel { number, local, mac, guests: BTreeMap::new(), is_quiet }))
 }
 
 fn is_multi_queue(data: &[InfoTun]) -> bool {

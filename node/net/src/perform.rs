@@ -122,7 +122,15 @@ fn change(netlink: &mut Netlink, name: &str, change: &Change) -> io::Result<()> 
             netlink.change(Message::NewNeighbour(guest), NLM_F_CREATE | NLM_F_REPLACE)
         }
         Change::RemoveGuest(mac, node) => {
-            netlink.change(Message::DelNeighbour(guest(number(name)?, *mac, *node)), 0)
+            // The bridge moves its entry to the tap by itself if a migrated guest sends first.
+            [NeighbourFlags::Controller, NeighbourFlags::Own].into_iter().try_for_each(|table| {
+                let mut entry = guest(number(name)?, *mac, *node);
+                entry.header.flags = table;
+                match netlink.change(Message::DelNeighbour(entry), 0) {
+                    Err(error) if error.raw_os_error() == Some(libc::ENOENT) => Ok(()),
+                    removed => removed,
+                }
+            })
         }
     }
 }

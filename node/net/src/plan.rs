@@ -142,7 +142,7 @@ fn changes(wanted: &Device, there: Option<&Device>) -> Vec<Change> {
         (Kind::Bridge(bridge), _) => bridge_changes(bridge, &Bridge { mac: bridge.mac, ..Bridge::default() }),
         (Kind::Tunnel(tunnel), Some(Kind::Tunnel(there))) => tunnel_changes(tunnel, there),
         (Kind::Tunnel(tunnel), _) => {
-            let empty = Tunnel { guests: [].into(), is_quiet: false, ..tunnel.clone() };
+            let empty = Tunnel { mac: [0; 6], guests: [].into(), is_quiet: false, ..tunnel.clone() };
             tunnel_changes(tunnel, &empty)
         }
         (Kind::Tap { is_hairpin, .. }, there) => {
@@ -185,6 +185,9 @@ fn bridge_changes(wanted: &Bridge, there: &Bridge) -> Vec<Change> {
 
 fn tunnel_changes(wanted: &Tunnel, there: &Tunnel) -> Vec<Change> {
     let mut changes = Vec::new();
+    if wanted.mac != there.mac {
+        changes.push(Change::SetMac(wanted.mac));
+    }
     if wanted.is_quiet && !there.is_quiet {
         changes.push(Change::Quieten);
     }

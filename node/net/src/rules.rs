@@ -1,10 +1,11 @@
-//! The two nftables tables of a daemon. The table for frames restricts each guest to its own MAC and address before a
+//! The nftables tables of a daemon. The table for frames restricts each guest to its own MAC and address before a
 //! bridge learns anything from it; the table for packets translates addresses, publishes ports and separates networks.
-//! Neither affects traffic outside Holm's networks.
+//! A third table relays the connections of migrated guests. None affects traffic outside Holm's networks.
 
 mod frames;
 mod matching;
 mod packets;
+mod relays;
 mod tunnels;
 
 use std::collections::BTreeSet;
@@ -26,10 +27,11 @@ pub struct HostFacts {
     pub tunnels: Option<Tunnels>,
 }
 
-/// The tables for frames and for packets.
+/// The tables for frames, for packets and for relays.
 pub fn tables(scope: Scope, wanted: &DesiredState, circumstances: &HostFacts) -> Vec<Table> {
     if wanted.networks.is_empty() && wanted.published_elsewhere.is_empty() {
         return Vec::new();
     }
-    vec![frames::frames(scope, wanted), packets::packets(scope, wanted, circumstances)]
+    let always = [frames::frames(scope, wanted), packets::packets(scope, wanted, circumstances)];
+    always.into_iter().chain(relays::table(scope, wanted)).collect()
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::node::HypervisorKind;
-use holm_model::{NodeId, State};
+use holm_model::{NodeId, OperationId, State};
 use holm_net::desired::DesiredState;
 use holm_net::{Networks, Settings};
 use tokio_util::sync::CancellationToken;
@@ -42,9 +42,11 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
         let served_requests = app.networks.requests();
         let (published, me) = (app.raft.state(), app.raft.node_id());
         app.networks.forget_queues(&|vm| {
-            let state = &app.raft.state().state;
-            state.vms.get(&vm).and_then(|vm| vm.claim.as_ref()).is_some_and(|claim| claim.node == me)
+            app.raft.state().state.vms.get(&vm).is_some_and(|vm| {
+                vm.claim.iter().chain(vm.destination.as_deref()).any(|claim| claim.node == me)
+            })
         });
+        let copying = before_hand_over(&published.state);
         let shared = app.clone();
         // Netlink calls and name lookups may take a while.
         let finished = tokio::task::spawn_blocking(move || {
@@ -68,12 +70,27 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
             () = stop.cancelled() => {}
             () = app.networks.requested() => {}
             () = tokio::time::sleep(pause) => {}
-            Ok(()) = state.changed() => tokio::select! {
-                () = app.networks.requested() => {}
-                () = tokio::time::sleep(BURST) => {}
-            },
+            Ok(()) = state.changed() => {
+                // A migrated guest is cut off until the networks have followed it.
+                let handed_over = async {
+                    state.wait_for(|now| before_hand_over(&now.state) != copying).await.is_ok()
+                };
+                tokio::select! {
+                    () = app.networks.requested() => {}
+                    true = handed_over => {}
+                    () = tokio::time::sleep(BURST) => {}
+                }
+            }
         }
     }
+}
+
+/// The migrations that have a destination and have not been handed over.
+fn before_hand_over(state: &State) -> Vec<OperationId> {
+    let migrations = state.migrations().into_iter();
+    let copying =
+        migrations.filter(|(operation, migration)| migration.to.is_some() && !operation.is_committing);
+    copying.map(|(operation, _)| operation.id).collect()
 }
 
 /// State that is kept between checks.

@@ -49,6 +49,13 @@ pub enum Expression {
     },
     /// Sends the packet from the address of the interface through which it leaves.
     Masquerade,
+    /// Sends a copy of the packet to the neighbour whose address and interface index are in these registers.
+    Copy {
+        next_hop: Register,
+        interface: Register,
+    },
+    /// Hides the packet from connection tracking.
+    DoNotTrack,
     Verdict(Verdict),
     /// Rejects the packet with an answer.
     Reject,
@@ -56,6 +63,7 @@ pub enum Expression {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Meta {
+    IndexIn = 4,
     InterfaceIn = 6,
     InterfaceOut = 7,
     Family = 15,
@@ -134,6 +142,10 @@ impl Expression {
                 ("nat", kind.number(3, address.number()).number(5, port.number()))
             }
             Self::Masquerade => ("masq", new()),
+            Self::Copy { next_hop, interface } => {
+                ("dup", new().number(1, next_hop.number()).number(2, interface.number()))
+            }
+            Self::DoNotTrack => ("notrack", new()),
             Self::Verdict(verdict) => {
                 let data = new().nested(2, &verdict.attributes());
                 ("immediate", new().number(1, REGISTER_OF_VERDICT).nested(2, &data))

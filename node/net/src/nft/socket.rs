@@ -100,6 +100,7 @@ impl Nftables {
         dump(GET_TABLE, ANY, &Attributes::default(), |kind, family, body| {
             let family = match family {
                 1 => Family::Inet,
+                2 => Family::Ipv4,
                 7 => Family::Bridge,
                 _ => return,
             };

@@ -21,6 +21,8 @@ pub struct Table {
 pub enum Family {
     /// IPv4 and IPv6 packets that this host sends, receives or routes.
     Inet = 1,
+    /// The same for IPv4 alone.
+    Ipv4 = 2,
     /// Frames that cross a bridge.
     Bridge = 7,
 }

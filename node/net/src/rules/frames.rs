@@ -7,6 +7,7 @@ use crate::nft::expression::{Expression, Header, Meta, Register, Verdict};
 use crate::nft::table::{Chain, Family, Hook, HookPoint, Set, Table, Type, interface, joined};
 
 const ARP: [u8; 2] = [0x08, 0x06];
+const REVERSE_ARP: [u8; 2] = [0x80, 0x35];
 const IPV4: [u8; 2] = [0x08, 0x00];
 const IPV6: [u8; 2] = [0x86, 0xdd];
 
@@ -126,6 +127,14 @@ fn from_guest() -> Vec<Rule> {
             &tap_and(&[SOURCE_MAC], MACS),
             &tap_and(&[ARP_SENDER_MAC], MACS),
             &unknown,
+            &ACCEPT,
+        ]),
+        // After a migration the VMM sends a reverse ARP request, from which the LAN's switches learn the new port.
+        rule([
+            &ether_type(REVERSE_ARP),
+            &[load(Header::Link, 20, 2), compare(&[0, 3])],
+            &tap_and(&[SOURCE_MAC], MACS),
+            &tap_and(&[], ON_LAN),
             &ACCEPT,
         ]),
         rule([&ether_type(IPV4), &is_udp_from(67), &DROP]),

@@ -1,6 +1,6 @@
 //! Conditions and actions from which rules are built.
 
-use crate::nft::expression::{Expression, Header, Meta, Register, Verdict};
+use crate::nft::expression::{Connection, Expression, Header, Meta, Register, Verdict};
 
 /// The expressions of a rule, in order.
 pub type Rule = Vec<Expression>;
@@ -29,6 +29,12 @@ pub fn leaves_through(prefix: &str) -> [Expression; 2] {
 
 pub fn is_udp_to(port: u16) -> [Expression; 4] {
     [load(Header::Network, 9, 1), compare(&[17]), load(Header::Transport, 2, 2), compare(&port.to_be_bytes())]
+}
+
+/// Whether the connection has one of these bits.
+pub fn connection(key: Connection, bits: u32) -> [Expression; 3] {
+    let mask = Expression::Mask { register: REGISTER, mask: bits.to_ne_bytes().to_vec() };
+    [Expression::Connection { key, to: REGISTER }, mask, differ(&[0; 4])]
 }
 
 pub const DROP: [Expression; 1] = [Expression::Verdict(Verdict::Drop)];

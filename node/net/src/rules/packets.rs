@@ -6,7 +6,8 @@ use std::net::Ipv4Addr;
 use ipnet::Ipv4Net;
 
 use super::matching::{
-    ACCEPT, DROP, REGISTER, Rule, comes_through, compare, differ, is_udp_to, leaves_through, load, rule,
+    ACCEPT, DROP, REGISTER, Rule, comes_through, compare, connection, differ, is_udp_to, leaves_through,
+    load, rule,
 };
 use super::{HostFacts, tunnels};
 use crate::desired::{DesiredState, Kind, Network, Port, Protocol, Publish};
@@ -37,12 +38,6 @@ fn in_subnet(offset: u8, subnet: Ipv4Net, is_inside: bool) -> [Expression; 3] {
 const LOOPBACK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(127, 0, 0, 0), 8);
 const SOURCE: u8 = 12;
 const DESTINATION: u8 = 16;
-
-/// Whether the connection has one of these bits.
-fn connection(key: Connection, bits: u32) -> [Expression; 3] {
-    let mask = Expression::Mask { register: REGISTER, mask: bits.to_ne_bytes().to_vec() };
-    [Expression::Connection { key, to: REGISTER }, mask, differ(&[0; 4])]
-}
 
 fn is_known() -> [Expression; 3] {
     const ESTABLISHED_OR_RELATED: u32 = 2 | 4;

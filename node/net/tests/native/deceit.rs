@@ -76,7 +76,7 @@ fn networks_are_apart_but_for_published_ports() {
     let other = Port { ip: Some([10, 87, 0, 3].into()), publish: vec![publish], ..port(3) };
     let subnet = "10.87.0.0/24".parse().expect("a subnet");
     let (name, ports) = ("other".to_owned(), vec![other.clone()]);
-    wanted.networks.push(Network { number: 2, name, kind: Kind::Nat { subnet }, ports, remote: vec![] });
+    wanted.networks.push(Network { ports, ..Network::new(2, name, Kind::Nat { subnet }) });
     let _daemon = node.run(&wanted, Resolvers::default());
     let [one, other] = [port(2), other].map(|port| node.guest(&port));
     one.ask_dhcp().expect("an answer");

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{ErrorKind, Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -14,16 +15,15 @@ use crate::namespace::{Namespace, PATIENCE};
 
 pub struct Guest {
     pub namespace: Namespace,
+    /// The guest's end of the cable.
+    interface: Arc<File>,
     /// The cable and the thread that carries the frames; closing the cable unplugs the guest.
     cable: Option<(UnixStream, JoinHandle<()>)>,
 }
 
 impl Drop for Guest {
     fn drop(&mut self) {
-        let (cable, carrier) = self.cable.take().expect("plugged in");
-        drop(cable);
-        // The tap is free once the thread has ended.
-        let _ = carrier.join();
+        self.unplug();
     }
 }
 
@@ -40,6 +40,16 @@ impl Guest {
     /// Plugs a guest with this MAC into the tap `name` of `node`.
     pub fn plug(node: &Namespace, name: &str, mac: &str) -> Self {
         let namespace = Namespace::new();
+        let interface = Arc::new(namespace.run(|| tap::open("eth0")).expect("the guest has an interface"));
+        namespace.sh(&format!("ip link set eth0 address {mac} up"));
+        let mut guest = Self { namespace, interface, cable: None };
+        guest.move_to(node, name);
+        guest
+    }
+
+    /// Connects the guest to another tap. It keeps its addresses and connections, as in a live migration.
+    pub fn move_to(&mut self, node: &Namespace, name: &str) {
+        self.unplug();
         let begun = Instant::now();
         let host_end = loop {
             match node.run(|| tap::open(name)) {
@@ -50,11 +60,19 @@ impl Guest {
                 opened => break opened.expect("the VM opens its tap"),
             }
         };
-        let guest_end = namespace.run(|| tap::open("eth0")).expect("the guest has an interface");
-        namespace.sh(&format!("ip link set eth0 address {mac} up"));
+        let guest_end = Arc::clone(&self.interface);
         let (cable, far) = UnixStream::pair().expect("a pair of sockets");
         let carrier = std::thread::spawn(move || carry(&host_end, &guest_end, &far));
-        Self { namespace, cable: Some((cable, carrier)) }
+        self.cable = Some((cable, carrier));
+    }
+
+    pub fn unplug(&mut self) {
+        if let Some((cable, carrier)) = self.cable.take() {
+            // A process that another test starts may have inherited the cable.
+            let _ = cable.shutdown(std::net::Shutdown::Both);
+            // The tap is free once the thread has ended.
+            let _ = carrier.join();
+        }
     }
 
     /// Gives the guest the address of port `n` of the network `default`, without DHCP.

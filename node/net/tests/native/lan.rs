@@ -16,8 +16,7 @@ pub fn lan(ports: Vec<Port>, subnet: Option<&str>) -> DesiredState {
     let subnet = subnet.map(|subnet| subnet.parse().expect("a subnet"));
     let gateway = subnet.map(|_| [192, 0, 2, 100].into());
     let lan = Lan { device: "eth0".into(), vlan: None, subnet, gateway, unmanaged_only: true };
-    let network =
-        Network { number: 2, name: "office".into(), kind: Kind::Lan(lan), ports, remote: Vec::new() };
+    let network = Network { ports, ..Network::new(2, "office".into(), Kind::Lan(lan)) };
     DesiredState { networks: vec![network], ..DesiredState::default() }
 }
 

@@ -145,13 +145,13 @@ pub fn port(n: u8) -> Port {
         host_name: format!("vm{n}"),
         publish: Vec::new(),
         is_multi_queue: None,
+        is_incoming: false,
     }
 }
 
 /// The network `default` with these ports.
 pub fn nat(ports: Vec<Port>) -> DesiredState {
     let subnet = "10.86.0.0/16".parse().expect("a subnet");
-    let network =
-        Network { number: 1, name: "default".into(), kind: Kind::Nat { subnet }, ports, remote: Vec::new() };
+    let network = Network { ports, ..Network::new(1, "default".into(), Kind::Nat { subnet }) };
     DesiredState { networks: vec![network], ..DesiredState::default() }
 }
