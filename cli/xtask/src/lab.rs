@@ -6,6 +6,7 @@
 
 mod machine;
 mod needs;
+mod site;
 mod store;
 mod tools;
 
@@ -16,17 +17,19 @@ use anyhow::{Context, bail};
 use clap::{Args, ValueEnum};
 
 use crate::workspace::{self, Programs};
-use machine::Job;
+use machine::{Hardware, Job};
 use needs::Needs;
 use store::{Part, Store};
 
 /// The proof that runs without Holm, to show whether the lab itself works.
 const WITHOUT_HOLM: &str = "hypervisor";
+/// Factor by which a machine's clock is slower than ours: see `slowclock.c`.
+const SLOWNESS: u32 = 4;
 
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// The script to run as root in the emulated host: `cloud-image`, `failed-pause`, `vlan`, `systemd`, `package`,
-    /// `old-kernel`, `hypervisor`, or your own bash script.
+    /// The script to run as root in the emulated host: `cloud-image`, `changes`, `failed-pause`, `vlan`, `migrate`,
+    /// `rolling-reboot`, `systemd`, `package`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
     /// restores it. `hypervisor` boots the same image without Holm, to check that the lab itself works.
@@ -48,9 +51,13 @@ pub struct Arguments {
     /// Use `holm` and `holmd` from this directory instead of building them.
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
-    /// Memory of the emulated host.
+    /// Memory of each emulated host.
     #[arg(long, value_name = "MIB", default_value_t = 6144)]
     memory_mib: u32,
+    /// Factor by which the clocks of the emulated hosts are slower than real time. Raise it for unoptimised programs or
+    /// on a busy machine. The default is 4, or 1 for a script that needs `real-time`.
+    #[arg(long, value_name = "FACTOR", value_parser = clap::value_parser!(u32).range(1..=100))]
+    slowness: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -102,7 +109,9 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         files: &arguments.files,
         out: arguments.out.as_deref(),
     };
-    machine::run(&job, &host, &image, arguments.memory_mib, store.folder())?;
+    let slowness = arguments.slowness.unwrap_or(if needs.real_time { 1 } else { SLOWNESS });
+    let hardware = Hardware { host: &host, images: &image, memory_mib: arguments.memory_mib, slowness };
+    machine::run(&job, &hardware, store.folder())?;
     println!("\nlab: passed in {} min", start.elapsed().as_secs().div_ceil(60));
     Ok(())
 }
@@ -152,7 +161,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of changes, cloud-image, failed-pause, hypervisor, old-kernel, package, systemd, vlan"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of changes, cloud-image, failed-pause, hypervisor, migrate, old-kernel, package, rolling-reboot, systemd, vlan"
         );
     }
 }

@@ -1,7 +1,7 @@
 //! The emulated host: QEMU, started from the files in the store, with one folder shared between inside and outside.
 //!
 //! The folder holds the files that `cli/xtask/lab/start` expects there: `script`, `arguments`, programs in `bin`,
-//! `files`; the functions of all proofs in `proof.sh`, the guest `disk-writer.elf`, and the systemd units of a node in
+//! `files`; the functions of all proofs in `proof.sh` and `hosts.sh`, the guest `disk-writer.elf`, and the systemd units of a node in
 //! `units`. The script leaves its `log`, its `exit-code` and its `out` there. Changes to the host's disk are dropped at the end.
 
 use std::fs::{self, File};
@@ -14,12 +14,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 
 use super::needs::Needs;
-use super::scripts;
+use super::{scripts, site};
 use crate::process::{self, Running};
 use crate::{interrupt, workspace};
 
-/// Factor by which the machine's clock is slower than ours, unless the script needs real time: see `slowclock.c`.
-const SLOWNESS: &str = "4";
+const SLOW_CLOCK: &str = "slowclock.so";
 /// Time limit for a script.
 const LIMIT: Duration = Duration::from_secs(2 * 3600);
 /// Number of lines of the console that are shown when the machine fails.
@@ -27,9 +26,9 @@ const CONSOLE_LINES: usize = 20;
 
 /// QEMU 10.0.2 aborts ("tcg_handle_interrupt: assertion failed: (bql_locked())") when a timer of a guest is due while its
 /// firmware writes CR8. A longer shortest period of those timers avoids it. On a busy machine a timer may tick too late for the
-/// kernel's check of it. The rest saves time.
+/// kernel's check of it. Hosts measure slightly different TSC rates, which KVM must tolerate in a migration. The rest saves time.
 const CMDLINE: &str = "console=ttyS0 panic=1 quiet no_timer_check mitigations=off random.trust_cpu=on \
-    kvm.min_timer_period_us=100000 kvm.lapic_timer_advance=N kvm.halt_poll_ns=0";
+    kvm.min_timer_period_us=100000 kvm.lapic_timer_advance=N kvm.halt_poll_ns=0 kvm.tsc_tolerance_ppm=100000";
 
 /// A script with everything that it needs.
 #[derive(Debug)]
@@ -45,15 +44,28 @@ pub struct Job<'a> {
     pub out: Option<&'a Path>,
 }
 
+/// What the machines are made of.
+#[derive(Clone, Copy, Debug)]
+pub struct Hardware<'a> {
+    /// Folder with the kernel and the root disk.
+    pub host: &'a Path,
+    /// Folder with the guest image.
+    pub images: &'a Path,
+    pub memory_mib: u32,
+    /// Factor by which the clock is slower than ours.
+    pub slowness: u32,
+}
+
 /// Runs `job` in a new machine, and shows what its script prints with the seconds since the start of the machine.
 ///
 /// # Errors
 /// When the machine or the script fails.
-pub fn run(job: &Job, host: &Path, images: &Path, memory_mib: u32, scratch: &Path) -> anyhow::Result<()> {
+pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()> {
     let scratch = tempfile::tempdir_in(scratch).context("cannot create a directory for the emulated host")?;
-    let shared = scratch.path().join("shared");
+    let scratch = scratch.path();
+    let shared = scratch.join("shared");
     share(job, &shared)?;
-    let slow_clock = scratch.path().join("slowclock.so");
+    let slow_clock = scratch.join(SLOW_CLOCK);
     let mut cc = Command::new("cc");
     process::show(
         cc.args(["-O2", "-shared", "-fPIC", "-o"]).arg(&slow_clock).arg(scripts().join("slowclock.c")),
@@ -63,16 +75,19 @@ pub fn run(job: &Job, host: &Path, images: &Path, memory_mib: u32, scratch: &Pat
     cc.args(["-nostdlib", "-static", "-Wl,-Ttext-segment=0x200000,--build-id=none", "-o"]);
     process::show(cc.arg(shared.join("disk-writer.elf")).arg(scripts().join("disk-writer.S")))?;
 
-    let console = scratch.path().join("console");
-    let mut command = qemu(host, &shared, images, &console, memory_mib);
-    command.env("LD_PRELOAD", &slow_clock);
-    command.env("SLOWCLOCK", if job.needs.real_time { "1" } else { SLOWNESS });
-    if !job.needs.systemd {
-        // Such a script boots the host once. A reset ends the machine, and is reported.
+    let (name, _hosts, mut command) = if job.needs.two_hosts {
+        let hosts = site::start_hosts(scratch, |name| qemu(name, hardware, scratch))?;
+        let mut witness =
+            qemu(site::WITNESS, &Hardware { memory_mib: site::WITNESS_MEMORY_MIB, ..*hardware }, scratch);
+        witness.args(site::witness_options());
+        (site::WITNESS, hosts, witness)
+    } else {
+        (site::HOSTS[0], Vec::new(), qemu(site::HOSTS[0], hardware, scratch))
+    };
+    if job.needs.two_hosts || !job.needs.systemd {
+        // This machine boots once. A reset ends it, and is reported.
         command.arg("-no-reboot");
     }
-    // Folder in which QEMU stores changes to the disk.
-    command.env("TMPDIR", scratch.path()).stdout(Stdio::null());
     let mut machine = Running::start(&mut command)?;
     let mut log = Log::open(&shared.join("log"))?;
     let ended = interrupt::wait_for("the script in the emulated host", LIMIT, || {
@@ -88,7 +103,7 @@ pub fn run(job: &Job, host: &Path, images: &Path, memory_mib: u32, scratch: &Pat
         Ok("0") => Ok(()),
         Ok(code) => bail!("{} failed in the emulated host (exit code {code})", job.script.display()),
         Err(_) => {
-            let console = fs::read(&console).unwrap_or_default();
+            let console = fs::read(scratch.join(console(name))).unwrap_or_default();
             let console = String::from_utf8_lossy(&console);
             let lines: Vec<&str> = console.lines().collect();
             let last = &lines[lines.len().saturating_sub(CONSOLE_LINES)..];
@@ -100,22 +115,34 @@ pub fn run(job: &Job, host: &Path, images: &Path, memory_mib: u32, scratch: &Pat
     }
 }
 
-fn qemu(host: &Path, shared: &Path, images: &Path, console: &Path, memory_mib: u32) -> Command {
+/// The command for the machine `name`. It runs in `scratch`, because the path of a Unix socket must be short.
+fn qemu(name: &str, hardware: &Hardware, scratch: &Path) -> Command {
+    let Hardware { host, images, memory_mib, slowness } = *hardware;
     let mut command = Command::new("qemu-system-x86_64");
+    command.current_dir(scratch).stdout(Stdio::null());
+    command.env("LD_PRELOAD", scratch.join(SLOW_CLOCK)).env("SLOWCLOCK", slowness.to_string());
+    // Folder in which QEMU stores changes to the disk.
+    command.env("TMPDIR", scratch);
     // One CPU only: with two, guests sometimes reset in the middle of their boot.
     command.args(["-accel", "tcg", "-cpu", "max,-la57", "-smp", "1", "-m", &memory_mib.to_string()]);
-    command.args(["-nodefaults", "-display", "none", "-device", "virtio-rng-pci"]);
+    // The date follows the slow clock too, so a host that reboots agrees with the other machines.
+    command.args(["-nodefaults", "-display", "none", "-device", "virtio-rng-pci", "-rtc", "clock=rt"]);
     command.arg("-kernel").arg(host.join("vmlinuz")).arg("-initrd").arg(host.join("initrd"));
-    command.args(["-append", CMDLINE]).arg("-serial").arg(format!("file:{}", console.display()));
+    command.arg("-append").arg(format!("{CMDLINE} lab_machine={name}"));
+    command.arg("-serial").arg(format!("file:{}", console(name)));
     let disk = host.join("root.qcow2");
     command.arg("-drive").arg(format!("file={},if=virtio,snapshot=on,cache=unsafe", disk.display()));
-    for (tag, folder, rights) in [("lab", shared, "off"), ("images", images, "on")] {
+    for (tag, folder, rights) in [("lab", Path::new("shared"), "off"), ("images", images, "on")] {
         let path = folder.display();
         command
             .arg("-virtfs")
             .arg(format!("local,path={path},mount_tag={tag},security_model=none,readonly={rights}"));
     }
     command
+}
+
+fn console(name: &str) -> String {
+    format!("shared/out/{name}.console")
 }
 
 /// Fills the folder that the machine shares with us.
@@ -129,7 +156,9 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
     let start = shared.join("start");
     fs::copy(scripts().join("start"), &start)?;
     fs::set_permissions(&start, fs::Permissions::from_mode(0o755))?;
-    fs::copy(scripts().join("proof.sh"), shared.join("proof.sh"))?;
+    for file in ["proof.sh", "hosts.sh", "verifier.py"] {
+        fs::copy(scripts().join(file), shared.join(file))?;
+    }
     fs::copy(job.script, shared.join("script"))
         .with_context(|| format!("cannot read {}", job.script.display()))?;
     fs::write(

@@ -16,6 +16,8 @@ pub struct Needs {
     pub old_kernel: bool,
     /// `real-time`: the machine's clock is as fast as ours. Guests that boot slowly run into time-outs with it.
     pub real_time: bool,
+    /// `two-hosts`: the script runs on a witness that is connected to two hosts. `systemd` then applies to those hosts.
+    pub two_hosts: bool,
 }
 
 impl Needs {
@@ -36,9 +38,10 @@ impl Needs {
                 "systemd" => needs.systemd = true,
                 "linux-6.1" => needs.old_kernel = true,
                 "real-time" => needs.real_time = true,
+                "two-hosts" => needs.two_hosts = true,
                 _ => bail!(
-                    "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1` \
-                     or `real-time`"
+                    "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
+                     `real-time` or `two-hosts`"
                 ),
             }
         }
@@ -54,7 +57,7 @@ mod tests {
     fn script_names_its_needs_in_a_comment() {
         assert_eq!(Needs::of("#!/bin/bash\n# Shows much.\necho").expect("no needs"), Needs::default());
         let needs = Needs::of("#!/bin/bash\n# needs: systemd real-time\n").expect("two needs");
-        assert_eq!(needs, Needs { systemd: true, real_time: true, old_kernel: false });
+        assert_eq!(needs, Needs { systemd: true, real_time: true, ..Needs::default() });
         let error = Needs::of("# needs: windows\n").expect_err("there is none").to_string();
         assert!(error.contains("`windows`, which the lab does not provide"), "{error}");
     }

@@ -1,0 +1,95 @@
+//! Two hosts and a witness, each a QEMU process. They are linked only by Unix sockets in the run's directory.
+//!
+//! ```text
+//!   host1 ── lan, control, monitor ── witness ── lan, control, monitor ── host2
+//! ```
+//! The witness runs the script, so it outlives every failure of a host. Its QEMU contains a hub for each network, and its
+//! serial ports lead to the QEMU monitors of the hosts, through which `hosts.sh` cuts their power or their cable.
+
+use std::fs::File;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+
+use crate::interrupt;
+use crate::process::Running;
+
+pub const HOSTS: [&str; 2] = ["host1", "host2"];
+pub const WITNESS: &str = "witness";
+pub const WITNESS_MEMORY_MIB: u32 = 1024;
+
+/// The networks, in the order of a machine's interfaces. Commands use `control`, which a proof never cuts.
+const NETWORKS: [&str; 2] = ["lan", "control"];
+/// Size of the sparse disk for a host's `/var/lib/holm`.
+const DATA_BYTES: u64 = 40 << 30;
+const LISTEN_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Starts the hosts from the commands that `machine` makes, and waits until the witness can connect to them.
+///
+/// # Errors
+/// When QEMU cannot be started, or ends at once.
+pub fn start_hosts(scratch: &Path, machine: impl Fn(&str) -> Command) -> anyhow::Result<Vec<Running>> {
+    let mut hosts = Vec::new();
+    for (number, name) in (1..).zip(HOSTS) {
+        let disk = File::create(scratch.join(format!("{name}.data")));
+        disk.and_then(|disk| disk.set_len(DATA_BYTES))
+            .with_context(|| format!("cannot create a disk for {name}"))?;
+        hosts.push(Running::start(machine(name).args(host_options(name, number)))?);
+    }
+    for (host, name) in hosts.iter_mut().zip(HOSTS) {
+        interrupt::wait_for(&format!("the sockets of {name}"), LISTEN_TIMEOUT, || {
+            if host.0.try_wait()?.is_some() {
+                bail!("QEMU could not start {name}. A lab with two hosts needs QEMU 7.2 or later");
+            }
+            Ok(NETWORKS
+                .iter()
+                .all(|network| scratch.join(format!("{name}.{network}")).exists())
+                .then_some(()))
+        })?;
+    }
+    Ok(hosts)
+}
+
+fn host_options(name: &str, number: u8) -> Vec<String> {
+    let mut options = vec![
+        ("-drive", format!("file={name}.data,format=raw,if=virtio,cache=unsafe,discard=unmap")),
+        ("-qmp", format!("unix:{name}.monitor,server=on,wait=off")),
+    ];
+    for (index, network) in NETWORKS.iter().enumerate() {
+        options.push((
+            "-netdev",
+            format!("stream,id={network},server=on,addr.type=unix,addr.path={name}.{network}"),
+        ));
+        options.push(interface(network, index, number));
+    }
+    flatten(options)
+}
+
+/// The options that connect the witness to the hosts.
+pub fn witness_options() -> Vec<String> {
+    let mut options = vec![];
+    for name in HOSTS {
+        options.push(("-serial", format!("unix:{name}.monitor")));
+    }
+    for (hub, network) in NETWORKS.iter().enumerate() {
+        for name in HOSTS {
+            let cable = format!("{name}.{network}");
+            options
+                .push(("-netdev", format!("stream,id={cable},server=off,addr.type=unix,addr.path={cable}")));
+            options.push(("-netdev", format!("hubport,id={cable}.port,hubid={hub},netdev={cable}")));
+        }
+        options.push(("-netdev", format!("hubport,id={network},hubid={hub}")));
+        options.push(interface(network, hub, 3));
+    }
+    flatten(options)
+}
+
+fn interface(network: &str, index: usize, machine: u8) -> (&'static str, String) {
+    ("-device", format!("virtio-net-pci,netdev={network},romfile=,mac=02:00:00:00:{index:02}:{machine:02}"))
+}
+
+fn flatten(options: Vec<(&str, String)>) -> Vec<String> {
+    options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]).collect()
+}
