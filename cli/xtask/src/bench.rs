@@ -15,6 +15,7 @@ mod idle;
 mod images;
 mod load;
 mod memory;
+mod migration;
 mod placement;
 mod report;
 mod tls;
@@ -79,6 +80,8 @@ enum Part {
     Devices,
     /// Snapshots and clones on XFS and ext4, compared with `cp`. Needs root.
     Disks,
+    /// A cold migration, compared with `tar` through TLS, and the pause of a live one on XFS, which needs root.
+    Migration,
 }
 
 impl Arguments {
@@ -249,6 +252,9 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
     if arguments.wants(Part::Disks) {
         let hypervisor = if real_guests().is_ok() { "cloud-hypervisor" } else { "simulated" };
         disks::measure(programs, parent, hypervisor, report)?;
+    }
+    if arguments.wants(Part::Migration) {
+        migration::measure(programs, parent, arguments.quick, report)?;
     }
     if !arguments.wants(Part::Guests) && !arguments.wants(Part::Devices) {
         return Ok(());

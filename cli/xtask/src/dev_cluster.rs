@@ -28,6 +28,8 @@ pub struct DevCluster {
     nodes: u16,
     hypervisor: &'static str,
     networks: bool,
+    /// The `PATH` of the daemons, if it differs from that of this program.
+    search_path: Option<String>,
     /// Credentials of the load's clients, once the cluster is closed.
     pub credentials: Option<Credentials>,
     ended: bool,
@@ -102,13 +104,26 @@ impl DevCluster {
         cluster.started()
     }
 
+    /// Starts a cluster whose real driver runs `stand_in` instead of Cloud Hypervisor.
+    ///
+    /// # Errors
+    /// As [`DevCluster::up`].
+    pub fn up_with_stand_in(programs: &Programs, parent: &Path, nodes: u16, stand_in: &Path) -> anyhow::Result<Self> {
+        let mut cluster = Self::new(programs, parent, nodes, "cloud-hypervisor")?;
+        let bin = cluster.scratch().join("bin");
+        fs::create_dir(&bin)?;
+        holm_harness::binary::copy(stand_in, &bin.join("cloud-hypervisor"))?;
+        cluster.search_path = Some(format!("{}:{}", bin.display(), std::env::var("PATH")?));
+        cluster.started()
+    }
+
     fn new(programs: &Programs, parent: &Path, nodes: u16, hypervisor: &'static str) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new()
             .prefix("holm-")
             .tempdir_in(parent)
             .with_context(|| format!("cannot create a directory in {}", parent.display()))?;
         let programs = programs.clone();
-        Ok(Self { programs, folder, nodes, hypervisor, networks: false, credentials: None, ended: false })
+        Ok(Self { programs, folder, nodes, hypervisor, networks: false, search_path: None, credentials: None, ended: false })
     }
 
     fn started(self) -> anyhow::Result<Self> {
@@ -231,6 +246,7 @@ impl DevCluster {
         let mut command = Command::new(&self.programs.holm);
         command.args(["dev", verb]).env("HOLMD", &self.programs.holmd);
         command.env("HOLMD_NETWORKS", self.networks.to_string());
+        command.envs(self.search_path.iter().map(|path| ("PATH", path)));
         command
     }
 

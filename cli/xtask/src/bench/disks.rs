@@ -1,6 +1,7 @@
 //! Snapshots and clones of a 20 GiB disk that holds 2 GiB, through a daemon whose data is on a loop device.
 
 use std::fs::{self, OpenOptions};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -17,11 +18,11 @@ use crate::workspace::Programs;
 use crate::{interrupt, process};
 
 const DISK_GIB: u64 = 20;
-const DATA_BYTES: u64 = 2 << 30;
+pub const DATA_BYTES: u64 = 2 << 30;
 /// The sparse file system has capacity for a VM, its snapshot and its clone at their full sizes.
-const FILE_SYSTEM_BYTES: u64 = 128 << 30;
+pub const FILE_SYSTEM_BYTES: u64 = 128 << 30;
 const ROUNDS: usize = 3;
-const LIMIT: Duration = Duration::from_secs(600);
+pub const LIMIT: Duration = Duration::from_secs(600);
 
 /// Measures on XFS and on ext4, whose files are kept in `parent`.
 ///
@@ -100,7 +101,7 @@ impl Site {
             Ok(self.snapshot()?.0)
         })?;
         self.client.post("/v1/vms/source/stop", &json!({ "force": true }))?;
-        self.until("/v1/vms/source", "status", "SHUTOFF")?;
+        until(&self.client, "/v1/vms/source", "status", "SHUTOFF")?;
         let stopped = rounds(&|| Ok(self.snapshot()?.0))?;
         report.add([Measurement::spread("ext4: cp --sparse=always and sync", "ms", &cp, "")]);
         for (name, sample) in
@@ -115,15 +116,9 @@ impl Site {
     /// Creates the running VM `source`, and returns its disk. Holes separate the extents of its data.
     fn source(&self, extents: u64) -> anyhow::Result<PathBuf> {
         self.client.post("/v1/vms", &creation("source"))?;
-        let vm = self.until("/v1/vms/source", "status", "ACTIVE")?;
+        let vm = until(&self.client, "/v1/vms/source", "status", "ACTIVE")?;
         let path = self.vms.join(vm["id"].as_str().context("the VM has no id")?).join("root.img");
-        // A simulated VM has no disk of its own.
-        let disk = OpenOptions::new().write(true).create(true).truncate(false).open(&path)?;
-        disk.set_len(DISK_GIB << 30)?;
-        let data = vec![7; (DATA_BYTES / extents).next_multiple_of(4096) as usize];
-        let stride = (DISK_GIB << 30) / extents / 4096 * 4096;
-        (0..extents).try_for_each(|extent| disk.write_all_at(&data, extent * stride))?;
-        disk.sync_all()?;
+        fill(&path, DATA_BYTES, extents)?;
         Ok(path)
     }
 
@@ -132,7 +127,7 @@ impl Site {
         let start = Instant::now();
         let operation = self.client.post("/v1/vms/source/snapshots", &json!({ "name": "bench" }))?;
         let id = operation["id"].as_str().context("the operation has no id")?;
-        self.until(&format!("/v1/operations/{id}"), "state", "succeeded")?;
+        until(&self.client, &format!("/v1/operations/{id}"), "state", "succeeded")?;
         let took_ms = elapsed_ms(start);
         let path = "/v1/vms/source/snapshots/bench";
         let paused_ms = self.client.get(path)?["paused_ms"].as_f64().context("the snapshot has no pause")?;
@@ -144,7 +139,7 @@ impl Site {
     fn time_to_active(&self, path: &str, body: &Value) -> anyhow::Result<f64> {
         let start = Instant::now();
         self.client.post(path, body)?;
-        self.until("/v1/vms/new", "status", "ACTIVE")?;
+        until(&self.client, "/v1/vms/new", "status", "ACTIVE")?;
         let took_ms = elapsed_ms(start);
         self.delete("/v1/vms/new")?;
         Ok(took_ms)
@@ -159,11 +154,31 @@ impl Site {
         Ok(took_ms)
     }
 
-    fn until(&self, path: &str, field: &str, value: &str) -> anyhow::Result<Value> {
+    fn delete(&self, path: &str) -> anyhow::Result<()> {
+        self.client.delete(path)?;
+        interrupt::wait_for("a deletion", LIMIT, || Ok(self.client.get(path).is_err().then_some(())))
+    }
+}
+
+/// Spreads data evenly over a root disk, and returns the ranges that have it.
+pub fn fill(path: &Path, data_bytes: u64, extents: u64) -> anyhow::Result<Vec<Range<u64>>> {
+    // A simulated VM has no disk of its own.
+    let disk = OpenOptions::new().write(true).create(true).truncate(false).open(path)?;
+    disk.set_len(DISK_GIB << 30)?;
+    let data = vec![7; (data_bytes / extents).next_multiple_of(4096) as usize];
+    let stride = (DISK_GIB << 30) / extents / 4096 * 4096;
+    let ranges: Vec<_> = (0..extents).map(|extent| extent * stride..extent * stride + data.len() as u64).collect();
+    ranges.iter().try_for_each(|range| disk.write_all_at(&data, range.start))?;
+    disk.sync_all()?;
+    Ok(ranges)
+}
+
+    /// Waits until the record at `path` has `value` in `field`, and returns it.
+pub fn until(client: &Client, path: &str, field: &str, value: &str) -> anyhow::Result<Value> {
         let start = Instant::now();
         loop {
             interrupt::check()?;
-            let record = self.client.get(path)?;
+            let record = client.get(path)?;
             if record[field] == value {
                 return Ok(record);
             }
@@ -175,13 +190,7 @@ impl Site {
         }
     }
 
-    fn delete(&self, path: &str) -> anyhow::Result<()> {
-        self.client.delete(path)?;
-        interrupt::wait_for("a deletion", LIMIT, || Ok(self.client.get(path).is_err().then_some(())))
-    }
-}
-
-fn creation(name: &str) -> Value {
+pub fn creation(name: &str) -> Value {
     json!({ "name": name, "flavor": "bench", "image": "guest", "disk_gib": DISK_GIB })
 }
 
@@ -194,6 +203,6 @@ fn rounds(measure: &dyn Fn() -> anyhow::Result<f64>) -> anyhow::Result<Sample> {
     Sample::new((0..ROUNDS).map(round).collect::<anyhow::Result<_>>()?).context("no rounds")
 }
 
-fn elapsed_ms(start: Instant) -> f64 {
+pub fn elapsed_ms(start: Instant) -> f64 {
     start.elapsed().as_secs_f64() * 1e3
 }
