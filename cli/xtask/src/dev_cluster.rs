@@ -108,7 +108,12 @@ impl DevCluster {
     ///
     /// # Errors
     /// As [`DevCluster::up`].
-    pub fn up_with_stand_in(programs: &Programs, parent: &Path, nodes: u16, stand_in: &Path) -> anyhow::Result<Self> {
+    pub fn up_with_stand_in(
+        programs: &Programs,
+        parent: &Path,
+        nodes: u16,
+        stand_in: &Path,
+    ) -> anyhow::Result<Self> {
         let mut cluster = Self::new(programs, parent, nodes, "cloud-hypervisor")?;
         let bin = cluster.scratch().join("bin");
         fs::create_dir(&bin)?;
@@ -123,7 +128,16 @@ impl DevCluster {
             .tempdir_in(parent)
             .with_context(|| format!("cannot create a directory in {}", parent.display()))?;
         let programs = programs.clone();
-        Ok(Self { programs, folder, nodes, hypervisor, networks: false, search_path: None, credentials: None, ended: false })
+        Ok(Self {
+            programs,
+            folder,
+            nodes,
+            hypervisor,
+            networks: false,
+            search_path: None,
+            credentials: None,
+            ended: false,
+        })
     }
 
     fn started(self) -> anyhow::Result<Self> {

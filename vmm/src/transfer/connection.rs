@@ -104,7 +104,9 @@ async fn write_frames(
                 write(writer, &[lengths.as_flattened(), &check, &header, &payload], outgoing.is_empty())
                     .await?;
             }
-            Ok(None) => return Ok(()),
+            Ok(None) => {
+                return timeout(LINGER, writer.shutdown()).await.unwrap_or(Ok(())).map_err(Error::Link);
+            }
             Err(_) => write(writer, &[lengths(0, 0).as_flattened()], true).await?,
         }
     }

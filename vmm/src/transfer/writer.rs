@@ -30,6 +30,7 @@ pub struct Writer<'a> {
     /// The offered files that this connection has created or listed.
     targets: Vec<Option<Target>>,
     admitted_bytes: u64,
+    unsynced_bytes: u64,
 }
 
 struct Target {
@@ -46,7 +47,7 @@ struct Target {
 impl<'a> Writer<'a> {
     pub fn new(storage: &'a Storage, placement: Placement, offer: &'a Offer, progress: &'a Progress) -> Self {
         let targets = offer.files.iter().map(|_| None).collect();
-        Self { storage, placement, offer, progress, targets, admitted_bytes: 0 }
+        Self { storage, placement, offer, progress, targets, admitted_bytes: 0, unsynced_bytes: 0 }
     }
 
     /// Creates a file. An existing one is never replaced.
@@ -131,10 +132,13 @@ impl<'a> Writer<'a> {
     pub fn write(&mut self, index: usize, runs: &[Range<u64>], mut payload: &[u8]) -> Result<(), Error> {
         let bytes = payload.len() as u64;
         if self.admitted_bytes < bytes {
-            disk_floor::admit(self.storage.root(), ADMITTED_BYTES)?;
+            // Btrfs still reports the space of cached data as free. At most two batches are not written yet.
+            let cached_bytes = self.unsynced_bytes.min(2 * files::STEP_BYTES);
+            disk_floor::admit(self.storage.root(), ADMITTED_BYTES + cached_bytes)?;
             self.admitted_bytes = ADMITTED_BYTES;
         }
         self.admitted_bytes -= bytes;
+        self.unsynced_bytes += bytes;
         let target = self.target(index)?;
         validate_runs(runs, target.len, bytes)?;
         target.is_synced = false;
@@ -169,6 +173,7 @@ impl<'a> Writer<'a> {
             }
             (target.has_durable_name, target.is_synced, target.cached_bytes) = (true, true, 0);
         }
+        self.unsynced_bytes = 0;
         self.check_epoch()
     }
 

@@ -167,28 +167,29 @@ pub fn fill(path: &Path, data_bytes: u64, extents: u64) -> anyhow::Result<Vec<Ra
     disk.set_len(DISK_GIB << 30)?;
     let data = vec![7; (data_bytes / extents).next_multiple_of(4096) as usize];
     let stride = (DISK_GIB << 30) / extents / 4096 * 4096;
-    let ranges: Vec<_> = (0..extents).map(|extent| extent * stride..extent * stride + data.len() as u64).collect();
+    let ranges: Vec<_> =
+        (0..extents).map(|extent| extent * stride..extent * stride + data.len() as u64).collect();
     ranges.iter().try_for_each(|range| disk.write_all_at(&data, range.start))?;
     disk.sync_all()?;
     Ok(ranges)
 }
 
-    /// Waits until the record at `path` has `value` in `field`, and returns it.
+/// Waits until the record at `path` has `value` in `field`, and returns it.
 pub fn until(client: &Client, path: &str, field: &str, value: &str) -> anyhow::Result<Value> {
-        let start = Instant::now();
-        loop {
-            interrupt::check()?;
-            let record = client.get(path)?;
-            if record[field] == value {
-                return Ok(record);
-            }
-            if start.elapsed() > LIMIT || record[field] == "failed" || record[field] == "ERROR" {
-                bail!("{path} did not become {value}: {record}");
-            }
-            // Frequent requests would take the processor from a long copy.
-            std::thread::sleep(Duration::from_millis(1).max(start.elapsed() / 100));
+    let start = Instant::now();
+    loop {
+        interrupt::check()?;
+        let record = client.get(path)?;
+        if record[field] == value {
+            return Ok(record);
         }
+        if start.elapsed() > LIMIT || record[field] == "failed" || record[field] == "ERROR" {
+            bail!("{path} did not become {value}: {record}");
+        }
+        // Frequent requests would take the processor from a long copy.
+        std::thread::sleep(Duration::from_millis(1).max(start.elapsed() / 100));
     }
+}
 
 pub fn creation(name: &str) -> Value {
     json!({ "name": name, "flavor": "bench", "image": "guest", "disk_gib": DISK_GIB })

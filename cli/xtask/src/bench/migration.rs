@@ -38,7 +38,11 @@ struct Work {
 /// # Errors
 /// When a migration fails.
 pub fn measure(programs: &Programs, parent: &Path, quick: bool, report: &mut Report) -> anyhow::Result<()> {
-    let work = if quick { Work { data_bytes: 128 << 20, rounds: 1 } } else { Work { data_bytes: DATA_BYTES, rounds: 5 } };
+    let work = if quick {
+        Work { data_bytes: 128 << 20, rounds: 1 }
+    } else {
+        Work { data_bytes: DATA_BYTES, rounds: 5 }
+    };
     match TarPipe::missing() {
         Some(program) => report.note(format!("no cold migration: `{program}` is not installed")),
         None => cold(programs, parent, work, report)?,
@@ -81,15 +85,21 @@ fn live(programs: &Programs, parent: &Path, work: Work, report: &mut Report) -> 
         _ => workspace::programs(["stand-in-vmm"]).map(|[built]| built)?,
     };
     let folder = tempfile::tempdir_in(parent)?;
-    let disk = Disk::with(FileSystem::Xfs, FILE_SYSTEM_BYTES, folder.path().join("disk"), folder.path().join("m"))?;
-    let site = Site::new(programs, DevCluster::up_with_stand_in(programs, disk.mount_point(), NODES, &stand_in)?, work)?;
+    let disk =
+        Disk::with(FileSystem::Xfs, FILE_SYSTEM_BYTES, folder.path().join("disk"), folder.path().join("m"))?;
+    let site = Site::new(
+        programs,
+        DevCluster::up_with_stand_in(programs, disk.mount_point(), NODES, &stand_in)?,
+        work,
+    )?;
     let pause_ms = |_| {
         nix::unistd::sync();
         let (_, operation) = while_writing(&site.disk()?, &site.data, || site.migrate(&json!({})))?;
         let pause_ms = operation["details"]["pause_ms"].as_str().and_then(|text| text.parse().ok());
         pause_ms.with_context(|| format!("the operation has no pause: {operation}"))
     };
-    let pauses = Sample::new((0..work.rounds).map(pause_ms).collect::<anyhow::Result<_>>()?).context("no rounds")?;
+    let pauses =
+        Sample::new((0..work.rounds).map(pause_ms).collect::<anyhow::Result<_>>()?).context("no rounds")?;
     let note = format!("target < 200; stand-in VMM, {} MiB of data, 100 writes/s", work.data_bytes >> 20);
     report.add([Measurement::spread("XFS: Holm's share of a live migration's pause", "ms", &pauses, &note)]);
     site.cluster.down()
@@ -132,19 +142,29 @@ impl Site {
         let took_ms = elapsed_ms(start);
         let data_bytes: u64 = self.data.iter().map(|range| range.end - range.start).sum();
         ensure!(self.disk()?.metadata()?.blocks() * 512 >= data_bytes, "the migrated disk lacks data");
-        interrupt::wait_for("the deletion of the old disk", LIMIT, || Ok((!old_disk.exists()).then_some(())))?;
+        interrupt::wait_for(
+            "the deletion of the old disk",
+            LIMIT,
+            || Ok((!old_disk.exists()).then_some(())),
+        )?;
         Ok((took_ms, operation))
     }
 }
 
 /// Runs `work` while a thread overwrites scattered blocks in `data`. Unlike a guest, the thread continues during the pause.
-fn while_writing<T>(disk: &Path, data: &[Range<u64>], work: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<T> {
+fn while_writing<T>(
+    disk: &Path,
+    data: &[Range<u64>],
+    work: impl FnOnce() -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
     let disk = OpenOptions::new().write(true).open(disk)?;
     let (running, ended) = mpsc::channel::<()>();
     std::thread::scope(|scope| {
         let writer = scope.spawn(move || {
             let (mut due, mut random) = (Instant::now(), 1_u64);
-            while ended.recv_timeout(due.saturating_duration_since(Instant::now())) == Err(RecvTimeoutError::Timeout) {
+            while ended.recv_timeout(due.saturating_duration_since(Instant::now()))
+                == Err(RecvTimeoutError::Timeout)
+            {
                 random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                 let range = &data[(random >> 48) as usize % data.len()];
                 let block = (random >> 24) % ((range.end - range.start) / 4096);

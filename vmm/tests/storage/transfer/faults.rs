@@ -137,7 +137,7 @@ async fn full_destination_refuses_with_its_reason() {
         let mut sender = open(&from, &to, true, Fault::None).await.0.expect("opened");
         sender.round().await.expect("round");
         write(&root, 8 * MIB, 24 * MIB, 0);
-        assert_full(sender.finish().await.expect_err("refused"));
+        assert_full(sender.finish().await.expect_err(&format!("{file_system:?} is full")));
         assert!(holm_vmm::disk_floor::has_space(&to.root), "{file_system:?}");
         assert_does_not_start(&to).await;
     }

@@ -27,7 +27,7 @@ async fn exchange(to: &Host, preamble: &[u8], requests: &[Value]) -> Result<(), 
     }
     let (mut near, far) = tokio::io::duplex(1 << 20);
     near.write_all(&stream).await.expect("written");
-    near.shutdown().await.expect("closed");
+    tokio::spawn(async move { near.read_to_end(&mut Vec::new()).await });
     receive(to, RESERVED, Box::new(far)).await.expect("joined")
 }
 

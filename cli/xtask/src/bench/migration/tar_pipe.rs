@@ -31,7 +31,10 @@ impl TarPipe {
     /// A required program that is not installed.
     pub fn missing() -> Option<&'static str> {
         let probes = [("socat", "-V"), ("openssl", "version"), ("tar", "--version")];
-        probes.into_iter().find(|(program, option)| Command::new(program).arg(option).output().is_err()).map(|(program, _)| program)
+        probes
+            .into_iter()
+            .find(|(program, option)| Command::new(program).arg(option).output().is_err())
+            .map(|(program, _)| program)
     }
 
     /// Creates a certificate in `dir`, which also receives the copies.
@@ -47,7 +50,10 @@ impl TarPipe {
         let (address, out) = (address::pick(1)?[0].peer, self.dir.join("out"));
         fs::create_dir(&out)?;
         let mut script = Command::new("bash");
-        script.args(["-c", SCRIPT, "tar-pipe"]).arg(file).args([address.ip().to_string(), address.port().to_string()]);
+        script
+            .args(["-c", SCRIPT, "tar-pipe"])
+            .arg(file)
+            .args([address.ip().to_string(), address.port().to_string()]);
         let start = Instant::now();
         process::capture(script.current_dir(&self.dir))?;
         let took_ms = elapsed_ms(start);
