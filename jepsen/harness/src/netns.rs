@@ -148,10 +148,18 @@ impl Network {
     /// # Errors
     /// When the queue cannot be made.
     pub fn slow_down(&self, node: usize, kbit: u32) -> Result<()> {
-        let rate = format!("{kbit}kbit");
+        self.slow_down_with_queue(node, kbit, Duration::from_millis(300))
+    }
+
+    /// As [`slow_down`](Self::slow_down), with a queue in which a packet can wait for as long as `longest_wait`.
+    ///
+    /// # Errors
+    /// When the queue cannot be made.
+    pub fn slow_down_with_queue(&self, node: usize, kbit: u32, longest_wait: Duration) -> Result<()> {
+        let (rate, latency) = (format!("{kbit}kbit"), format!("{}ms", longest_wait.as_millis()));
         let mut command = Command::new("tc");
         command.args(["-n", &self.namespace(node), "qdisc", "replace", "dev", "eth0", "root"]);
-        call(command.args(["tbf", "rate", &rate, "burst", "16kb", "latency", "300ms"])).map(drop)
+        call(command.args(["tbf", "rate", &rate, "burst", "16kb", "latency", &latency])).map(drop)
     }
 
     /// Ends every fault.

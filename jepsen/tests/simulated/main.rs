@@ -7,6 +7,7 @@ mod isolated;
 #[path = "../isolation/mod.rs"]
 mod isolation;
 mod rounds;
+mod slow_link;
 mod stale_read;
 mod vm_lifecycle;
 mod workloads;
