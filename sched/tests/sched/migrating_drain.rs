@@ -58,7 +58,8 @@ fn one_vm_on_another_cpu() -> (Cluster, VmId) {
 
 #[test]
 fn running_vms_migrate_live_before_stopped_ones_migrate_cold() {
-    let (mut cluster, stopped) = one_vm();
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    let stopped = cluster.small_on(1);
     cluster.switch_off(stopped);
     let running = cluster.failover_on(1, SMALL_VM);
     drain(&mut cluster, false, None);

@@ -83,6 +83,7 @@ fn differing(change: impl FnOnce(&mut NodeReport)) -> (Cluster, VmId) {
         cluster.report_with(n, |report| {
             (report.hypervisor.kind, report.hypervisor.version) =
                 (HypervisorKind::CloudHypervisor, "v50.1".into());
+            report.hypervisor.reason.clear();
             report.capabilities =
                 crate::cluster::strings(&[("arch", "x86_64"), ("cpu_vendor", "GenuineIntel")]);
             report.migration = Some(MigrationFacts {
