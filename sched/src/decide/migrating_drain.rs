@@ -12,9 +12,9 @@ use std::collections::BTreeSet;
 use holm_model::disk_snapshot::SnapshotState;
 use holm_model::node::{Drain, DrainMigration, DrainPinned, Node};
 use holm_model::operation::{MigrationCause, MigrationRequest};
-use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, Vm, VmStatus, WantPower};
+use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, TaskState, Vm, VmStatus, WantPower};
 use holm_model::volume::Volume;
-use holm_model::{NodeId, OperationId, State, Timestamp, codes};
+use holm_model::{Message, NodeId, OperationId, State, Timestamp, codes};
 
 pub use self::attempts::ATTEMPTS_MAX;
 use self::attempts::Attempts;
@@ -169,6 +169,11 @@ impl Planner<'_> {
                 Step::Blocked(hindrance)
             };
         }
+        // A step that has met a problem may never end, and no fallback helps a VM that is already on its way out.
+        let is_ending = is_leaving(vm) || vm.task_state == Some(TaskState::PoweringOff);
+        if let Some(problem) = problem_of_step(vm).filter(|_| is_ending) {
+            return Step::Blocked(Hindrance::new(HindranceKind::StuckStep, problem.clone()));
+        }
         let is_stopped_here = vm.recovery.stopped_for == Some(self.node.id);
         if is_stopped_here && may_run(vm) {
             return Step::Stopping;
@@ -202,8 +207,7 @@ impl Planner<'_> {
             || self.state.cloning_of(vm).is_some()
             || self.state.snapshots_of(vm).any(|snapshot| snapshot.state != SnapshotState::Ready);
         let is_restoring = self.state.awaited_restore(vm).is_some();
-        let is_leaving = vm.status == VmStatus::Deleting || vm.recovery.vacate.is_some();
-        is_leaving || has_job || (is_changing && !is_restoring && vm.fault.is_none())
+        is_leaving(vm) || has_job || (is_changing && !is_restoring && problem_of_step(vm).is_none())
     }
 
     fn destination(&self, vm: &Vm) -> Result<(NodeId, bool), Hindrance> {
@@ -242,4 +246,14 @@ impl Planner<'_> {
             Some(DrainPinned::Stop) => Step::Stops(hindrance),
         }
     }
+}
+
+fn is_leaving(vm: &Vm) -> bool {
+    vm.status == VmStatus::Deleting || vm.recovery.vacate.is_some()
+}
+
+/// The fault that the VM has got since its present step began, for example because the step is overdue.
+fn problem_of_step(vm: &Vm) -> Option<&Message> {
+    let since = vm.task_state.and(vm.recovery.task_since)?;
+    vm.fault.as_ref().filter(|fault| fault.at > since).map(|fault| &fault.message)
 }

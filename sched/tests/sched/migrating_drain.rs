@@ -5,10 +5,11 @@ use holm_model::flavor::Size;
 use holm_model::node::{DrainMigration, DrainPinned};
 use holm_model::operation::FINISHED_MAX;
 use holm_model::vm::{ObservedState, StopMode, WantPower};
-use holm_model::{NodeId, VmId, VolumeId};
+use holm_model::{NodeId, Timestamp, VmId, VolumeId};
+use holm_sched::controllers::Overdue;
 use holm_sched::migrating_drain::{Blocker, Status, blockers_of_emptying, status, unattached_volumes};
-use holm_sched::what_if;
 use holm_sched::what_if::Voters;
+use holm_sched::{Controller, Facts, what_if};
 use holm_wording::Worded;
 use uuid::Uuid;
 
@@ -222,6 +223,16 @@ fn drain_waits_for_a_vm_that_is_starting() {
     cluster.run(vm);
     cluster.control();
     assert_eq!(is_live(&cluster, vm), Some(true));
+}
+
+#[test]
+fn vm_that_does_not_stop_blocks_the_drain() {
+    let (mut cluster, _) = one_vm_on_another_cpu();
+    drain(&mut cluster, false, Some(DrainPinned::Stop));
+    assert_eq!(state(&cluster), Status::Working);
+    cluster.now = Timestamp(cluster.now.0 + 3_600_000);
+    cluster.carry_out(Overdue.decide(&cluster.state, &Facts { now: cluster.now, ..Facts::default() }));
+    assert_eq!(blocker(&cluster).choices, ["To see what the node is waiting for, run `holm vm show vm1`"]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Generates the commands of migrations.
 
 use holm_model::command::*;
-use holm_model::operation::{Arrival, MigrationRequest};
+use holm_model::operation::{Arrival, MigrationCause, MigrationRequest};
 use holm_model::*;
 use proptest::prelude::*;
 
@@ -40,7 +40,8 @@ pub fn command(step: MigrationStep, state: &State) -> Command {
     let operation = record.and_then(|vm| vm.operation).unwrap_or_default();
     match step {
         MigrationStep::Begin { cold } => {
-            let request = MigrationRequest { cold, ..MigrationRequest::default() };
+            let request =
+                MigrationRequest { cold, cause: MigrationCause::Drain, ..MigrationRequest::default() };
             Command::BeginMigration(BeginMigration { vm, request, leadership: None, expected: None })
         }
         MigrationStep::Reserve => {

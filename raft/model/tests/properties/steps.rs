@@ -258,7 +258,7 @@ pub fn trouble(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strategy
         proptest::option::of((0..5_000u32, pinned).prop_map(|(stop_timeout_s, pinned)| DrainRequest {
             stop_timeout_s,
             pinned,
-            migration: None,
+            migration: (stop_timeout_s % 2 == 0).then(Default::default),
         }))
     };
     let command = Step::Command;

@@ -26,6 +26,8 @@ pub enum HindranceKind {
     /// All attempts have failed.
     Failed,
     Cancelled,
+    /// The VM does not finish stopping, leaving or being deleted.
+    StuckStep,
     /// The node that has the VM is down.
     NodeDown,
 }
@@ -57,6 +59,9 @@ impl Hindrance {
         let mut choices = vec![match self.kind {
             HindranceKind::NodeDown => {
                 return vec![format!("Start the node, and then run `holm node show {node}`")];
+            }
+            HindranceKind::StuckStep => {
+                return vec![format!("To see what the node is waiting for, run `holm vm show {name}`")];
             }
             HindranceKind::Vm => format!("To see the state of the VM, run `holm vm show {name}`"),
             HindranceKind::FixedNode => format!("To choose a node, run `holm vm migrate {name} --node NODE`"),
