@@ -1,5 +1,6 @@
 //! The simulated driver keeps the same promises about epochs, runs and restarts as the real one.
 
+mod simulated_migration;
 mod storage;
 
 use holm_model::node::HypervisorKind;

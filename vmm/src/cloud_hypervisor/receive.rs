@@ -23,7 +23,7 @@ use crate::shim::client::{self, Connection, TIMEOUT};
 use crate::shim::protocol::{Op, Status};
 use crate::shim::vmm_log::VmmLog;
 use crate::vm_dir::{ShimRecord, VmDir};
-use crate::vm_files::io_error;
+use crate::vm_files::{io_error, require_complete_disks};
 use crate::vm_state::Phase;
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::migration_stream::{Command, Request, Stream};
@@ -120,6 +120,7 @@ impl CloudHypervisor {
 
     /// Gives the VMM access to the transferred files. A missing disk is an error, and is never created.
     fn provide_files(&self, dir: &VmDir, spec: &StartSpec, files: &Relocated) -> Result<(), Error> {
+        require_complete_disks(dir, spec.epoch)?;
         let user = self.settings.vmm_user;
         for disk in &files.disks {
             let given = chown(disk, user.map(|user| user.uid), user.map(|user| user.gid));

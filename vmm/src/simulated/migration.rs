@@ -16,7 +16,7 @@ use crate::migration::channel::{
 };
 use crate::storage::Progress;
 use crate::vm_dir::{SimulatedMigration, SimulatedRecord};
-use crate::{last_run, seal};
+use crate::{last_run, seal, vm_files};
 
 impl Simulated {
     pub(super) async fn send_guest(&self, vm: VmId, link: Link) -> Result<Box<dyn Outgoing>, Error> {
@@ -65,6 +65,7 @@ impl Simulated {
                 other => return Err(unexpected(&other)),
             }
         }
+        vm_files::require_complete_disks(&self.dir(spec.vm), spec.epoch)?;
         let keep = |run: &mut SimulatedRecord| run.migration = Some(SimulatedMigration::Incoming);
         if !self.advance(spec.vm, spec.epoch, migration, keep)? {
             return Err(failure("the receiver has ended"));

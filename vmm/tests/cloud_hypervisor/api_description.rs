@@ -14,6 +14,7 @@ use holm_vmm::test_guest::Variant;
 use serde_json::{Value, json};
 
 use crate::hotplug::{local, reset_guest, shared, until_leaving};
+use crate::migration::pair::Pair;
 use crate::rig::{Rig, script, skipped};
 
 /// Starts the real VMM on a socket of its own, and appends each request of the shim to `requests`.
@@ -177,6 +178,18 @@ async fn every_request_conforms_to_the_description() {
         "resume",
     ];
     assert_eq!(check_recorded(&api, &rig), calls.map(|call| format!("vm.{call}")).into());
+}
+
+#[tokio::test]
+async fn migration_requests_conform_to_the_description() {
+    let Some(api) = description() else { return };
+    let Some(pair) = Pair::writing("migration requests", "").await else { return };
+    pair.transfer().await;
+    for (rig, call) in [(&pair.source, "vm.send-migration"), (&pair.destination, "vm.receive-migration")] {
+        let log = std::fs::read_to_string(rig.vm_dir(pair.vm).join("vmm.log")).expect("log of the stand-in");
+        let (_, body) = log.lines().find_map(|line| line.split_once(call)).expect(call);
+        assert_eq!(check(&api, "PUT", call, Some(&serde_json::from_str(body).expect("JSON"))), [""; 0]);
+    }
 }
 
 #[tokio::test]

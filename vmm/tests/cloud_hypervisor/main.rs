@@ -8,6 +8,7 @@ mod failed_pause;
 mod hotplug;
 mod leases;
 mod lifecycle;
+mod migration;
 mod misbehaviour;
 mod nics;
 mod rescue;

@@ -59,7 +59,12 @@ impl Rig {
 
     /// A rig with this VMM binary, real or not.
     pub fn with_binary(binary: Option<PathBuf>) -> Self {
-        Self::at(temporary(), |_, settings| settings.vmm_binary = binary)
+        Self::with_settings(|_, settings| settings.vmm_binary = binary)
+    }
+
+    /// A rig with settings changed, whether or not this host has KVM.
+    pub fn with_settings(change: impl FnOnce(&Path, &mut Settings)) -> Self {
+        Self::at(temporary(), change)
     }
 
     fn at(root: tempfile::TempDir, change: impl FnOnce(&Path, &mut Settings)) -> Self {
@@ -245,6 +250,14 @@ impl Rig {
 
     /// Asserts that nothing of the VM runs, and that no socket and no temporary file is left.
     pub fn assert_no_leak(&self, vm: VmId) {
+        self.assert_no_process_or_file(vm);
+        if let Some(group) = shim_record(&self.vm_dir(vm)).expect("shim.json")["cgroup"].as_str() {
+            assert!(!Path::new(group).exists(), "{group} is left");
+        }
+    }
+
+    /// As [`Rig::assert_no_leak`], for a VM whose cgroup is still used by another rig.
+    pub fn assert_no_process_or_file(&self, vm: VmId) {
         let record = shim_record(&self.vm_dir(vm)).expect("shim.json");
         // The lock is free as soon as the descriptors are closed; the process table takes a moment longer.
         let deadline = Instant::now() + PATIENCE;
@@ -257,22 +270,23 @@ impl Rig {
             let name = entry.expect("entry").file_name();
             assert!(!name.to_string_lossy().contains(".tmp"), "{name:?} is left");
         }
-        if let Some(group) = record["cgroup"].as_str() {
-            assert!(!Path::new(group).exists(), "{group} is left");
+    }
+
+    /// Kills the shims and VMMs of this rig.
+    pub fn end_processes(&self) {
+        let vms = std::fs::read_dir(self.path().join("vms")).into_iter().flatten().flatten();
+        for (_, pid) in vms.filter_map(|vm| shim_record(&vm.path())).flat_map(|record| live_processes(&record)) {
+            // SAFETY: a plain system call; one that is gone by now is no error.
+            unsafe { libc::kill(pid as i32, libc::SIGKILL) };
         }
     }
 }
 
 impl Drop for Rig {
     fn drop(&mut self) {
+        self.end_processes();
         let vms = self.path().join("vms");
         for entry in std::fs::read_dir(&vms).into_iter().flatten().flatten() {
-            if let Some(record) = shim_record(&entry.path()) {
-                for (_, pid) in live_processes(&record) {
-                    // SAFETY: a plain system call; one that is gone by now is no error.
-                    unsafe { libc::kill(pid as i32, libc::SIGKILL) };
-                }
-            }
             remove_groups(&entry.file_name());
         }
         if self.shrunk {

@@ -43,6 +43,10 @@ impl Vmm {
     pub fn call(&'static self, name: &str, body: Value) -> Result<Value> {
         let _control = self.control.lock();
         let mut machine = self.machine.lock();
+        if name.ends_with("-migration") {
+            // A test compares these with the API description. The shim quotes no line of this level.
+            eprintln!("cloud-hypervisor: <vmm> INFO: -- {name} {body}");
+        }
         match name {
             "vm.info" => return Ok(machine.info()),
             _ if machine.sending_since.is_some() => bail!(MIGRATING),
@@ -77,20 +81,15 @@ impl Vmm {
 
     pub fn reboot(&self) {
         self.as_guest(|machine| {
+            let is_fatal = machine.end_if_sending("Error rebooting VM");
             machine.emit("rebooting");
-            match machine.sending_since {
-                Some(_) => machine.fatal = Some("Error rebooting VM"),
-                None => machine.boot().map(|()| machine.emit("rebooted"))?,
-            }
-            Ok(())
+            if is_fatal { Ok(()) } else { machine.boot().map(|()| machine.emit("rebooted")) }
         });
     }
 
     pub fn power_off(&self) {
         self.as_guest(|machine| {
-            if machine.sending_since.is_some() {
-                machine.fatal = Some("Error shutting down VM");
-            } else {
+            if !machine.end_if_sending("Error shutting down VM") {
                 machine.state = "Created";
                 machine.emit("shutdown");
             }
@@ -117,6 +116,12 @@ impl Machine {
         // The shim may be gone.
         let _ =
             (&self.events).write_all(format!("{:#}\n\n", json!({"source": "vm", "event": event})).as_bytes());
+    }
+
+    /// Ends the guest with `error` if it is being sent, and returns whether it did.
+    fn end_if_sending(&mut self, error: &'static str) -> bool {
+        self.fatal = self.sending_since.map(|_| error);
+        self.fatal.inspect(|_| eprintln!("the guest has ended during a migration")).is_some()
     }
 
     fn info(&self) -> Value {
