@@ -35,7 +35,7 @@ use crate::{host, seal};
 /// The memory in one message. A slow link must carry it well within the deadline of a step.
 const CHUNK_BYTES: usize = 256 << 10;
 /// The longest silence on the link while zeros are skipped or a response is delayed.
-const SILENCE_LIMIT: Duration = Duration::from_secs(5);
+const SILENCE_LIMIT: Duration = Duration::from_millis(250);
 /// A VMM refuses a migration for a moment after an earlier one was cancelled.
 const SEND_ATTEMPTS: u32 = 10;
 const SEND_RETRY: Duration = Duration::from_millis(100);
@@ -204,6 +204,8 @@ impl Sender {
                     memory::first_pass_duration(total_bytes, sent_bytes, on_link, self.pause_limit);
                 while let Some(rest) = duration.checked_sub(began.elapsed()) {
                     tokio::time::sleep(rest.min(SILENCE_LIMIT)).await;
+                    let share = began.elapsed().div_duration_f64(duration);
+                    progress.done_bytes.store((total_bytes as f64 * share) as u64, Ordering::Relaxed);
                     self.destination.call(&Message::Wait, &[]).await?;
                 }
             }

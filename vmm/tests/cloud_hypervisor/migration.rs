@@ -44,7 +44,13 @@ async fn guest_keeps_its_added_hardware_and_its_headroom() {
     let vm = pair.vm;
     // With this size at boot, the guest would have got more headroom.
     let host = HostSize { vcpus: 64, memory_mib: 1 << 20 };
-    pair.spec = StartSpec { vcpus: 2, memory_mib: 192, local_volumes: vec![local("data", 1)], host, ..pair.spec.clone() };
+    pair.spec = StartSpec {
+        vcpus: 2,
+        memory_mib: 192,
+        local_volumes: vec![local("data", 1)],
+        host,
+        ..pair.spec.clone()
+    };
     let grown = pair.source.driver.reconfigure(vm, pair.spec.hardware()).await.expect("changed");
     assert_eq!(grown.obstacle, None);
     pair.transfer().await;

@@ -275,7 +275,9 @@ impl Rig {
     /// Kills the shims and VMMs of this rig.
     pub fn end_processes(&self) {
         let vms = std::fs::read_dir(self.path().join("vms")).into_iter().flatten().flatten();
-        for (_, pid) in vms.filter_map(|vm| shim_record(&vm.path())).flat_map(|record| live_processes(&record)) {
+        for (_, pid) in
+            vms.filter_map(|vm| shim_record(&vm.path())).flat_map(|record| live_processes(&record))
+        {
             // SAFETY: a plain system call; one that is gone by now is no error.
             unsafe { libc::kill(pid as i32, libc::SIGKILL) };
         }

@@ -13,11 +13,16 @@ const FROM: Epoch = Epoch(Revision(7));
 const TO: Epoch = Epoch(Revision(9));
 
 /// Starts a guest on `source`, and sends its memory.
-async fn begin(source: &Simulated, destination: Simulated) -> (Box<dyn Outgoing>, JoinHandle<Result<(), Error>>) {
+async fn begin(
+    source: &Simulated,
+    destination: Simulated,
+) -> (Box<dyn Outgoing>, JoinHandle<Result<(), Error>>) {
     source.start(spec(1)).await.expect("started");
     let (near, far) = tokio::io::duplex(4096);
     let receiving =
-        tokio::spawn(async move { destination.receive(StartSpec { epoch: TO, ..spec(1) }, Box::new(far)).await });
+        tokio::spawn(
+            async move { destination.receive(StartSpec { epoch: TO, ..spec(1) }, Box::new(far)).await },
+        );
     let sent = source.send(spec(1).vm, SendOptions { downtime_ms: 300 }, Box::new(near)).await;
     let mut outgoing = sent.expect("accepted");
     outgoing.send_memory(Arc::default()).await.expect("memory");

@@ -52,7 +52,9 @@ fn age_shim(pair: &Pair) {
 #[tokio::test]
 async fn cancel_at_any_step_continues_the_source_and_kills_the_receiver() {
     for step in ["config", "memory", "state"] {
-        let Some(pair) = Pair::writing("cancelled migration", "stand-in.memory_kib=8192").await else { return };
+        let Some(pair) = Pair::writing("cancelled migration", "stand-in.memory_kib=8192").await else {
+            return;
+        };
         let (mut outgoing, receiving) = pair.begin().await;
         assert!(matches!(pair.source.driver.pause(pair.vm, PATIENCE).await, Err(Error::Refused(_))));
         if step == "memory" {
@@ -85,7 +87,8 @@ async fn stuck_receiver_dies_with_its_daemon_a_stop_or_its_lease() {
         let lease = Lease { file: pair.destination.path().join("lease"), id: LeaseId(1) };
         let file = LeaseFile::open_or_create(&lease.file).expect("lease file");
         file.grant(lease.id, host::boottime_ns() + 1_000_000_000_000).expect("granted");
-        let (outgoing, receiving) = pair.begin_as(StartSpec { lease: Some(lease), ..pair.arriving_spec() }).await;
+        let (outgoing, receiving) =
+            pair.begin_as(StartSpec { lease: Some(lease), ..pair.arriving_spec() }).await;
         let mut outgoing = outgoing.expect("accepted");
         pair.prepare_state(&mut *outgoing).await;
         let interrupt = async {
@@ -117,7 +120,10 @@ async fn refusal_of_the_destination_reaches_the_source_as_text() {
     };
     pair.misbehave("stand-in.refuse=config");
     let text = refusal(&pair, pair.arriving_spec()).await;
-    assert!(text.contains("CPU lacks a feature") && text.ends_with("the stand-in refuses the config"), "{text}");
+    assert!(
+        text.contains("CPU lacks a feature") && text.ends_with("the stand-in refuses the config"),
+        "{text}"
+    );
     pair.until_cancelled().await;
     let text = refusal(&pair, StartSpec { epoch: Epoch(Revision(8)), ..pair.arriving_spec() }).await;
     assert!(text.ends_with("epoch 8 was replaced on this host by epoch 17"), "{text}");

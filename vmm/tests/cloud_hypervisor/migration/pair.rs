@@ -56,7 +56,8 @@ impl Pair {
         let (source, destination) = (stand_in(test)?, stand_in(test)?);
         let witness = source.path().join("witness");
         std::fs::write(&witness, "").expect("witness");
-        std::fs::set_permissions(&witness, std::fs::Permissions::from_mode(0o666)).expect("opened to the VMM");
+        std::fs::set_permissions(&witness, std::fs::Permissions::from_mode(0o666))
+            .expect("opened to the VMM");
         let cmdline = Some(format!("stand-in.witness={} {options}", witness.display()));
         let mut pair = Self::start(source, destination, Variant::Banner, cmdline).await;
         pair.witness = witness;
@@ -97,7 +98,10 @@ impl Pair {
         let (near, far) = tokio::io::duplex(64 << 10);
         let driver = self.destination.driver.clone();
         let receiving = tokio::spawn(async move { driver.receive(spec, Box::new(far)).await });
-        (self.source.driver.send(self.vm, SendOptions { downtime_ms: 60_000 }, Box::new(near)).await, receiving)
+        (
+            self.source.driver.send(self.vm, SendOptions { downtime_ms: 60_000 }, Box::new(near)).await,
+            receiving,
+        )
     }
 
     pub async fn begin(&self) -> (Box<dyn Outgoing>, Receiving) {
@@ -134,7 +138,8 @@ impl Pair {
     /// Completes the hand-over, and makes the destination the next source.
     pub async fn commit(&mut self, keep_paused: bool) -> Option<Duration> {
         let (vm, old) = (self.vm, &self.source.driver);
-        let pause = self.destination.driver.resume_incoming(vm, self.to(), keep_paused).await.expect("resumed");
+        let pause =
+            self.destination.driver.resume_incoming(vm, self.to(), keep_paused).await.expect("resumed");
         old.stop(vm, StopMode::Force).await.expect("stopped");
         old.release(vm, self.spec.epoch).await.expect("released");
         self.source.assert_no_process_or_file(vm);
@@ -180,7 +185,10 @@ impl Pair {
         for event in self.events() {
             written += u64::from(event["event"] == "write");
             assert_eq!(event["number"], written, "{event}");
-            assert!(event["found"].is_null() || event["found"] == written && event["missing"] == 0, "{event}");
+            assert!(
+                event["found"].is_null() || event["found"] == written && event["missing"] == 0,
+                "{event}"
+            );
         }
     }
 }
