@@ -194,6 +194,8 @@ mod tests {
         let table = [
             ("its own runs", here(epoch(10), running()), 0),
             ("an epoch before runs", here(epoch(9), running()), 1),
+            ("an abandoned receiver exists", here(epoch(11), InstanceState::Incoming), 1),
+            ("a source is stopped after its hand-over", here(epoch(9), InstanceState::Paused), 1),
             ("an epoch before has ended", here(epoch(9), ended), 0),
             ("its own may be alive", unknown(id), 0),
             ("what is not its own may be alive", unknown(stranger), 1),

@@ -49,7 +49,7 @@ async fn guest_moves_live_and_back_in_a_closed_cluster() {
     assert_eq!(site.migrate(N2, false, "PAUSED").await["run"], 1);
     site.assert_disks(N2, "new");
     assert_eq!(site.guest(N2).unwrap()["paused"], true);
-    site.act("unpause", "ACTIVE").await;
+    site.act("resume", "ACTIVE").await;
     assert_eq!(boots(&site).await, 1);
 
     // Not even root can send a VM in the name of a node.
@@ -59,7 +59,8 @@ async fn guest_moves_live_and_back_in_a_closed_cluster() {
 
 #[tokio::test]
 async fn failover_vm_is_bound_to_the_lease_of_its_destination() {
-    let site = Site::on(Daemon::three().await, json!({"availability": "failover"})).await;
+    let site =
+        Site::on(Daemon::three().await, json!({"availability": "failover", "disk_loss": "recreate"})).await;
     let to = (site.position(&site.until_settled("ACTIVE").await) + 1) % 3;
     let moved = site.migrate(to, false, "ACTIVE").await;
     assert_eq!((&moved["run"], &moved["availability_in_force"]), (&json!(1), &json!("failover")));

@@ -28,9 +28,8 @@ async fn kill_at_steps(victim: Victim, cold: bool, stride: usize) {
         let letters = format!("{step:03}");
         site.write(from, &letters);
         let killed = if victim == Victim::Source { from } else { to };
-        let request = json!({"node": site.nodes[to].name, "cold": cold, "max_pause_ms": 60_000});
+        let operation = site.begin(site.request(to, cold)).await;
         site.nodes[killed].kill_before_step(step);
-        let operation = site.begin(request).await;
         let (began, mut was_killed) = (Instant::now(), false);
         let ended = loop {
             // Once the destination runs the guest, the source never may again.
@@ -43,18 +42,21 @@ async fn kill_at_steps(victim: Victim, cold: bool, stride: usize) {
                 site.nodes[killed].restart().await;
             }
             let now = site.api().get(&operation).await.json;
-            if now["state"] != "running"
-                && !site
-                    .path(if now["node"] == *site.nodes[to].name { from } else { to }, "epoch.json")
-                    .exists()
-            {
+            // The clean-up belongs to the steps.
+            let left = if now["result"]["code"] == "migration_failed" { to } else { from };
+            if now["state"] != "running" && !site.path(left, "epoch.json").exists() {
                 break now;
             }
             assert!(began.elapsed() < PATIENCE, "step {step}: {now}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         };
         let_live(&mut site.nodes[killed]).await;
+        let has_guest = async |_: &Daemon| {
+            site.guest(to).is_none_or(|guest| guest["boot_id"] != EARLIER_BOOT).then_some(())
+        };
+        site.api().until("a lost guest has booted again", has_guest).await;
         let code = ended["result"]["code"].as_str().unwrap_or_default();
+        eprintln!("step {step}: {code}");
         let may_lose_guest = victim == Victim::DestinationHost;
         match code {
             "succeeded" => (from, to) = (to, from),

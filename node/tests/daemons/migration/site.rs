@@ -89,7 +89,7 @@ impl Site {
 
     /// Adds data to the root disk, and returns it.
     pub fn fill(&self, node: usize, mib: usize) -> Vec<u8> {
-        let data: Vec<u8> = (0..mib << 20).map(|at| (at % 251) as u8 + 1).collect();
+        let data = (1..=251).collect::<Vec<u8>>().repeat((mib << 20) / 251);
         let file = File::options().write(true).open(self.path(node, "root.img"));
         file.and_then(|file| file.write_all_at(&data, 4096)).expect("a disk can be written");
         data
@@ -147,11 +147,17 @@ impl Site {
         self.api().until("the migration has ended", ended).await
     }
 
+    /// The request for a migration to `to`. A busy machine must not make Holm refuse the pause.
+    pub fn request(&self, to: usize, cold: bool) -> Value {
+        match cold {
+            true => json!({"node": self.nodes[to].name, "cold": true}),
+            false => json!({"node": self.nodes[to].name, "max_pause_ms": 60_000}),
+        }
+    }
+
     /// Migrates the VM, and returns it when only `to` has its files.
     pub async fn migrate(&self, to: usize, cold: bool, status: &str) -> Value {
-        // A busy machine must not make Holm refuse the pause.
-        let request = json!({"node": self.nodes[to].name, "cold": cold, "max_pause_ms": 60_000});
-        assert_succeeded(&perform(self.api(), MIGRATE, request).await);
+        assert_succeeded(&perform(self.api(), MIGRATE, self.request(to, cold)).await);
         self.until_only_on(to, status).await
     }
 
