@@ -119,7 +119,10 @@ impl Sources {
             }
         }
         for states in disks.values_mut() {
-            states.sort_by_cached_key(|(_, file)| file.metadata().and_then(|meta| meta.modified()).ok());
+            // An empty file stands for a disk that had not been created yet, so it comes first.
+            states.sort_by_cached_key(|(_, file)| {
+                file.metadata().ok().filter(|meta| meta.len() > 0).and_then(|meta| meta.modified().ok())
+            });
         }
         let ids: Vec<_> = [DiskId(vm.0)].into_iter().chain(self.departure.volumes.iter().copied()).collect();
         for disk in self.storage.open_disks(vm, Some(epoch), &ids)?.disks {
