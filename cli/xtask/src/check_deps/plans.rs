@@ -68,7 +68,17 @@ pub const PLANS: &[Plan] = &[
         folder: "vmm/src",
         module: &[],
         layers: &[
-            &["bounded_log", "durable", "host", "image_check", "nic", "pci", "test_guest", "vm_state"],
+            &[
+                "bounded_log",
+                "durable",
+                "host",
+                "image_check",
+                "link",
+                "nic",
+                "pci",
+                "test_guest",
+                "vm_state",
+            ],
             &["disk_floor", "lease", "seed", "volume"],
             &["hardware"],
             &["disk_image", "vm_dir", "hypervisor"],
