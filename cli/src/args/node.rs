@@ -38,8 +38,8 @@ pub enum Verb {
     /// Empty a node, and wait until its VMs have left.
     ///
     /// The node is cordoned. Failover VMs move a few at a time, as soon as another node has capacity. A VM that does
-    /// not fit on another node keeps running. Pinned VMs cannot move, so use `--pinned` to stop or keep them. If the
-    /// node is already being drained, the command waits for that drain.
+    /// not fit on another node keeps running. For pinned VMs, use --migrate to move them with their disks, or --pinned to
+    /// stop or keep them. If the node is already being drained, the command waits for that drain.
     Drain(Drain),
     /// Start or end maintenance of a node.
     ///

@@ -84,7 +84,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("move_stopped_by_drain", "a drain stopped the VM, and starts it again when its node is uncordoned"),
     ("move_fixed_node", "the VM is bound to its node. Release it with `holm vm set NAME --any-node`"),
     ("move_loses_disk", "the VM would lose its local disk (`disk_loss: refuse`)"),
-    ("move_running_pinned", "the VM is pinned and running, and Holm has no live migration. Stop it first"),
+    ("move_running_pinned", "the VM is pinned and running. Add --migrate, or use `holm vm migrate`"),
     ("move_busy", "the VM is changing its state. Try again when it has finished"),
     ("vm_cannot_move", "VM `{vm}` cannot be moved: {reason}"),
     ("move_outdated", "VM `{vm}` has changed its node since the move was planned"),

@@ -104,7 +104,7 @@ fn vms_that_cannot_move_are_listed_with_the_reason() {
     let cases = [
         (
             on(&mut cluster, 1, ONE, |_| {}),
-            "the VM is pinned and running, and Holm has no live migration. Stop it first",
+            "the VM is pinned and running. Add --migrate, or use `holm vm migrate`",
         ),
         (on(&mut cluster, 1, disk, |_| {}), "the VM would lose its local disk (`disk_loss: refuse`)"),
         (
