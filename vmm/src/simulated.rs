@@ -55,8 +55,8 @@ struct Shared {
     boot_id: BootId,
     armed: leases::ArmedVms,
     changing: Mutex<()>,
-    /// The VMs for which a `receive` call is in progress.
-    receiving: Mutex<HashSet<VmId>>,
+    /// The epochs for which a `receive` call is in progress.
+    receiving: Mutex<HashSet<(VmId, Epoch)>>,
     consoles: Mutex<HashMap<VmId, broadcast::Sender<Vec<u8>>>>,
     changes: mpsc::UnboundedSender<VmId>,
     receiver: Mutex<Option<mpsc::UnboundedReceiver<VmId>>>,

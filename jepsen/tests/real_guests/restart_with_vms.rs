@@ -113,7 +113,7 @@ async fn a_restart_of_the_daemon_touches_none_of_many_vms() -> Result<()> {
     Ok(())
 }
 
-/// Why stand-ins for VMMs cannot run here; none if they can. Holm refuses a host without KVM, whatever the VMM.
+/// Why this test is skipped here. The stand-ins need no KVM, but the test runs only together with those of real guests.
 fn no_stand_ins() -> Option<String> {
     let kvm = std::fs::OpenOptions::new().read(true).write(true).open("/dev/kvm");
     kvm.err().map(|error| format!("/dev/kvm cannot be used: {error}"))

@@ -42,7 +42,8 @@ struct Receiver {
 
 impl CloudHypervisor {
     pub(super) async fn receive_vm(&self, spec: StartSpec, link: Link) -> Result<(), Error> {
-        let (vm, mut source, mut has_started) = (spec.vm, FromSource::new(link), false);
+        let (vm, epoch) = (spec.vm, spec.epoch);
+        let (mut source, mut has_started) = (FromSource::new(link), false);
         let received = async {
             let offer = source.offer().await?;
             offer.check(&spec, false)?;
@@ -53,7 +54,8 @@ impl CloudHypervisor {
         };
         let outcome = received.await;
         if let Err(error) = &outcome {
-            if has_started {
+            // This call can outlast its receiver, and the VM may have arrived again under a later epoch.
+            if has_started && matches!(self.dir(vm).shim(), Ok(Some(record)) if record.epoch == epoch) {
                 // If this fails, the shim still kills an incomplete receiver.
                 let _ = self.stop_vm(vm, StopMode::Force).await;
             }

@@ -51,7 +51,7 @@ impl Simulated {
         offer.check(spec, true)?;
         self.refuse_running(spec.vm)?;
         self.prepare_epoch(spec)?;
-        let _receiving = Receiving::begin(self, spec.vm);
+        let _receiving = Receiving::begin(self, spec.vm, spec.epoch);
         let migration = Some(SimulatedMigration::Receiving);
         self.record_start(
             spec.vm,
@@ -90,7 +90,8 @@ impl Simulated {
 
     /// Whether the `receive` call of this run is gone, with or without its daemon.
     pub(super) fn is_abandoned(&self, vm: VmId, run: &SimulatedRecord) -> bool {
-        run.migration == Some(SimulatedMigration::Receiving) && !self.shared.receiving.lock().contains(&vm)
+        run.migration == Some(SimulatedMigration::Receiving)
+            && !self.shared.receiving.lock().contains(&(vm, run.epoch))
     }
 
     /// Changes the present run if it belongs to `epoch` and is at the stage `from`. Returns whether it did.
@@ -117,18 +118,19 @@ pub(super) fn abandoned() -> ExitCause {
 struct Receiving<'a> {
     driver: &'a Simulated,
     vm: VmId,
+    epoch: Epoch,
 }
 
 impl<'a> Receiving<'a> {
-    fn begin(driver: &'a Simulated, vm: VmId) -> Self {
-        driver.shared.receiving.lock().insert(vm);
-        Self { driver, vm }
+    fn begin(driver: &'a Simulated, vm: VmId, epoch: Epoch) -> Self {
+        driver.shared.receiving.lock().insert((vm, epoch));
+        Self { driver, vm, epoch }
     }
 }
 
 impl Drop for Receiving<'_> {
     fn drop(&mut self) {
-        self.driver.shared.receiving.lock().remove(&self.vm);
+        self.driver.shared.receiving.lock().remove(&(self.vm, self.epoch));
         let _ = self.driver.shared.changes.send(self.vm);
     }
 }

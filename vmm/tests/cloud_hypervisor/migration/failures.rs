@@ -140,6 +140,19 @@ async fn refusal_of_the_destination_reaches_the_source_as_text() {
 }
 
 #[tokio::test]
+async fn late_failure_of_a_receive_call_spares_a_later_run() {
+    let Some(pair) = Pair::writing("late failure of a receive call", "").await else { return };
+    let (outgoing, receiving) = pair.begin().await;
+    let driver = &pair.destination.driver;
+    driver.stop(pair.vm, StopMode::Force).await.expect("stopped");
+    let later = StartSpec { epoch: Epoch(Revision(30)), cmdline: None, ..pair.arriving_spec() };
+    driver.start(later).await.expect("started");
+    drop(outgoing);
+    receiving.await.expect("task").expect_err("the link is closed");
+    assert_eq!(pair.destination.instance(pair.vm).await.state, InstanceState::Running);
+}
+
+#[tokio::test]
 async fn guest_that_never_converges_ends_in_an_error() {
     let Some(pair) = Pair::writing("busy guest", "stand-in.busy=1").await else { return };
     let (mut outgoing, _) = pair.begin().await;
