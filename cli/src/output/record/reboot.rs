@@ -20,7 +20,7 @@ impl Record for RollingReboot {
     }
 
     fn detail(&self, now: Now) -> String {
-        let seconds = |seconds: u32| text::short(Duration::from_secs(seconds.into()));
+        let seconds = |seconds: u32| text::span(Duration::from_secs(seconds.into()));
         let started = format!("{} ago by {}", now.age(&self.started_at), self.actor);
         let fields = table::fields(&[
             field("State", if self.dry_run { "dry run" } else { self.state.as_str() }),
