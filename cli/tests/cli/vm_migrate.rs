@@ -9,7 +9,7 @@ use nix::unistd::Pid;
 use serde_json::{Value, json};
 
 use crate::program::test_server::Act;
-use crate::program::{cluster, code, outcome, stderr, stdout};
+use crate::program::{cluster, code, outcome, stderr, stdout, vm};
 use crate::vm_backup::Site;
 
 fn run(site: &Site, line: &str) -> (i32, String, String) {
@@ -46,10 +46,7 @@ fn vm_migrates_live_and_cold_with_its_disk() {
     let (exit_code, result, notes) = run(&site, "vm migrate web --node n2");
     assert_eq!(exit_code, 0, "{notes}");
     assert_has(&notes, &["Migrate VM web live from n1 to n2 is operation", "Ctrl-C ends only the wait"]);
-    assert_has(
-        &result,
-        &["VM web is ACTIVE on n2 after a live migration", "The guest was paused for", "(simulated"],
-    );
+    assert_has(&result, &["VM web is ACTIVE on n2 after a live migration", "from n1", "(simulated"]);
     site.assert_disk("web", "what the guest wrote");
     assert_eq!(site.vm("web")["run"], 1);
 
@@ -96,27 +93,41 @@ fn slow_migration_outlives_ctrl_c_and_can_be_cancelled() {
     assert_has(&good(&site, "cluster policy set --migration-bandwidth unlimited"), &["bandwidth unlimited"]);
 }
 
+/// Runs `holm vm migrate` against a server whose migration ends with this state and result code.
+async fn migrate_until(state: &str, result: &str) -> (i32, String, String) {
+    let plan = json!({
+        "vm": "web", "from": "n2", "to": "n1", "live": true, "summary": "", "obstacles": [], "simulated": false,
+        "warnings": ["the pause is long"],
+    });
+    let operation = json!({
+        "id": "4f9c21d7-0000-0000-0000-000000000000", "kind": "migration", "description": "Migrate VM web",
+        "project": "default", "target": {"kind": "vm", "id": "00000000-0000-0000-0000-000000000017", "name": "web"},
+        "details": {"from": "n2", "mode": "live", "pause_ms": "240"}, "actor": "admin", "state": state, "may_cancel": false,
+        "result": {"code": result, "args": {}, "message": "The reason"}, "started_at": "2026-11-30T12:00:00.000Z",
+        "revision": 9,
+    });
+    let (_server, endpoint) = cluster(move |got| match got.target.as_str() {
+        "/v1/vms/web/migrate?dry_run=true" => Act::json(200, &plan),
+        "/v1/vms/web/migrate" => Act::json(202, &operation),
+        _ => Act::json(200, &vm("ACTIVE", None)),
+    })
+    .await;
+    outcome(&["vm", "migrate", "web", "--endpoint", &endpoint]).await
+}
+
+#[tokio::test]
+async fn result_has_the_destination_and_the_measured_pause() {
+    let (exit_code, printed, errors) = migrate_until("succeeded", "succeeded").await;
+    assert_eq!(exit_code, 0, "{errors}");
+    assert_has(&printed, &["VM web is ACTIVE on n1 after", "from n2. The guest was paused for 240 ms\n"]);
+}
+
 #[tokio::test]
 async fn migration_that_does_not_succeed_is_an_error() {
     for (state, result) in
         [("failed", "migration_failed"), ("failed", "guest_restarted"), ("cancelled", "cancelled")]
     {
-        let plan = json!({
-            "vm": "web", "from": "n1", "to": "n2", "live": true, "summary": "", "obstacles": [], "simulated": false,
-            "warnings": ["the pause is long"],
-        });
-        let operation = json!({
-            "id": "4f9c21d7-0000-0000-0000-000000000000", "kind": "migration", "description": "Migrate VM web",
-            "project": "default", "target": {"kind": "vm", "id": "00000000-0000-0000-0000-000000000017", "name": "web"},
-            "details": {}, "actor": "admin", "state": state, "may_cancel": false, "revision": 9,
-            "result": {"code": result, "args": {}, "message": "The reason"}, "started_at": "2026-11-30T12:00:00.000Z",
-        });
-        let (_server, endpoint) = cluster(move |got| match got.target.ends_with("dry_run=true") {
-            true => Act::json(200, &plan),
-            false => Act::json(202, &operation),
-        })
-        .await;
-        let (exit_code, printed, errors) = outcome(&["vm", "migrate", "web", "--endpoint", &endpoint]).await;
+        let (exit_code, printed, errors) = migrate_until(state, result).await;
         assert_eq!((exit_code, printed.as_str()), (1, ""), "{errors}");
         assert_has(&errors, &["warning: the pause is long", "error: operation 4f9c21d7", ". The reason"]);
     }
