@@ -2,6 +2,8 @@
 //! of a VM, the other calls move the VM one step, and each may be repeated or cut short (by dropping its future)
 //! without harm. A call that fails or times out leaves the VM *unknown*, never *absent*.
 
+mod outgoing;
+
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,10 +18,10 @@ use serde::{Deserialize, Serialize};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
+pub use self::outgoing::{Outgoing, SendOptions};
 pub use crate::hardware::{HostSize, LocalVolume, Reconfigured, WantedHardware};
 pub use crate::lease::{Lease, LeaseId};
 use crate::link::Link;
-pub use crate::migration::{Outgoing, SendOptions};
 pub use crate::nic::{Nic, StaticAddress};
 pub use crate::pci::PciAddress;
 pub use crate::seed::Seed;

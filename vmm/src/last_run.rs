@@ -5,10 +5,8 @@ use std::io;
 
 use holm_model::{BootId, Epoch};
 
-use crate::hypervisor::{Error, ExitCause, Instance, InstanceState};
-use crate::seal;
+use crate::hypervisor::{ExitCause, Instance, InstanceState};
 use crate::vm_dir::{EpochRecord, ShimRecord, SimulatedRecord, VmDir};
-use crate::vm_files::io_error;
 
 /// The state of a VM that does not run, read from its directory. `boot` is the current boot of the host.
 pub fn at_rest(dir: &VmDir, mark: &EpochRecord, boot: BootId) -> io::Result<Instance> {
@@ -34,7 +32,7 @@ pub fn at_rest(dir: &VmDir, mark: &EpochRecord, boot: BootId) -> io::Result<Inst
         armed: None,
         can_arm: true,
         paused_by_user: false,
-        sealed_for: seal::read(dir, mark.epoch)?,
+        sealed_for: dir.sealed_for(mark.epoch)?,
         state,
     })
 }
@@ -93,16 +91,6 @@ pub fn may_begin(
         begun if begun < run || (begun == run && lost) => Ok(()),
         begun => Err(format!("run {run} was already started. The latest run is {begun}")),
     })
-}
-
-/// Refuses to resume a received guest without a lease if its epoch needs one.
-pub fn check_lease_need(dir: &VmDir, is_armed: bool) -> Result<(), Error> {
-    match dir.epoch().map_err(io_error("cannot read the epoch of", dir.path()))? {
-        Some(mark) if mark.bound && !is_armed => {
-            Err(Error::NoLease("this VM needs a lease to run".to_owned()))
-        }
-        _ => Ok(()),
-    }
 }
 
 #[cfg(test)]

@@ -46,6 +46,7 @@ use crate::vm_state::ExitCause;
 
 /// Room for the record of an exit and its directory entry.
 const RESERVE_BYTES: usize = 16 * 1024;
+const SEAL: &str = "sealed.json";
 const INCOMPLETE: &str = "incomplete.json";
 
 /// `epoch.json`: the epoch that the directory belongs to.
@@ -61,6 +62,14 @@ pub struct EpochRecord {
     /// The epoch may run under a lease only, whatever an older replica says.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub bound: bool,
+}
+
+/// `sealed.json`: `epoch` may have been handed over to the reservation `to`.
+#[derive(Serialize, Deserialize)]
+struct SealRecord {
+    version: u32,
+    epoch: Epoch,
+    to: Epoch,
 }
 
 /// The latest run and who runs it.
@@ -244,6 +253,23 @@ impl VmDir {
         Ok(durable::read_json::<Epoch>(&self.file(INCOMPLETE))?.is_some_and(|marked| marked >= epoch))
     }
 
+    /// The reservation for which `epoch` is sealed.
+    pub fn sealed_for(&self, epoch: Epoch) -> io::Result<Option<Epoch>> {
+        let seal = durable::read_json::<SealRecord>(&self.file(SEAL))?;
+        Ok(seal.filter(|seal| seal.epoch == epoch).map(|seal| seal.to))
+    }
+
+    /// Writes the seal durably.
+    pub fn set_seal(&self, epoch: Epoch, to: Epoch) -> io::Result<()> {
+        durable::write_json(&self.file(SEAL), &SealRecord { version: FORMAT, epoch, to }, Sync::Yes)
+    }
+
+    /// Removes the seal durably.
+    pub fn remove_seal(&self) -> io::Result<()> {
+        std::fs::remove_file(self.file(SEAL))?;
+        durable::sync_parent(&self.file(SEAL))
+    }
+
     /// The latest run.
     pub fn shim(&self) -> io::Result<Option<ShimRecord>> {
         durable::read_json(&self.file("shim.json"))
@@ -395,6 +421,15 @@ mod tests {
             assert!(begun.elapsed() < Duration::from_secs(30), "no copy is left, and the lock is held");
             std::thread::sleep(Duration::from_millis(1));
         }
+    }
+
+    #[test]
+    fn seal_of_the_first_version_applies_to_its_epoch_only() {
+        let root = tempfile::tempdir().expect("temporary directory");
+        let (dir, epoch) = (VmDir::at(root.path().to_owned()), |n| Epoch(holm_model::Revision(n)));
+        std::fs::write(dir.file("sealed.json"), r#"{"version":1,"epoch":7,"to":9}"#).expect("written");
+        let sealed = |n| dir.sealed_for(epoch(n)).expect("readable");
+        assert_eq!((sealed(7), sealed(12)), (Some(epoch(9)), None));
     }
 
     #[test]

@@ -132,6 +132,16 @@ pub fn require_complete_disks(dir: &VmDir, epoch: Epoch) -> Result<(), Error> {
     Ok(())
 }
 
+/// Refuses to resume a received guest without a lease if its epoch needs one.
+pub fn check_lease_need(dir: &VmDir, is_armed: bool) -> Result<(), Error> {
+    match dir.epoch().map_err(io_error("cannot read the epoch of", dir.path()))? {
+        Some(mark) if mark.bound && !is_armed => {
+            Err(Error::NoLease("this VM needs a lease to run".to_owned()))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Completes or discards an interrupted replacement of disks. Call it before the disks are used.
 pub fn settle_disks(dir: &VmDir) -> Result<(), Error> {
     if !disk_journal::is_unsettled(dir).map_err(io_error("cannot read", dir.path()))? {

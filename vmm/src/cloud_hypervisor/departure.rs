@@ -105,7 +105,7 @@ impl CloudHypervisor {
 
     /// The VMM of a sealed epoch, if it is stopped. It responds to no call, and only SIGKILL ends it.
     pub(super) fn stopped_source(&self, dir: &VmDir, record: &ShimRecord) -> io::Result<Option<Handle>> {
-        if seal::read(dir, record.epoch)?.is_none() {
+        if dir.sealed_for(record.epoch)?.is_none() {
             return Ok(None);
         }
         Ok(self.vmm_of(record)?.filter(Handle::is_stopped))

@@ -6,6 +6,7 @@ use holm_model::VmId;
 
 use super::CloudHypervisor;
 use crate::hypervisor::{Instance, InstanceState, Observation};
+use crate::last_run;
 use crate::lease::{ArmedRecord, LeaseId};
 use crate::shim::client::{self, TIMEOUT};
 use crate::shim::protocol::{Op, Status};
@@ -13,7 +14,6 @@ use crate::vm_dir::{EpochRecord, ShimRecord, VmDir};
 pub(super) use crate::vm_files::lock_ends;
 use crate::vm_state::Phase;
 use crate::vmm_process::client::Call;
-use crate::{last_run, seal};
 
 impl CloudHypervisor {
     pub(super) async fn observe_vm(&self, vm: VmId) -> Observation {
@@ -61,7 +61,7 @@ impl CloudHypervisor {
             }
             Err(_) => return Ok(None),
         };
-        let sealed_for = seal::read(dir, record.epoch)?;
+        let sealed_for = dir.sealed_for(record.epoch)?;
         Ok(Some(Observation::Known(Instance {
             paused_by_user,
             sealed_for,

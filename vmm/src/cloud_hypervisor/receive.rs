@@ -23,12 +23,12 @@ use crate::shim::client::{self, Connection, TIMEOUT};
 use crate::shim::protocol::{Op, Status};
 use crate::shim::vmm_log::VmmLog;
 use crate::vm_dir::{ShimRecord, VmDir};
-use crate::vm_files::{io_error, require_complete_disks};
+use crate::vm_files::{check_lease_need, io_error, require_complete_disks};
 use crate::vm_state::Phase;
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::migration_stream::{Command, Request, Stream};
 use crate::vmm_process::relocate::{Relocated, relocate};
-use crate::{host, last_run, volume, volume_links};
+use crate::{host, volume, volume_links};
 
 /// A receiver that has not got the whole guest yet.
 struct Receiver {
@@ -160,7 +160,7 @@ impl CloudHypervisor {
         let status = client::call(&record.control_socket, Op::Watch, TIMEOUT).await.map_err(no_response)?;
         let status = match status.phase {
             Phase::Incoming => {
-                last_run::check_lease_need(&dir, status.armed.is_some())?;
+                check_lease_need(&dir, status.armed.is_some())?;
                 take_over_volumes(run).await?;
                 within(STEP_PATIENCE, resume(&record, keep_paused)).await.map_err(no_response)??
             }

@@ -8,15 +8,14 @@ use holm_model::vm::GuestProfile;
 use holm_model::{Epoch, VmId};
 
 use super::Simulated;
-use crate::hypervisor::{Error, ExitCause, StartSpec};
+use crate::hypervisor::{Error, ExitCause, Outgoing, StartSpec};
 use crate::link::Link;
-use crate::migration::Outgoing;
 use crate::migration::channel::{
     DISK_PATIENCE, FromSource, Message, Offer, ToDestination, failure, unexpected,
 };
 use crate::storage::Progress;
 use crate::vm_dir::{SimulatedMigration, SimulatedRecord};
-use crate::{last_run, seal, vm_files};
+use crate::{seal, vm_files};
 
 impl Simulated {
     pub(super) async fn send_guest(&self, vm: VmId, link: Link) -> Result<Box<dyn Outgoing>, Error> {
@@ -83,7 +82,7 @@ impl Simulated {
         if run.migration == Some(SimulatedMigration::Receiving) {
             return Err(Error::Refused("the guest has not arrived completely".to_owned()));
         }
-        last_run::check_lease_need(&self.dir(vm), run.lease.is_some())?;
+        vm_files::check_lease_need(&self.dir(vm), run.lease.is_some())?;
         let resume = |run: &mut SimulatedRecord| (run.migration, run.paused) = (None, keep_paused);
         self.advance(vm, epoch, Some(SimulatedMigration::Incoming), resume).map(drop)
     }
