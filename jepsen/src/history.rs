@@ -5,6 +5,7 @@ pub mod journal;
 pub mod operation;
 pub mod recorder;
 pub mod stored;
+pub mod witness;
 
 pub use journal::Journal;
 pub use operation::{Fault, FaultKind, Operation, Outcome};

@@ -98,6 +98,7 @@ fn ci() -> Vec<Entry> {
         entry(Limits, Mix, 2),
         entry(Limits, ClockJump, 1),
         own(Wiped, 1),
+        own(Test::Migration, 4),
         // The replica does not lag in every round; one round in which it does is enough.
         real(own(GivenBack, 3)),
         real(entry(VmLifecycle, PowerOne, 1)),
@@ -175,6 +176,7 @@ fn nightly() -> Vec<Entry> {
         real(own(GivenBack, 4)),
         own(Wiped, 4),
         own(CatchUp, 2),
+        own(Test::Migration, 100),
     ]);
     list
 }
@@ -190,6 +192,7 @@ fn soak() -> Vec<Entry> {
         five(long(Append, Mix, 1_800)),
         long(StaleRead, Mix, 1_800),
         long(Limits, Mix, 1_200),
+        own(Test::Migration, 400),
     ]
 }
 
@@ -306,7 +309,11 @@ const HEAD: [(&str, usize); 12] = [
 
 fn line(row: &Row) -> String {
     let Row { entry, seed, outcome } = row;
-    let vms = if entry.hypervisor == Hypervisor::Simulated { "simulated" } else { "real" };
+    let vms = match entry.hypervisor {
+        _ if entry.test.uses_stand_in() => "stand-in",
+        Hypervisor::Simulated => "simulated",
+        Hypervisor::CloudHypervisor => "real",
+    };
     let mut cells =
         vec![entry.test.name(), entry.faults(), entry.nodes.to_string(), vms.to_owned(), seed.to_string()];
     match outcome {

@@ -7,6 +7,7 @@ mod host;
 pub mod kill;
 pub mod leader_restart;
 mod link_faults;
+pub mod migration;
 mod observed;
 mod progress;
 

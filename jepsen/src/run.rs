@@ -10,6 +10,7 @@ mod given_back;
 mod lagging_host;
 mod limits;
 mod measure;
+mod migration;
 mod parameters;
 mod register;
 mod stale_read;
@@ -34,6 +35,7 @@ pub use self::stored::check;
 pub use self::test::Test;
 use crate::checker::{CheckResult, Verdict};
 use crate::harness::client::Endpoint;
+use crate::harness::real::StandIn;
 use crate::harness::{Cluster, Hypervisor, Setup};
 use crate::history::Journal;
 use crate::nemesis::faults::{self, InjectedFaults, Injector};
@@ -109,8 +111,10 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
     let parameters = Parameters::of(test, options, plan);
     let store = make_store(&options.store, &parameters.test)?;
     let journal = Arc::new(Journal::create(&store.join(stored::HISTORY), &parameters)?);
+    let stand_in = test.uses_stand_in().then(StandIn::install).transpose()?;
     let setup = Setup {
-        hypervisor: options.hypervisor,
+        hypervisor: if stand_in.is_some() { Hypervisor::CloudHypervisor } else { options.hypervisor },
+        search_path: stand_in.as_ref().map(StandIn::search_path),
         clock_ppm: plan.map_or(Vec::new(), |plan| clock_rates(plan.nemesis, options.nodes)),
         ..Setup::simulated(options.nodes)
     };
@@ -176,6 +180,7 @@ async fn gather(test: Test, context: &mut TestContext) -> Result<serde_json::Val
         Test::LaggingHost => serde_json::to_value(lagging_host::run(context).await?),
         Test::GivenBack => serde_json::to_value(given_back::run(context).await?),
         Test::CatchUp => serde_json::to_value(catch_up::run(context).await?),
+        Test::Migration => serde_json::to_value(migration::run(context).await?),
         Test::Wiped => serde_json::to_value(wiped::run(context).await?),
     };
     Ok(evidence?)

@@ -5,6 +5,7 @@ pub mod aggregates;
 pub mod burst;
 pub mod flavor_set;
 pub mod lists;
+pub mod migration;
 pub mod power;
 pub mod prober;
 pub mod registers;

@@ -232,7 +232,7 @@ impl Copy {
                 // Builds the whole workspace, so that dependencies keep the features with which they were built.
                 let mut build = vec!["build", "--quiet", "--workspace", "--bin", name];
                 if name == "holm-jepsen" {
-                    build.extend(["--bin", "holmd"]);
+                    build.extend(["--bin", "holmd", "--bin", "stand-in-vmm"]);
                 }
                 if name == "holm-raft-sim" {
                     // With a test among the targets, Cargo chooses features as in the build of the tests, and reuses openraft.

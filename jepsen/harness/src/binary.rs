@@ -10,7 +10,6 @@ use anyhow::{Context, Result, bail};
 
 /// Variable with the path of a program to use instead, whatever its age.
 pub const ENV: &str = "HOLM_JEPSEN_HOLMD";
-const NAME: &str = "holmd";
 
 /// Path of a `holmd` that is as new as its sources.
 ///
@@ -20,18 +19,28 @@ pub fn holmd() -> Result<PathBuf> {
     static FOUND: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let found = FOUND.get_or_init(|| match std::env::var_os(ENV) {
         Some(path) => Ok(PathBuf::from(path)),
-        None => find().map_err(|error| format!("{error:#}")),
+        None => find("holmd").map_err(|error| format!("{error:#}")),
     });
     found.clone().map_err(anyhow::Error::msg)
 }
 
-fn find() -> Result<PathBuf> {
+/// Path of a current `stand-in-vmm`. If [`ENV`] selects a `holmd`, a stand-in in the same directory is preferred.
+///
+/// # Errors
+/// If it cannot be built.
+pub fn stand_in_vmm() -> Result<PathBuf> {
+    const PROGRAM: &str = "stand-in-vmm";
+    let selected = std::env::var_os(ENV).map(|holmd| PathBuf::from(holmd).with_file_name(PROGRAM));
+    selected.filter(|path| path.is_file()).map_or_else(|| find(PROGRAM), Ok)
+}
+
+fn find(program: &str) -> Result<PathBuf> {
     let exe = std::env::current_exe().context("cannot find the path of this program")?;
     let folder = exe.parent().context("a program lies in a folder")?;
     let profile = if folder.ends_with("deps") { folder.parent().unwrap_or(folder) } else { folder };
-    let path = profile.join(NAME);
+    let path = profile.join(program);
     if !is_current(&path) {
-        build(profile)?;
+        build(program, profile)?;
     }
     if !path.is_file() {
         bail!("cargo did not build {}", path.display());
@@ -94,13 +103,13 @@ pub fn copy(program: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-fn build(profile: &Path) -> Result<()> {
+fn build(program: &str, profile: &Path) -> Result<()> {
     let name =
         profile.file_name().and_then(|name| name.to_str()).context("the profile's folder has a name")?;
     let target = profile.parent().context("the profile's folder lies in the target folder")?;
     let name = if name == "debug" { "dev" } else { name };
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    eprintln!("holm-jepsen: building {NAME}");
+    eprintln!("holm-jepsen: building {program}");
     let mut cargo = Command::new(cargo);
     // These variables describe the package under test. With them, Cargo would rebuild `ring` and all that depends on it.
     for (name, _) in std::env::vars_os() {
@@ -110,14 +119,14 @@ fn build(profile: &Path) -> Result<()> {
     }
     let status = cargo
         // Build the whole workspace, whose features tests have used for the dependencies.
-        .args(["build", "--quiet", "--workspace", "--bin", NAME, "--profile", name])
+        .args(["build", "--quiet", "--workspace", "--bin", program, "--profile", name])
         .arg("--target-dir")
         .arg(target)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .status()
         .context("cannot run cargo")?;
     if !status.success() {
-        bail!("cargo could not build {NAME} ({status})");
+        bail!("cargo could not build {program} ({status})");
     }
     Ok(())
 }

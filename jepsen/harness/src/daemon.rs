@@ -147,6 +147,11 @@ impl Daemon {
         self.dir.join("data")
     }
 
+    /// The directory that contains the directories of the node's VMs and its local volumes.
+    pub fn vm_root(&self) -> PathBuf {
+        self.data_dir().join("vms")
+    }
+
     pub fn run_dir(&self) -> PathBuf {
         self.dir.join("run")
     }

@@ -46,12 +46,28 @@ impl Cluster {
     /// # Errors
     /// When the rules had no effect.
     pub fn cut_off(&self, at: usize) -> Result<()> {
-        let network = self.network.as_ref().context("the nodes have no network of their own")?;
         let others: Vec<_> = (0..self.daemons.len()).filter(|node| *node != at).collect();
-        network.drop_at(at, &others, 100)?;
-        others.iter().try_for_each(|other| network.drop_at(*other, &[at], 100))?;
-        let clients = network.clients();
-        let is_cut = |from, to| (from == at) != (to == at) && from != clients && to != clients;
+        self.cut_links(at, &others)?;
+        self.verify_cut(at, &others)
+    }
+
+    /// Cuts the links between a node and `others` in both directions, without the slow verification.
+    ///
+    /// # Errors
+    /// If the kernel refuses the rules.
+    pub fn cut_links(&self, at: usize, others: &[usize]) -> Result<()> {
+        let network = self.network.as_ref().context("the nodes have no network of their own")?;
+        network.drop_at(at, others, 100)?;
+        others.iter().try_for_each(|other| network.drop_at(*other, &[at], 100))
+    }
+
+    /// Checks that exactly the links between a node and `others` are cut.
+    ///
+    /// # Errors
+    /// If the network is in another state.
+    pub fn verify_cut(&self, at: usize, others: &[usize]) -> Result<()> {
+        let network = self.network.as_ref().context("the nodes have no network of their own")?;
+        let is_cut = |from, to| from == at && others.contains(&to) || to == at && others.contains(&from);
         ensure!(network.is_as(is_cut)?, "the cut is not as wanted");
         Ok(())
     }

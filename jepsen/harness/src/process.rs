@@ -36,6 +36,11 @@ impl Process {
         Self::find(self.pid).is_some_and(|now| now.start_ticks == self.start_ticks)
     }
 
+    /// Whether a signal has stopped the process.
+    pub fn is_stopped(&self) -> bool {
+        is_stopped(self.pid)
+    }
+
     /// Sends SIGKILL, and waits for the end. Does nothing to another process that has the pid by now.
     ///
     /// # Errors

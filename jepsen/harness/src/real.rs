@@ -5,6 +5,7 @@ use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::binary;
 use crate::cluster::Cluster;
 use crate::process::{self, Process};
 
@@ -55,7 +56,32 @@ pub fn path_with_stand_in(dir: &Path, script: &str) -> std::io::Result<String> {
     if !installed.success() {
         return Err(std::io::Error::other("`install` failed"));
     }
-    Ok(format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", dir.display()))
+    Ok(search_path(dir))
+}
+
+fn search_path(first: &Path) -> String {
+    format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", first.display())
+}
+
+/// A temporary directory in which `stand-in-vmm` has the name of the real VMM.
+#[derive(Debug)]
+pub struct StandIn(tempfile::TempDir);
+
+impl StandIn {
+    /// Copies the program.
+    ///
+    /// # Errors
+    /// If it cannot be built or copied.
+    pub fn install() -> anyhow::Result<Self> {
+        let dir = tempfile::tempdir()?;
+        binary::copy(&binary::stand_in_vmm()?, &dir.path().join(VMM))?;
+        Ok(Self(dir))
+    }
+
+    /// A `PATH` with which daemons find the stand-in.
+    pub fn search_path(&self) -> String {
+        search_path(self.0.path())
+    }
 }
 
 impl Cluster {

@@ -9,6 +9,7 @@ pub fn of(checker: &str) -> &'static str {
         }
         "capacity" => "At no revision do the VMs placed on a node need more than it has.",
         "claims" => "What a node counts as used is the sum over the VMs it holds, and no more than it has.",
+        "disturbed" => "Enough migrations succeeded, and enough faults hit one while it was running.",
         "epochs" => "Every process of a VM runs where the cluster placed it, at the epoch of that placement.",
         "events" => {
             "Every node's stream gave the same events in the same order, without a gap or a repetition."
@@ -17,6 +18,9 @@ pub fn of(checker: &str) -> &'static str {
             "No VM has two processes at once; none stops without a fault that explains it; each runs in the end."
         }
         "faults" => "Every fault took hold and was healed, as many as were asked for.",
+        "flushed-writes" => {
+            "A guest finds every block that it has synced, unless a fence has replaced its disk."
+        }
         "fresh" => "No read misses a write that was acknowledged before the read began.",
         "given-back" => "A VM that its host gave back does not start there again.",
         "heals" => "The cluster comes back whole from every fault, within the time it has.",
@@ -29,6 +33,9 @@ pub fn of(checker: &str) -> &'static str {
         "linearizable" => {
             "Each key behaves as one register on which every operation acts at one moment of its time."
         }
+        "migrations" => {
+            "A migration ends as its result says, with one running guest and no remains on any node."
+        }
         "once" => "A request acts once, however often it is sent under its key.",
         "patience" => "No VM that waits for room is given up before its time.",
         "power" => "A VM that was asked to be on is on in the end, whatever was asked in between.",
@@ -37,6 +44,7 @@ pub fn of(checker: &str) -> &'static str {
             "A read finds what was created before and not deleted since, and a VM seen gone stays gone."
         }
         "replicas" => "All nodes have the same state at the same log index.",
+        "runs-once" => "A guest never continues after another process has begun to run its VM.",
         "serializable" => "Transactions are as if made one after another, in an order that agrees with time.",
         "settled" => "In the end every VM is ACTIVE, or in ERROR with a reason, and nothing is under way.",
         "no-vm-errors" => "Faults of network, power and daemons leave no VM in ERROR.",

@@ -37,8 +37,9 @@ impl Parameters {
             }
         };
         let (name, hypervisor) = (test.name(), options.hypervisor.as_str());
+        let choice = if test.uses_stand_in() { String::new() } else { format!(" --hypervisor {hypervisor}") };
         let command = format!(
-            "cargo run -p holm-jepsen -- run --test {name} {extent} --seed {} --nodes {} --hypervisor {hypervisor}",
+            "cargo run -p holm-jepsen -- run --test {name} {extent} --seed {} --nodes {}{choice}",
             options.seed, options.nodes
         );
         Self {

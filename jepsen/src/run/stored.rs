@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{
     Parameters, Test, TestResult, append, catch_up, did_not_heal, failover, given_back, lagging_host, limits,
-    register, stale_read, vm_lifecycle, wiped,
+    migration, register, stale_read, vm_lifecycle, wiped,
 };
 use crate::history::stored::{self, Line};
 use crate::history::{Fault, Operation};
@@ -105,6 +105,7 @@ pub(super) fn judge(folder: &Path) -> Result<(Parameters, TestResult)> {
         Test::LaggingHost => lagging_host::judge(&stored.typed()?),
         Test::GivenBack => given_back::judge(&stored.typed()?),
         Test::CatchUp => catch_up::judge(&stored.typed()?),
+        Test::Migration => migration::judge(&stored.typed()?),
         Test::Wiped => wiped::judge(&stored.typed()?),
     };
     Ok((parameters, judged?))

@@ -25,6 +25,8 @@ pub enum Test {
     GivenBack,
     /// Erase the store of one of the only two nodes that have the acknowledged writes. Uses its own faults.
     Wiped,
+    /// Migrate VMs, and aim faults at each step. Uses its own faults, and a stand-in for the VMM and its guest.
+    Migration,
 }
 
 impl Test {
@@ -35,13 +37,18 @@ impl Test {
 
     /// Whether the test always needs nodes with networks and disks of their own.
     pub fn is_isolated(self) -> bool {
-        matches!(self, Self::CatchUp | Self::Wiped | Self::LaggingHost | Self::GivenBack)
+        matches!(self, Self::CatchUp | Self::Wiped | Self::LaggingHost | Self::GivenBack | Self::Migration)
+    }
+
+    /// Whether the test always runs real shims with `stand-in-vmm`, whichever hypervisor is requested.
+    pub fn uses_stand_in(self) -> bool {
+        self == Self::Migration
     }
 
     /// Number of faults by which the project's guarantee is measured.
     pub fn specified_rounds(self) -> u64 {
         match self {
-            Self::VmLifecycle => 30,
+            Self::VmLifecycle | Self::Migration => 30,
             Self::StaleRead => 20,
             Self::Register | Self::Append | Self::Limits | Self::Failover => 10,
             Self::LaggingHost => 6,
