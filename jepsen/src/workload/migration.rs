@@ -57,8 +57,7 @@ pub async fn prepare(cluster: &Cluster, cmdline: &str) -> Result<()> {
     client.call::<ClusterPolicy>(Request::patch("/v1/policy", &policy)).await?;
     for daemon in &cluster.daemons {
         // The nodes' file systems are small, and the VMs' disks are almost empty.
-        let inventory =
-            json!({"inventory": {"DISK_GB": {"reserved": 0, "allocation_ratio": 100}, "VCPU": {"allocation_ratio": 100}}});
+        let inventory = json!({"inventory": {"DISK_GB": {"reserved": 0, "allocation_ratio": 100}, "VCPU": {"allocation_ratio": 100}}});
         client.call::<Value>(Request::patch(format!("/v1/nodes/{}", daemon.name), &inventory)).await?;
     }
     client.import_kernel(IMAGE, cluster.test_guest("banner")?).await?;

@@ -81,7 +81,8 @@ fn file_differences(daemon: &Daemon, own: &[&Vm]) -> Vec<String> {
         }
     }
     found.extend(others.iter().map(|name| format!("{node} has the files of {name}, which is not its VM")));
-    let (volumes, expected) = (names(&root.join("volumes")), own.iter().map(|vm| vm.volumes.len()).sum::<usize>());
+    let (volumes, expected) =
+        (names(&root.join("volumes")), own.iter().map(|vm| vm.volumes.len()).sum::<usize>());
     if volumes.len() != expected {
         found.push(format!("{node} must have {expected} volumes, but has the files {volumes:?}"));
     }
