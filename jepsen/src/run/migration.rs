@@ -92,7 +92,14 @@ impl Run<'_> {
         let wants_leader_aside = aim.holds_leader || aim.side == Side::Bystander;
         let aside = wants_leader_aside.then_some(leader);
         let is_of_kind = |vm: &&Vm| (vm.availability == Availability::Failover) == aim.is_failover;
-        let vm = self.choose(vms.iter().filter(is_of_kind).collect(), aside)?;
+        let mut candidates: Vec<&Vm> = vms.iter().filter(is_of_kind).collect();
+        let leader_name = &cluster.daemons[leader].name;
+        if wants_leader_aside && candidates.iter().all(|vm| vm.node.as_ref() == Some(leader_name)) {
+            // The role of the leader matters more than the availability.
+            candidates = vms.iter().collect();
+        }
+        let vm = self.choose(candidates, aside)?;
+        let aim = Aim { is_failover: vm.availability == Availability::Failover, ..aim };
         let other = self.choose(vms.iter().filter(|other| other.id != vm.id).collect(), None)?;
         let is_other_live = self.rng.random_bool(0.7);
         let second = self.request(other, is_other_live, None).await?;
