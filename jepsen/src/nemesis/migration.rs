@@ -21,6 +21,8 @@ use crate::workload::migration::{LEASE, Migrator};
 
 /// The time that the source gets to propose `HandOver` to a leader that is held. It is shorter than an election.
 const PROPOSAL_TIME: Duration = Duration::from_millis(100);
+/// The time for which a hand-over stays undecided before it is cancelled.
+const UNDECIDED_TIME: Duration = Duration::from_secs(1);
 /// The duration of a fault that ends before a lease does.
 const SHORT_MS: std::ops::Range<u64> = 200..2_000;
 /// The time that an election and a fence may take after the lease and its margin.
@@ -44,8 +46,16 @@ impl Attack<'_> {
     pub async fn run(mut self, aim: Aim) -> Result<Option<Step>> {
         let (migration, leader) = (self.migration, self.leader);
         let victim = migration.node(aim.side);
-        let holds_leader = aim.holds_leader && leader == migration.bystander && leader != victim;
-        if holds_leader {
+        let delays = aim.holds_leader && leader == migration.bystander && leader != victim;
+        // A stopped leader would commit the waiting `HandOver` first, so a cancellation could never overtake it.
+        let cuts_leader = delays && aim.disturbance == Disturbance::Cancel;
+        let holds_leader = delays && !cuts_leader;
+        if cuts_leader {
+            migration.wait_for(self.cluster, Step::CopyingDisks).await;
+            self.cluster.cut_links(victim, &[leader])?;
+            migration.wait_for(self.cluster, aim.step).await;
+            tokio::time::sleep(UNDECIDED_TIME).await;
+        } else if holds_leader {
             migration.wait_for(self.cluster, Step::before_hand_over(aim.is_live)).await;
             self.cluster.pause(leader)?;
             migration.wait_without_leader(self.cluster, aim.step).await;
@@ -69,6 +79,9 @@ impl Attack<'_> {
             self.journal.write(&json!({"type": "fault", "fault": fault, "step": step}));
         }
         self.hold_and_heal(aim.disturbance, victim, reader).await?;
+        if cuts_leader {
+            self.cluster.heal_network()?;
+        }
         self.cluster.wait_ready(victim).await?;
         if let Some(fault) = &mut fault {
             fault.healed_ns = Some(self.journal.now_ns());

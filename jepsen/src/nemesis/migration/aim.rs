@@ -78,7 +78,7 @@ pub struct Aim {
     pub step: Step,
     pub disturbance: Disturbance,
     pub side: Side,
-    /// Whether the leader is stopped until the fault begins, so that `HandOver` is proposed but has no outcome.
+    /// Whether the leader is stopped or cut off from the source, so that `HandOver` has no outcome when the fault begins.
     pub holds_leader: bool,
 }
 
@@ -118,7 +118,11 @@ pub fn aims(mut rng: StdRng) -> impl Iterator<Item = Aim> {
         Aim { holds_leader: true, ..Aim::new(true, Step::HandingOver, RestartIsolated, Side::Source) },
         Aim { is_failover: true, ..Aim::new(true, Step::CopyingMemory, KillShim, Side::Destination) },
         Aim::new(false, Step::CopyingDisks, KillDaemon, Side::Destination),
-        Aim { is_failover: true, ..Aim::new(true, Step::HandingOver, Cancel, Side::Source) },
+        Aim {
+            is_failover: true,
+            holds_leader: true,
+            ..Aim::new(true, Step::HandingOver, Cancel, Side::Source)
+        },
     ];
     let shuffled = std::iter::repeat_with(move || {
         let mut all = every();
