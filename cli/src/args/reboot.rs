@@ -4,7 +4,17 @@ use clap::Args;
 
 use super::value;
 
-const OPTIONS: [&str; 7] = ["nodes", "return_vms", "node_timeout", "settle", "dry_run", "no_wait", "resume"];
+const OPTIONS: [&str; 9] = [
+    "nodes",
+    "return_vms",
+    "no_return_vms",
+    "max_pause",
+    "node_timeout",
+    "settle",
+    "dry_run",
+    "no_wait",
+    "resume",
+];
 
 #[derive(Debug, Args)]
 pub struct Reboot {
@@ -14,6 +24,12 @@ pub struct Reboot {
     /// Migrate each node's VMs back after its reboot.
     #[arg(long)]
     pub return_vms: bool,
+    /// With --resume, leave VMs on the nodes to which they have migrated.
+    #[arg(long, requires = "resume", conflicts_with = "return_vms")]
+    pub no_return_vms: bool,
+    /// The longest pause of a guest in a live migration [default: 2s].
+    #[arg(long, value_name = "DURATION", value_parser = value::milliseconds)]
+    pub max_pause: Option<u64>,
     /// Stop if a node needs longer than this to be drained, to reboot, to recover or to get its VMs back [default: 30m].
     #[arg(long, value_name = "DURATION", value_parser = value::seconds)]
     pub node_timeout: Option<u32>,

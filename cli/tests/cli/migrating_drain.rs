@@ -2,7 +2,10 @@
 
 use std::process::Output;
 
-use crate::program::{code, stderr, stdout};
+use serde_json::json;
+
+use crate::program::test_server::Act;
+use crate::program::{cluster, code, outcome, stderr, stdout};
 use crate::vm_backup::Site;
 
 fn holm(site: &Site, line: &str) -> Output {
@@ -80,4 +83,21 @@ fn rebalance_migrates_running_pinned_vms_with_their_disks() {
     places.sort();
     assert_eq!(places, ["n1 ACTIVE 1", "n2 ACTIVE 1", "n2 ACTIVE 1"]);
     ["a", "b", "c"].into_iter().for_each(|vm| site.assert_disk(vm, vm));
+}
+
+#[tokio::test]
+async fn finished_drain_fails_if_it_restarted_a_guest() {
+    let drain = json!({
+        "node": "n1", "node_id": 1, "node_up": true, "since": null, "stop_timeout_s": 60, "pinned": "keep", "done": true,
+        "left": [], "dry_run": false, "revision": 7,
+        "migration": {
+            "allow_cold": false, "fallback": null, "max_pause_ms": 2000, "blocked": false, "staying_volumes": [],
+            "restarted_vms": ["db"],
+        },
+    });
+    let (_server, endpoint) = cluster(move |_| Act::json(202, &drain)).await;
+    let (status, _, errors) = outcome(&["--endpoint", &endpoint, "node", "drain", "n1", "--migrate"]).await;
+    assert_eq!(status, 1, "{errors}");
+    assert!(errors.contains("restarted 1 guest whose memory was lost in the migration: db"), "{errors}");
+    assert!(errors.contains("node n1 is drained"), "{errors}");
 }

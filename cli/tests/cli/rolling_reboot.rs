@@ -14,7 +14,7 @@ fn record(state: &str, message: &str) -> Value {
         "nodes": [{"name": "n1", "done": false, "step": "rebooting", "vms": 0}],
         "next_step": (state == "failed").then_some("run `holm cluster reboot --resume`"),
         "return_vms": false, "node_timeout_s": 60, "settle_s": 15, "actor": "admin", "started_at": TIME, "ended_at": null,
-        "revision": 41,
+        "max_pause_ms": 2000, "revision": 41,
     })
 }
 
@@ -49,6 +49,22 @@ async fn the_wait_continues_on_another_node_and_ends_with_the_result() {
             outcome(&["--endpoint", &endpoint, "cluster", "reboot", "n1", "--node-timeout", "1m"]).await;
         assert_eq!(shown, (code, stdout.to_owned(), format!("[1/1] n1: rebooting\n{last_lines}")));
     }
+}
+
+#[tokio::test]
+async fn options_of_a_resumed_run_are_sent() {
+    let (_second, other) = cluster(|_| Act::Close).await;
+    let (_first, endpoint) = cluster_that_counts(move |before, got| match before {
+        0 => Act::json(200, &members(&other)),
+        1 if got.body == r#"{"resume":true,"return_vms":false,"max_pause_ms":30000}"# => {
+            Act::json(202, &record("succeeded", "the end"))
+        }
+        _ => Act::Close,
+    })
+    .await;
+    let line =
+        ["--endpoint", &endpoint, "cluster", "reboot", "--resume", "--no-return-vms", "--max-pause", "30s"];
+    assert_eq!(outcome(&line).await, (0, "the end\n".to_owned(), String::new()));
 }
 
 #[test]

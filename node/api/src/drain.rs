@@ -94,6 +94,8 @@ pub struct MigratingDrain {
     pub blocked: bool,
     /// Names of the local volumes that stay on the node, because they are not attached to a VM.
     pub staying_volumes: Vec<String>,
+    /// Names of the VMs whose guests lost their memory in a migration of this drain, and were restarted.
+    pub restarted_vms: Vec<String>,
 }
 
 /// The details of a VM in a drain that migrates.

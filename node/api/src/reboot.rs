@@ -26,6 +26,9 @@ pub struct RebootCluster {
     /// Seconds for which a rebooted node is watched before it takes VMs again, up to 86400. The default is 15.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub settle_s: Option<u32>,
+    /// The longest pause of a guest in a live migration, in milliseconds. The default is 2000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_pause_ms: Option<u64>,
 }
 
 /// Query parameters for beginning a rolling reboot.
@@ -56,6 +59,7 @@ pub struct RollingReboot {
     pub return_vms: bool,
     pub node_timeout_s: u32,
     pub settle_s: u32,
+    pub max_pause_ms: u64,
     pub actor: String,
     pub started_at: Timestamp,
     pub ended_at: Option<Timestamp>,

@@ -68,7 +68,7 @@ impl Attempt<'_> {
             None => tokio::select! {
                 biased;
                 result = execute(command) => result,
-                () = self.until_ended() => Ok(()),
+                () = self.until_replaced() => Ok(()),
             },
         };
         let Err(reason) = result else { return };
@@ -99,8 +99,14 @@ impl Attempt<'_> {
         }
     }
 
-    async fn until_ended(&self) {
-        let _ = self.raft.watch().wait_for(|published| !self.is_accepted(&published.state)).await;
+    /// Waits until the state no longer has this acceptance. A stopped run keeps it, and still records a failure of the command.
+    async fn until_replaced(&self) {
+        let accepted_by = |state: &State| state.reboot.as_deref()?.turn.as_ref()?.accepted_by;
+        let _ = self
+            .raft
+            .watch()
+            .wait_for(|published| accepted_by(&published.state) != Some(self.incarnation))
+            .await;
     }
 
     async fn report(&self, report: RebootReport) -> Option<Reply> {

@@ -5,6 +5,7 @@ pub mod render;
 use holm_api::{Code, Consistency, RebootCluster};
 use holm_model::access::AccessRole;
 use holm_model::command::{BeginReboot, CancelReboot, ResumeReboot};
+use holm_model::operation::DEFAULT_MAX_PAUSE_MS;
 use holm_model::reply::Kind;
 use holm_model::rolling_reboot::{RebootOptions, RollingReboot};
 use holm_model::{Command, Message, Reason, State, codes};
@@ -12,13 +13,19 @@ use holm_sched::decide::reboot::{obstacles, obstacles_to_resuming};
 use holm_wording::Worded;
 
 use crate::app::App;
+use crate::clock;
 use crate::ops::placement::dry_run::state_after;
+use crate::ops::vms::migrate::check_version;
 use crate::ops::{Accepted, Basis, Failure, Intent, Result, Snapshot, nodes, perform, run_blocking};
 
 /// Longer than the period of a node's health checks, so that a second report follows the first one after the boot.
 const DEFAULT_SETTLE_S: u32 = 15;
-const DEFAULT_OPTIONS: RebootOptions =
-    RebootOptions { return_vms: false, timeout_s: 30 * 60, settle_s: DEFAULT_SETTLE_S };
+const DEFAULT_OPTIONS: RebootOptions = RebootOptions {
+    return_vms: false,
+    timeout_s: 30 * 60,
+    settle_s: DEFAULT_SETTLE_S,
+    max_pause_ms: DEFAULT_MAX_PAUSE_MS,
+};
 /// Number of obstacles that a refusal names.
 const OBSTACLES_MAX: usize = 10;
 
@@ -72,6 +79,7 @@ async fn check(snapshot: &Snapshot, intent: &Intent, body: &RebootCluster) -> Re
         let state = &published.state;
         if let Command::BeginReboot(begin) = &command
             && state.running_reboot().is_none()
+            && state.node_about_to_reboot(clock::now()).is_none()
         {
             refuse_any(&obstacles(state, &begin.nodes, begin.options))?;
         }
@@ -103,10 +111,12 @@ fn refusal(message: Message) -> Failure {
 }
 
 fn command(state: &State, body: &RebootCluster) -> Result<Command> {
+    check_version(state.version())?;
     let options = |usual: RebootOptions| RebootOptions {
         return_vms: body.return_vms.unwrap_or(usual.return_vms),
         timeout_s: body.node_timeout_s.unwrap_or(usual.timeout_s),
         settle_s: body.settle_s.unwrap_or(usual.settle_s),
+        max_pause_ms: body.max_pause_ms.unwrap_or(usual.max_pause_ms),
     };
     if body.resume {
         if body.nodes.is_some() {
@@ -125,4 +135,15 @@ fn command(state: &State, body: &RebootCluster) -> Result<Command> {
         None => state.nodes.keys().copied().collect(),
     };
     Ok(Command::BeginReboot(BeginReboot { nodes, options: options(DEFAULT_OPTIONS) }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn older_cluster_is_told_to_upgrade() {
+        let refusal = command(&State::default(), &RebootCluster::default()).unwrap_err();
+        assert!(refusal.detail.contains("needs cluster version 6"), "{}", refusal.detail);
+    }
 }

@@ -142,6 +142,7 @@ async fn the_command_runs_once_per_request_and_its_failure_is_reported() {
         (json!({"nodes": ["n2"], "resume": true}), "nodes"),
         (json!({"nodes": ["n2"], "node_timeout_s": 0}), "node_timeout_s"),
         (json!({"nodes": ["n2"], "settle_s": 86_401}), "settle_s"),
+        (json!({"nodes": ["n2"], "max_pause_ms": 0}), "max_pause_ms"),
     ] {
         assert_eq!(nodes[0].post(REBOOT, body.clone()).await.expect(422).json["field"], field, "{body}");
     }
@@ -158,10 +159,16 @@ async fn the_command_runs_once_per_request_and_its_failure_is_reported() {
         (&json!("cancelled"), &json!("rebooting"))
     );
     assert_eq!(nodes[1].reboots(), 1);
+    assert_eq!(refusal(&nodes[0], json!({"nodes": ["n2"]})).await, "reboot_still_expected");
+    assert!(cancelled["next_step"].as_str().is_some_and(|hint| hint.ends_with("--resume`")), "{cancelled}");
+
+    let resumed = nodes[0].post(REBOOT, json!({"resume": true, "node_timeout_s": 1})).await.expect(202).json;
+    assert_eq!(resumed["nodes"][0]["step"], "rebooting");
+    assert_eq!(until_ended(&nodes[0]).await["message_code"], "reboot_timed_out");
     assert_eq!(refusal(&nodes[0], json!({"nodes": ["n2"]})).await, "reboot_left_maintenance");
 
     nodes[1].break_reboot_command();
-    nodes[0].post(REBOOT, json!({"resume": true})).await.expect(202);
+    nodes[0].post(REBOOT, json!({"resume": true, "node_timeout_s": 600})).await.expect(202);
     let run = until_ended(&nodes[0]).await;
     let failure = "the reboot command of node `n2` failed: sh exited with status 4: Access denied";
     assert!(run["message"].as_str().is_some_and(|message| message.contains(failure)), "{run}");

@@ -14,6 +14,11 @@ pub const TEXTS: &[(&str, &str)] = &[
         "reboot_not_stopped",
         "there is no stopped rolling reboot to resume. Begin a new one with `holm cluster reboot`",
     ),
+    (
+        "reboot_still_expected",
+        "node `{node}` has accepted an earlier request to reboot, and may go down at any time. Wait until it has rebooted or \
+         the time limit of that request has passed, or continue with `holm cluster reboot --resume`",
+    ),
     ("reboot_time_range", "must be between {min_s|duration} and {max_s|duration}"),
     (
         "reboot_not_allowed",
@@ -65,7 +70,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("reboot_return_ended", "the migration did not succeed. See `holm operation show {operation}`"),
     (
         "reboot_return_to_cordoned",
-        "VMs cannot return to node `{node}`, because it is cordoned. Run `holm node uncordon {node}`, or omit --return-vms",
+        "VMs cannot return to node `{node}`, because it is cordoned. Run `holm node uncordon {node}`, or omit --return-vms. \
+         With --resume, add --no-return-vms",
     ),
     (
         "reboot_single_node",

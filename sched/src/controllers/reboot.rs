@@ -76,7 +76,7 @@ impl Step<'_> {
             RebootStep::Rebooting => self.rebooting(),
             RebootStep::Recovering => self.recovering(),
             RebootStep::Returning if self.options.return_vms => {
-                returning::verdict(self.state, self.turn, self.node)
+                returning::verdict(self.state, self.turn, self.node, self.options.max_pause_ms)
             }
             RebootStep::Returning => Ok(RebootDecision::Next),
         }
@@ -98,7 +98,9 @@ impl Step<'_> {
     fn checking(&self) -> Verdict {
         fail_at_first(obstacles_of(self.state, self.node, self.options, true))?;
         self.await_voters()?;
-        let (stop_timeout_s, migration) = (DEFAULT_STOP_TIMEOUT_S, Some(DrainMigration::default()));
+        let migration =
+            DrainMigration { max_pause_ms: Some(self.options.max_pause_ms), ..DrainMigration::default() };
+        let (stop_timeout_s, migration) = (DEFAULT_STOP_TIMEOUT_S, Some(migration));
         Ok(RebootDecision::Drain(DrainRequest { stop_timeout_s, pinned: DrainPinned::Keep, migration }))
     }
 

@@ -4,7 +4,7 @@ use holm_model::names::qualified_name;
 use holm_model::node::{Drain, DrainMigration, DrainPinned, Node};
 use holm_model::operation::{MigrationCause, MigrationRequest};
 use holm_model::rebootable::check_turn;
-use holm_model::rolling_reboot::{RebootOptions, RollingReboot};
+use holm_model::rolling_reboot::{RebootOptions, RebootStep, RollingReboot};
 use holm_model::vm::Vm;
 use holm_model::{Message, NodeId, State, Timestamp, codes};
 
@@ -61,12 +61,10 @@ pub(crate) fn obstacle_to_return(state: &State, vm: &Vm, node: &Node) -> Option<
     Some(codes::reboot_return_failed(&qualified_name(&vm.project, &vm.name), &node.name, &reason))
 }
 
-/// The VMs that would stop the turn in which `run` has ended again. Later turns can depend on that node's return to service.
+/// The VMs that would stop the turn that the resumed `run` begins again. Later turns can depend on that node's return to service.
 pub fn obstacles_to_resuming(state: &State, run: &RollingReboot) -> Vec<Message> {
-    let node = run
-        .turn
-        .as_ref()
-        .and_then(|turn| state.nodes.get(&turn.node).filter(|node| !turn.has_rebooted(node)));
+    let turn = run.turn.as_ref().filter(|turn| turn.step == RebootStep::Checking);
+    let node = turn.and_then(|turn| state.nodes.get(&turn.node));
     node.map(|node| obstacles_of(state, node, run.options, true)).unwrap_or_default()
 }
 

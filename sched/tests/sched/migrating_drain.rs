@@ -1,9 +1,11 @@
 //! Drains that migrate: the order of their migrations, their fallbacks, and their attempts.
 
-use holm_model::command::{CancelOperation, Command, CreateLocalVolume, DrainRequest, SetNodeDrain};
+use holm_model::command::{
+    CancelOperation, Command, CreateLocalVolume, DrainRequest, FinishMigration, SetNodeDrain,
+};
 use holm_model::flavor::Size;
 use holm_model::node::{DrainMigration, DrainPinned};
-use holm_model::operation::FINISHED_MAX;
+use holm_model::operation::{Arrival, FINISHED_MAX};
 use holm_model::vm::{ObservedState, StopMode, WantPower};
 use holm_model::{NodeId, Timestamp, VmId, VolumeId};
 use holm_sched::controllers::Overdue;
@@ -257,4 +259,27 @@ fn volume_without_a_vm_stays_on_the_node() {
     assert_eq!(unattached_volumes(&cluster.state, FIRST).len(), 0);
     cluster.delete(vm);
     assert_eq!(unattached_volumes(&cluster.state, FIRST)[0].name, "data");
+}
+
+#[test]
+fn restarted_guest_is_remembered_until_the_drain_ends() {
+    let (mut cluster, vm) = one_vm();
+    drain(&mut cluster, false, None);
+    cluster.hand_over(vm);
+    let operation = cluster.record(vm).operation.expect("it migrates");
+    let blamed =
+        |cluster: &Cluster| cluster.state.drain_that_restarted_guest(&cluster.state.operations[&operation]);
+    assert_eq!(blamed(&cluster), None);
+    cluster.done(Command::FinishMigration(FinishMigration {
+        operation,
+        node: NodeId(2),
+        arrival: Arrival::GuestLost,
+    }));
+    assert_eq!((state(&cluster), blamed(&cluster)), (Status::Done, Some(FIRST)));
+    cluster.now.0 += 1;
+    drain(&mut cluster, false, None);
+    assert_eq!(blamed(&cluster), Some(FIRST), "a repeated request continues the drain");
+    cluster.uncordon(1);
+    drain(&mut cluster, false, None);
+    assert_eq!(blamed(&cluster), None);
 }

@@ -8,16 +8,19 @@ use holm_model::node::{Condition, HypervisorKind};
 use holm_model::operation::Arrival;
 use holm_model::rolling_reboot::{RebootOptions, RebootResult, RebootStep, RollingReboot, Turn};
 use holm_model::vm::OnNoHost;
-use holm_model::{BootId, Command, Incarnation, Message, NodeId, Timestamp, VmId};
+use holm_model::{
+    Actor, BootId, Command, Incarnation, Message, NodeId, Proposal, Reason, Reply, Timestamp, VmId,
+};
 use holm_sched::controllers::{Drain, Migration, Reboot};
-use holm_sched::decide::reboot::obstacles;
+use holm_sched::decide::reboot::{obstacles, obstacles_to_resuming};
 use holm_sched::{Controller, Facts};
 use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
 
-const OPTIONS: RebootOptions = RebootOptions { return_vms: true, timeout_s: 600, settle_s: 0 };
+const OPTIONS: RebootOptions =
+    RebootOptions { return_vms: true, timeout_s: 600, settle_s: 0, max_pause_ms: 2_000 };
 
 /// A cluster with its leader's facts. Node 1 leads, and `vm1` runs on node 2.
 struct Site {
@@ -66,6 +69,34 @@ impl Site {
     fn begin(&mut self, options: RebootOptions) {
         let nodes = self.cluster.state.nodes.keys().copied().collect();
         self.cluster.done(Command::BeginReboot(BeginReboot { nodes, options }));
+    }
+
+    fn cancel(&mut self) {
+        self.cluster.done(Command::CancelReboot(CancelReboot { run: self.run().began }));
+    }
+
+    fn resume(&mut self, options: RebootOptions) {
+        self.cluster.done(Command::ResumeReboot(ResumeReboot { run: self.run().began, options }));
+    }
+
+    fn fail_command(&mut self) {
+        let Turn { node, boot_id, .. } = self.turn();
+        let (incarnation, report) =
+            (Incarnation::default(), RebootReport::Failed { reason: "denied".into() });
+        self.cluster.done(Command::ReportReboot(ReportReboot { node, boot_id, incarnation, report }));
+    }
+
+    /// The code with which a new run for node 3 would be refused.
+    fn refusal_of_new_run(&self) -> Option<String> {
+        let mut state = self.cluster.state.clone();
+        let actor = Actor { name: "test".into(), project: "default".into() };
+        let command = Command::BeginReboot(BeginReboot { nodes: vec![NodeId(3)], options: OPTIONS });
+        let proposal = Proposal { key: None, seen: state.revision, actor, command };
+        match holm_model::apply_hypothetically(&mut state, self.cluster.now, proposal) {
+            Reply::Done(_) => None,
+            Reply::Rejected(Reason::WrongState { message }) => Some(code(&message)),
+            other => panic!("{other:?}"),
+        }
     }
 
     fn run(&self) -> &RollingReboot {
@@ -380,4 +411,68 @@ fn a_node_that_lost_its_vote_meanwhile_does_not_stop_the_run() {
     site.vote(&[1, 3, 4]);
     site.finish();
     assert_eq!(site.run().done, [2, 3, 4, 1].map(NodeId));
+}
+
+#[test]
+fn the_drain_and_the_return_use_the_latest_pause_limit() {
+    let limit = |site: &mut Site| {
+        site.until_reserved();
+        site.cluster.migration(site.vm).expect("it migrates").request.max_pause_ms
+    };
+    let mut site = Site::of(3);
+    site.begin(RebootOptions { max_pause_ms: 30_000, ..OPTIONS });
+    assert_eq!(limit(&mut site), 30_000);
+    site.until_empty();
+    assert_eq!((limit(&mut site), site.turn().step), (30_000, RebootStep::Returning));
+    site.fail_migration();
+    site.decide(&Reboot);
+    site.resume(RebootOptions { max_pause_ms: 60_000, ..OPTIONS });
+    assert_eq!(limit(&mut site), 60_000);
+}
+
+#[test]
+fn a_run_continues_without_the_return_that_failed() {
+    let mut site = Site::at(RebootStep::Returning);
+    site.fail_migration();
+    site.decide(&Reboot);
+    site.resume(RebootOptions { return_vms: false, ..OPTIONS });
+    site.decide(&Reboot);
+    assert_eq!(site.run().done, [NodeId(2)]);
+    assert_ne!(site.node_of_vm(), 2);
+    site.finish();
+}
+
+#[test]
+fn an_accepted_request_outlasts_a_cancellation() {
+    use RebootStep::{Checking, Rebooting, Recovering};
+    // What happens after the cancellation, and the step in which the run resumes.
+    let table: &[(Change, RebootStep)] = &[
+        (|_| {}, Rebooting),
+        (|site| site.cluster.set_up(2, false), Rebooting),
+        (|site| site.cluster.now.0 += 599_999, Rebooting),
+        (|site| site.cluster.now.0 += 600_000, Checking),
+        (Site::fail_command, Checking),
+        (|site| site.boot(2), Recovering),
+    ];
+    for (row, (change, step)) in table.iter().enumerate() {
+        let mut site = Site::at(Rebooting);
+        let accepted = site.turn();
+        site.cancel();
+        site.maintain(2, false);
+        change(&mut site);
+        let refusal = (*step == Rebooting).then_some("reboot_still_expected");
+        assert_eq!(site.refusal_of_new_run().as_deref(), refusal, "row {row}");
+        site.resume(OPTIONS);
+        assert_eq!((site.turn().step, site.turn() == accepted), (*step, *step == Rebooting), "row {row}");
+        assert!(obstacles_to_resuming(&site.cluster.state, site.run()).is_empty(), "row {row}");
+    }
+}
+
+#[test]
+fn a_request_is_repeated_after_its_command_failed() {
+    let mut site = Site::at(RebootStep::Rebooting);
+    site.fail_command();
+    site.resume(OPTIONS);
+    assert_eq!((site.turn().step, site.turn().has_command_failed), (RebootStep::Checking, false));
+    site.finish();
 }

@@ -37,9 +37,10 @@ pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
     let body = RebootCluster {
         nodes: Some(typed.nodes.clone()).filter(|nodes| !nodes.is_empty()),
         resume: typed.resume,
-        return_vms: typed.return_vms.then_some(true),
+        return_vms: (typed.return_vms || typed.no_return_vms).then_some(typed.return_vms),
         node_timeout_s: typed.node_timeout,
         settle_s: typed.settle,
+        max_pause_ms: typed.max_pause,
     };
     let target = path::with_query(TARGET, &RebootClusterQuery { dry_run: typed.dry_run }, &[]);
     let run: RollingReboot = cx.client.write(Method::POST, &target, &body, LOOK).await?;

@@ -19,7 +19,7 @@ use crate::commands::Context;
 use crate::commands::vm::seconds;
 use crate::error::Error;
 use crate::output::record::drain::{left_in_words, snapshot_losses};
-use crate::output::record::migrating_drain::staying_volumes;
+use crate::output::record::migrating_drain::{restarted_guests, staying_volumes};
 use crate::output::record::name_among_all;
 use crate::output::{Output, Record, text, warn};
 use crate::progress::Progress;
@@ -73,6 +73,7 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     match typed.wait.up_to(LIMIT) {
         None => {
             warn(staying_volumes(&begun).as_slice());
+            warn(restarted_guests(&begun).as_slice());
             cx.output.done(&begun, &format!("drain of {} accepted: {}", begun.node, left_in_words(&begun)))
         }
         Some(limit) => wait(cx, begun, limit).await,
@@ -213,7 +214,7 @@ async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result<(),
         outcome = watch(cx, &mut last) => {
             outcome?;
             warn(staying_volumes(&last).as_slice());
-            return cx.output.done(&last, &drained(&last, start.elapsed()));
+            return migrating_drain::finish(cx, &last, &drained(&last, start.elapsed()));
         }
         () = sleep(limit) => format!("the wait timed out after {}", text::short(limit)),
         _ = tokio::signal::ctrl_c() => "you interrupted the wait".into(),

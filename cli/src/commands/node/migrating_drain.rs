@@ -8,7 +8,7 @@ use uuid::Uuid;
 use crate::args::Format;
 use crate::commands::{Context, operation};
 use crate::error::Error;
-use crate::output::record::migrating_drain::{detail, hindrances, next, staying_volumes};
+use crate::output::record::migrating_drain::{detail, hindrances, next, restarted_guests, staying_volumes};
 use crate::output::record::operation::progress;
 use crate::output::{Output, note, text};
 use crate::progress::Progress;
@@ -55,11 +55,22 @@ pub fn outcome(drain: &DrainProgress) -> String {
     if parts.is_empty() { "No VMs are left on it".to_owned() } else { parts.join(". ") }
 }
 
+/// Prints the result of a finished drain, which `sentence` describes. It is an error if a guest was restarted.
+pub fn finish(cx: &Context, drain: &DrainProgress, sentence: &str) -> Result<(), Error> {
+    let Some(restarted) = restarted_guests(drain) else { return cx.output.done(drain, sentence) };
+    // A script needs the record too.
+    if cx.output.format != Format::Table {
+        cx.output.one(drain)?;
+    }
+    let hint = Some("check these guests. `holm operation list` shows their migrations".to_owned());
+    Err(Error::Failed { detail: format!("{restarted}\n  {sentence}"), hint })
+}
+
 /// The error for a drain that has done all that it can.
 pub fn blocked(drain: &DrainProgress) -> Error {
     let stuck = drain.left.iter().filter(|vm| vm.next == DrainAction::Stuck).count();
     let first = format!("the drain of {} cannot finish, because of {}", drain.node, text::count(stuck, "VM"));
-    let notes = hindrances(drain).into_iter().chain(staying_volumes(drain));
+    let notes = hindrances(drain).into_iter().chain(staying_volumes(drain)).chain(restarted_guests(drain));
     let detail = notes.fold(first, |text, note| format!("{text}\n  {}", note.replace('\n', "\n  ")));
     let hint = format!(
         "the node stays cordoned, and the drain continues when an obstacle is gone. To cancel it, run `holm node \

@@ -43,7 +43,7 @@ pub fn detail(
         }
         text += &format!("\n{}", left.render());
     }
-    let notes = hindrances(drain).into_iter().chain(staying_volumes(drain));
+    let notes = hindrances(drain).into_iter().chain(staying_volumes(drain)).chain(restarted_guests(drain));
     notes.fold(text, |text, note| format!("{text}\n{note}\n"))
 }
 
@@ -65,6 +65,16 @@ pub fn staying_volumes(drain: &DrainProgress) -> Option<String> {
         drain.node,
         text::count(volumes.len(), "local volume"),
         volumes.join(", ")
+    ))
+}
+
+/// A sentence about the guests that did not survive their migration.
+pub fn restarted_guests(drain: &DrainProgress) -> Option<String> {
+    let vms = Some(&drain.migration.as_ref()?.restarted_vms).filter(|vms| !vms.is_empty())?;
+    Some(format!(
+        "the drain restarted {} whose memory was lost in the migration: {}",
+        text::count(vms.len(), "guest"),
+        vms.join(", ")
     ))
 }
 

@@ -29,6 +29,7 @@ impl Record for RollingReboot {
             optional("Started", Some(started).filter(|_| !self.dry_run)),
             optional("Ended", self.ended_at.as_ref().map(|at| format!("{} ago", now.age(at)))),
             field("Return VMs", if self.return_vms { "yes" } else { "no" }),
+            field("Longest pause", text::short(Duration::from_millis(self.max_pause_ms))),
             field("Node timeout", seconds(self.node_timeout_s)),
             field("Settle", seconds(self.settle_s)),
         ]);

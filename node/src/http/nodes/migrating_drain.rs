@@ -1,6 +1,8 @@
 //! The progress of a drain that migrates, as REST shows it. Its steps are mapped to the actions of every drain, which earlier
 //! clients know.
 
+use std::collections::BTreeSet;
+
 use holm_api as api;
 use holm_model::State;
 use holm_model::node::{Drain, DrainMigration, Node};
@@ -26,8 +28,18 @@ pub fn progress(
         max_pause_ms: options.max_pause_ms.unwrap_or(DEFAULT_MAX_PAUSE_MS),
         blocked: matches!(migrating_drain::status_of(state, &plan), Status::Blocked(_)),
         staying_volumes: volumes.map(|of| holm_model::names::qualified_name(&of.project, &of.name)).collect(),
+        restarted_vms: restarted_vms(state, node),
     };
     (shown, plan.iter().map(|departure| remaining(state, departure)).collect())
+}
+
+fn restarted_vms(state: &State, node: &Node) -> Vec<String> {
+    let lost = state.operations.values().filter(|of| state.drain_that_restarted_guest(of) == Some(node.id));
+    let names = lost.map(|operation| {
+        let vm = operation.vm().filter(|vm| state.vms.contains_key(vm));
+        vm.map_or_else(|| operation.target.name.clone(), |vm| vm_name(state, vm))
+    });
+    names.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 fn remaining(state: &State, departure: &Departure<'_>) -> api::RemainingVm {

@@ -11,6 +11,7 @@ use holm_sched::drain_outlook::may_run;
 use super::find;
 use crate::app::App;
 use crate::ops::placement::dry_run::state_after;
+use crate::ops::vms::migrate::check_version;
 use crate::ops::vms::power::check_stop_timeout;
 use crate::ops::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, vm_name};
 
@@ -106,6 +107,9 @@ pub async fn end_maintenance(app: &App, intent: &Intent, name: &str) -> Result<A
 fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRequest> {
     let stop_timeout_s = body.timeout_s.or(node.drain.map(|drain| drain.stop_timeout_s));
     let migration = migration(node, body)?;
+    if migration.is_some() {
+        check_version(state.version())?;
+    }
     // The choice for pinned VMs means something else in a drain that migrates, so it is not carried over to the other kind.
     let same_kind = node.drain.filter(|drain| drain.migration.is_some() == migration.is_some());
     let pinned = match body.pinned.or(same_kind.map(|drain| drain.pinned)) {

@@ -16,6 +16,7 @@ use holm_wording::Worded;
 
 use crate::app::App;
 use crate::ops::admission::TRIES;
+use crate::ops::vms::migrate::check_version;
 use crate::ops::{
     Accepted, Basis, Failure, Intent, Result, Snapshot, attempt, node_name, run_blocking, vm_name,
 };
@@ -37,6 +38,9 @@ pub async fn plan(app: &App, query: &RebalanceQuery) -> Result<(Snapshot, Rebala
     let bounds = bounds(query.max_moves, query.min_gain)?;
     let method = method(query.migrate);
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
+    if query.migrate {
+        check_version(snapshot.state().version())?;
+    }
     let published = snapshot.published();
     let rebalance =
         run_blocking(move || shown(&published.state, &planned(&published.state, bounds, method))).await?;
@@ -52,6 +56,9 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
     let mut tries = TRIES;
     loop {
         let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
+        if body.migrate {
+            check_version(snapshot.state().version())?;
+        }
         if let Some(done) = intent.answered(snapshot.state())? {
             return begun(
                 Accepted { done, duplicate: true, published: snapshot.published() },

@@ -1,6 +1,7 @@
 //! A rolling reboot in the form that users see.
 
 use holm_api::{self as api, OperationState, RebootNode, RebootSummary};
+use holm_model::operation::DEFAULT_MAX_PAUSE_MS;
 use holm_model::rolling_reboot::{RebootResult, RebootStep, RollingReboot, Turn};
 use holm_model::{NodeId, State};
 use holm_wording::Worded;
@@ -23,6 +24,7 @@ pub fn rolling_reboot(state: &State, run: &RollingReboot) -> api::RollingReboot 
         return_vms: run.options.return_vms,
         node_timeout_s: run.options.timeout_s,
         settle_s: run.options.settle_s,
+        max_pause_ms: run.options.max_pause_ms,
         actor: run.actor.clone(),
         started_at: timestamp(run.started_at),
         ended_at: run.end.as_ref().map(|end| timestamp(end.at)),
@@ -129,12 +131,26 @@ fn node_state(state: &State, turn: &Turn) -> String {
 fn next_step(state: &State, run: &RollingReboot) -> String {
     let mut text =
         "to continue without rebooting finished nodes again, run `holm cluster reboot --resume`".to_owned();
-    let Some(node) = run.turn.as_ref().and_then(|turn| state.nodes.get(&turn.node)) else { return text };
+    let Some(turn) = &run.turn else { return text };
+    // The host may still go down, so no other node must begin its turn.
+    let Some(node) = state.nodes.get(&turn.node).filter(|node| !turn.awaits_boot(node)) else { return text };
+    let is_returning = turn.step == RebootStep::Returning && run.options.return_vms;
+    if is_returning || turn.step == RebootStep::Draining {
+        text += ". If a guest needs a longer pause, add `--max-pause DURATION`";
+    }
+    if is_returning {
+        text += ". To stop returning VMs, add `--no-return-vms`";
+    }
     let pending: Vec<&str> = state.reboot_order(run).into_iter().map(|node| node.name.as_str()).collect();
     let reopen =
         node.is_in_reboot_maintenance().then(|| format!("`holm node maintenance {} off`", node.name));
     let option = if run.options.return_vms { " --return-vms" } else { "" };
-    let rest = (!pending.is_empty()).then(|| format!("`holm cluster reboot {}{option}`", pending.join(" ")));
+    let pause = match run.options.max_pause_ms {
+        DEFAULT_MAX_PAUSE_MS => String::new(),
+        ms => format!(" --max-pause {ms}ms"),
+    };
+    let rest =
+        (!pending.is_empty()).then(|| format!("`holm cluster reboot {}{option}{pause}`", pending.join(" ")));
     let commands: Vec<String> = reopen.into_iter().chain(rest).collect();
     if !commands.is_empty() {
         text += &format!(". To skip {}, run {}", node.name, commands.join(" and "));

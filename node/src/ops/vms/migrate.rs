@@ -114,9 +114,9 @@ async fn assess(
     .await?
 }
 
-/// Other new commands raise the cluster version. This one does not, because nodes report the facts that its checks need only
-/// after that.
-fn check_version(version: u32) -> Result<()> {
+/// Other new commands raise the cluster version. Requests that migrate VMs do not, because nodes report the facts that their
+/// checks need only after that.
+pub(crate) fn check_version(version: u32) -> Result<()> {
     if version >= FIRST_VERSION {
         return Ok(());
     }

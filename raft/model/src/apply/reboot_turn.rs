@@ -51,6 +51,7 @@ impl Cx<'_> {
             step_revision: self.revision,
             boot_id: boot_of(node),
             accepted_by: None,
+            has_command_failed: false,
             before: baseline(node),
             vms: BTreeSet::new(),
         });
@@ -102,12 +103,14 @@ impl Cx<'_> {
     }
 
     pub(super) fn report_reboot(&mut self, c: &ReportReboot) -> Result<Outcome, Reason> {
-        let run = self.state.running_reboot().cloned().ok_or(Reason::StaleReport)?;
-        let turn = run.running_turn_of(c.node).filter(|turn| turn.boot_id == c.boot_id);
-        let mut turn = turn.cloned().ok_or(Reason::StaleReport)?;
+        let run = self.state.reboot.as_deref().cloned().ok_or(Reason::StaleReport)?;
+        let turn = run.turn.clone().filter(|turn| turn.node == c.node && turn.boot_id == c.boot_id);
+        let mut turn = turn.ok_or(Reason::StaleReport)?;
         let node = self.state.nodes.get(&c.node).cloned().ok_or_else(|| not_found(Kind::Node, c.node))?;
         match (&c.report, turn.step) {
-            (RebootReport::Accepted { request }, RebootStep::Requested) if *request == turn.step_revision => {
+            (RebootReport::Accepted { request }, RebootStep::Requested)
+                if run.is_running() && *request == turn.step_revision =>
+            {
                 check_now(self.state, &node).map_err(wrong_state)?;
                 turn.accepted_by = Some(c.incarnation);
                 self.enter_step(&mut turn, RebootStep::Rebooting);
@@ -115,10 +118,16 @@ impl Cx<'_> {
                 self.put_reboot(RollingReboot { turn: Some(turn), ..run });
             }
             (RebootReport::Failed { reason }, RebootStep::Rebooting)
-                if turn.accepted_by == Some(c.incarnation) =>
+                if turn.accepted_by == Some(c.incarnation) && !turn.has_command_failed =>
             {
-                let reason = codes::reboot_command_failed(&node.name, reason).clip();
-                self.end_reboot(run, RebootResult::Failed { reason });
+                turn.has_command_failed = true;
+                let run = RollingReboot { turn: Some(turn), ..run };
+                if run.is_running() {
+                    let reason = codes::reboot_command_failed(&node.name, reason).clip();
+                    self.end_reboot(run, RebootResult::Failed { reason });
+                } else {
+                    self.put_reboot(run);
+                }
             }
             _ => return Err(Reason::StaleReport),
         }

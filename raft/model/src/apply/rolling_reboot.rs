@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::command::{BeginReboot, CancelReboot, ResumeReboot, SetNodeMaintenance};
+use crate::records::operation::MAX_PAUSE_MS_MAX;
 use crate::records::rolling_reboot::{
     RebootEnd, RebootOptions, RebootResult, RebootStep, RollingReboot, TIMEOUT_S_MAX, Turn,
 };
@@ -21,6 +22,9 @@ impl Cx<'_> {
         }
         if self.state.running_reboot().is_some() {
             return Err(wrong_state(codes::reboot_running()));
+        }
+        if let Some(node) = self.state.node_about_to_reboot(self.at) {
+            return Err(wrong_state(codes::reboot_still_expected(&node.name)));
         }
         let mut seen = BTreeSet::new();
         for id in &c.nodes {
@@ -55,13 +59,15 @@ impl Cx<'_> {
             Some(RebootResult::Failed { .. } | RebootResult::Cancelled { .. }) => {}
         }
         run.turn = run.turn.filter(|turn| self.state.nodes.contains_key(&turn.node));
-        if let Some(turn) = &mut run.turn {
+        // An accepted request stays in force with its time limit, or the host could get a second one.
+        let is_in_force = self.state.node_about_to_reboot(self.at).is_some();
+        if let Some(turn) = run.turn.as_mut().filter(|_| !is_in_force) {
             let node = &self.state.nodes[&turn.node];
             let step = if turn.has_rebooted(node) {
                 turn.step.max(RebootStep::Recovering)
             } else {
                 check_turn(self.state, node, true).map_err(wrong_state)?;
-                turn.accepted_by = None;
+                (turn.accepted_by, turn.has_command_failed) = (None, false);
                 RebootStep::Checking
             };
             self.enter_step(turn, step);
@@ -143,6 +149,12 @@ fn check_options(options: RebootOptions) -> Result<(), Reason> {
     }
     if options.settle_s > TIMEOUT_S_MAX {
         return Err(invalid("settle_s", codes::reboot_time_range(&0, &TIMEOUT_S_MAX)));
+    }
+    if !(1..=MAX_PAUSE_MS_MAX).contains(&options.max_pause_ms) {
+        return Err(invalid(
+            "max_pause_ms",
+            codes::out_of_range(&options.max_pause_ms, &1, &MAX_PAUSE_MS_MAX),
+        ));
     }
     Ok(())
 }

@@ -58,6 +58,8 @@ pub struct RebootOptions {
     pub timeout_s: u32,
     /// The shortest time between a node's first report after its reboot and the end of its maintenance.
     pub settle_s: u32,
+    /// The longest pause of a guest in a migration from or to its node.
+    pub max_pause_ms: u64,
 }
 
 /// The turn of one node.
@@ -73,6 +75,8 @@ pub struct Turn {
     pub boot_id: BootId,
     /// The process that accepted the request. No other process runs the reboot command for it.
     pub accepted_by: Option<Incarnation>,
+    /// Whether that process has reported that the reboot command failed.
+    pub has_command_failed: bool,
     pub before: Baseline,
     /// The VMs that are to return to the node.
     pub vms: BTreeSet<VmId>,
@@ -135,6 +139,11 @@ impl RollingReboot {
 }
 
 impl Turn {
+    /// Whether the node accepted the request, and has reported neither another boot nor a failure of its command.
+    pub fn awaits_boot(&self, node: &Node) -> bool {
+        self.step == RebootStep::Rebooting && !self.has_command_failed && !self.has_rebooted(node)
+    }
+
     /// Whether the node accepted the request, and has reported another boot since.
     pub fn has_rebooted(&self, node: &Node) -> bool {
         self.step >= RebootStep::Rebooting

@@ -1,6 +1,6 @@
 //! Lookups of operations.
 
-use crate::records::operation::{MigrationCause, Operation};
+use crate::records::operation::{MigrationCause, Operation, OperationResult};
 use crate::records::vm::{Restore, Vm};
 use crate::state::replicated::State;
 use crate::values::id::{NodeId, OperationId};
@@ -42,11 +42,20 @@ impl State {
         (has_failed && operation.revision > round).then_some(migration.from)
     }
 
+    /// The node in whose present drain `operation` lost the memory of a guest. A repeated request for the drain does not hide that.
+    pub fn drain_that_restarted_guest(&self, operation: &Operation) -> Option<NodeId> {
+        let migration = operation.migration().filter(|of| of.request.cause == MigrationCause::Drain)?;
+        let drain = self.nodes.get(&migration.from)?.drain?;
+        let end = operation.end.as_ref().filter(|end| end.at >= drain.since)?;
+        matches!(end.result, OperationResult::GuestRestarted { .. }).then_some(migration.from)
+    }
+
     /// Whether a VM or a drain still refers to a finished operation.
     pub(crate) fn is_referenced(&self, operation: &Operation) -> bool {
         let restored = operation.vm().and_then(|vm| self.vms.get(&vm)?.restored);
         restored.is_some_and(|restored| restored.operation == operation.id)
             || self.drain_that_attempted(operation).is_some()
+            || self.drain_that_restarted_guest(operation).is_some()
     }
 
     fn restore_with_id(&self, id: OperationId) -> Option<(&Operation, &Restore)> {

@@ -7,7 +7,8 @@ use holm_model::*;
 
 use super::{committed, entry, uuid, vm};
 
-const OPTIONS: RebootOptions = RebootOptions { return_vms: true, timeout_s: 1_800, settle_s: 15 };
+const OPTIONS: RebootOptions =
+    RebootOptions { return_vms: true, timeout_s: 1_800, settle_s: 15, max_pause_ms: 5_000 };
 
 fn advance(decision: RebootDecision) -> Command {
     Command::AdvanceReboot(AdvanceReboot { leadership: Revision(40), expected: Revision(42), decision })
@@ -47,6 +48,7 @@ fn an_ended_rolling_reboot_is_read_and_written_unchanged() {
             step_revision: Revision(44),
             boot_id: BootId(uuid(9)),
             accepted_by: Some(Incarnation(uuid(10))),
+            has_command_failed: true,
             before: Baseline {
                 enabled: false,
                 disabled_reason: Some("new fan".into()),

@@ -12,7 +12,8 @@ use uuid::Uuid;
 use crate::steps::report;
 use crate::{begin, entry};
 
-const OPTIONS: RebootOptions = RebootOptions { return_vms: false, timeout_s: 60, settle_s: 0 };
+const OPTIONS: RebootOptions =
+    RebootOptions { return_vms: false, timeout_s: 60, settle_s: 0, max_pause_ms: 2_000 };
 
 #[derive(Clone, Copy, Debug)]
 enum Action {

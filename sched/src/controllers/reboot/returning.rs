@@ -4,7 +4,7 @@ use holm_model::actions::{self, VmAction};
 use holm_model::command::{BeginMigration, RebootDecision};
 use holm_model::names::qualified_name;
 use holm_model::node::Node;
-use holm_model::operation::{MigrationCause, OperationResult};
+use holm_model::operation::{MigrationCause, MigrationRequest, OperationResult};
 use holm_model::rolling_reboot::Turn;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{State, codes};
@@ -12,16 +12,16 @@ use holm_model::{State, codes};
 use super::verdict::{Delay, Verdict, check_no_guest_restarted, migrations};
 use crate::decide::reboot::{obstacle_to_return, return_request};
 
-pub fn verdict(state: &State, turn: &Turn, node: &Node) -> Verdict {
+pub fn verdict(state: &State, turn: &Turn, node: &Node, max_pause_ms: u64) -> Verdict {
     check_no_guest_restarted(state, turn)?;
     let vms = turn.vms.iter().filter_map(|id| state.vms.get(id));
     for vm in vms.filter(|vm| vm.status != VmStatus::Deleting) {
-        await_return(state, turn, node, vm)?;
+        await_return(state, turn, node, vm, max_pause_ms)?;
     }
     Ok(RebootDecision::Next)
 }
 
-fn await_return(state: &State, turn: &Turn, node: &Node, vm: &Vm) -> Result<(), Delay> {
+fn await_return(state: &State, turn: &Turn, node: &Node, vm: &Vm, max_pause_ms: u64) -> Result<(), Delay> {
     let name = qualified_name(&vm.project, &vm.name);
     let waiting = || Delay::Waiting(codes::reboot_vm_not_returned(&name, &node.name));
     let failed = |reason| Delay::Failed(codes::reboot_return_failed(&name, &node.name, &reason));
@@ -46,7 +46,7 @@ fn await_return(state: &State, turn: &Turn, node: &Node, vm: &Vm) -> Result<(), 
     if let Some(obstacle) = obstacle_to_return(state, vm, node) {
         return Err(Delay::Failed(obstacle));
     }
-    let request = return_request(node.id);
+    let request = MigrationRequest { max_pause_ms, ..return_request(node.id) };
     let leadership = state.leadership.map(|leadership| leadership.revision);
     Err(Delay::Return(BeginMigration { vm: vm.id, request, leadership, expected: None }))
 }

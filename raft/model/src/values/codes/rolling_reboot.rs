@@ -4,6 +4,7 @@ codes! {
     reboot_running();
     reboot_not_running();
     reboot_not_stopped();
+    reboot_still_expected(node);
     reboot_time_range(min_s, max_s);
     reboot_not_allowed(node);
     reboot_in_development();
