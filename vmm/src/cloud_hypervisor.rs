@@ -12,6 +12,7 @@ mod hotplug;
 pub mod landlock;
 mod observe;
 mod pause;
+mod pause_limit;
 mod pause_recovery;
 mod receive;
 mod reconfigure;
@@ -267,7 +268,7 @@ impl Hypervisor for CloudHypervisor {
     }
 
     fn seal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move { seal::write(&self.dir(vm), epoch, to) })
+        Box::pin(seal::write(self.dir(vm), epoch, to))
     }
 
     fn unseal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {

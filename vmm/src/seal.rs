@@ -7,6 +7,9 @@ use crate::hypervisor::Error;
 use crate::vm_dir::VmDir;
 use crate::vm_files::io_error;
 
+/// Held until a write of a seal has ended, even if its caller has given up.
+static WRITING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
 /// The reservation for which `epoch` is sealed.
 pub fn of(dir: &VmDir, epoch: Epoch) -> Result<Option<Epoch>, Error> {
     dir.sealed_for(epoch).map_err(io_error("cannot read the seal in", dir.path()))
@@ -18,7 +21,22 @@ pub fn require(dir: &VmDir, epoch: Epoch) -> Result<(), Error> {
 }
 
 /// Seals `epoch` for the reservation `to`. An epoch that never came here is sealed too, so that it does not start.
-pub fn write(dir: &VmDir, epoch: Epoch, to: Epoch) -> Result<(), Error> {
+/// The guest is paused meanwhile, so a disk that hangs must not keep the caller from giving up.
+pub async fn write(dir: VmDir, epoch: Epoch, to: Epoch) -> Result<(), Error> {
+    let writing = WRITING.lock().await;
+    let written = tokio::task::spawn_blocking(move || {
+        let _writing = writing;
+        write_now(&dir, epoch, to)
+    });
+    written.await.map_err(|error| Error::Unknown(error.to_string()))?
+}
+
+/// Waits for writes whose callers have given up, so that none of them lands after the seal is removed.
+pub async fn await_writes() {
+    drop(WRITING.lock().await);
+}
+
+fn write_now(dir: &VmDir, epoch: Epoch, to: Epoch) -> Result<(), Error> {
     let unwritable = || io_error("cannot write the seal in", dir.path());
     match dir.epoch().map_err(io_error("cannot read the epoch of", dir.path()))? {
         None => dir.set_epoch(epoch, false).map_err(unwritable())?,

@@ -461,11 +461,14 @@ impl Hypervisor for Simulated {
     }
 
     fn seal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move { seal::write(&self.dir(vm), epoch, to) })
+        Box::pin(seal::write(self.dir(vm), epoch, to))
     }
 
     fn unseal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move { self.unseal_guest(vm, epoch, to) })
+        Box::pin(async move {
+            seal::await_writes().await;
+            self.unseal_guest(vm, epoch, to)
+        })
     }
 
     fn send(&self, vm: VmId, _: SendOptions, link: Link) -> BoxFuture<'_, Result<Box<dyn Outgoing>, Error>> {

@@ -88,6 +88,7 @@ impl CloudHypervisor {
     pub(super) async fn unseal_vm(&self, vm: VmId, epoch: Epoch, to: Epoch) -> Result<(), Error> {
         let dir = self.dir(vm);
         let unreadable = || io_error("cannot read", dir.path());
+        seal::await_writes().await;
         if seal::of(&dir, epoch)? != Some(to) {
             return Ok(());
         }

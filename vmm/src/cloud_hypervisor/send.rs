@@ -14,7 +14,7 @@ use holm_model::VmId;
 
 use super::departure::Sending;
 use super::relay_socket::{RelaySocket, check_peer};
-use super::{CloudHypervisor, reconfigure};
+use super::{CloudHypervisor, pause_limit, reconfigure};
 use crate::hypervisor::{Error, ExitCause, InstanceState, Observation, Outgoing, SendOptions};
 use crate::link::Link;
 use crate::migration::channel::{Message, Offer, STEP_PATIENCE, ToDestination, failure, within};
@@ -181,7 +181,8 @@ impl Sender {
     }
 
     async fn relay_memory(&mut self, mut stream: Stream, progress: &Progress) -> Result<(), Setback> {
-        let mut passes = Passes::default();
+        let (mut passes, shim_socket) = (Passes::default(), self.record.control_socket.clone());
+        let mut previous: Option<(u64, Duration)> = None;
         loop {
             stream.confirm().await?;
             let request = expect(stream.request().await?, &[Command::Memory, Command::State])?;
@@ -197,8 +198,12 @@ impl Sender {
             progress.done_bytes.store(0, Ordering::Relaxed);
             progress.total_bytes.store(total_bytes, Ordering::Relaxed);
             let began = Instant::now();
-            let (sent_bytes, on_link) =
-                self.relay_pass(&mut stream, &ranges, passes.is_first(), progress).await?;
+            let estimate = previous.map(|(bytes, time)| time.mul_f64(total_bytes as f64 / bytes.max(1) as f64));
+            let overrun = pause_limit::overrun(&shim_socket, self.pause_limit, estimate);
+            let (sent_bytes, on_link) = tokio::select! {
+                relayed = self.relay_pass(&mut stream, &ranges, passes.is_first(), progress) => relayed?,
+                error = overrun => return Err(error.into()),
+            };
             if passes.is_first() {
                 let duration =
                     memory::first_pass_duration(total_bytes, sent_bytes, on_link, self.pause_limit);
@@ -209,6 +214,7 @@ impl Sender {
                     self.destination.call(&Message::Wait, &[]).await?;
                 }
             }
+            previous = Some((total_bytes, began.elapsed()));
         }
     }
 

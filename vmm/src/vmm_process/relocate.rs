@@ -12,8 +12,11 @@ use crate::hypervisor::StartSpec;
 use crate::vm_dir::VmDir;
 use crate::volume_links;
 
-/// The parts of a configuration that belong to one host and have no replacement.
-const IMMOVABLE: [&str; 7] = ["devices", "user_devices", "vdpa", "fs", "pmem", "vsock", "tpm"];
+/// The parts of a configuration that Holm uses. Any other part could name a file of the host, so it must be unset.
+const PARTS: [&str; 12] = [
+    "balloon", "console", "cpus", "disks", "landlock_enable", "landlock_rules", "memory", "net", "payload", "platform", "rng", "serial",
+];
+const PAYLOAD_PARTS: [&str; 3] = ["cmdline", "firmware", "kernel"];
 
 /// A configuration for this host, and the files that must exist before the guest's state arrives.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -33,10 +36,12 @@ pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated,
         |config: &&mut Value| ["cpus", "payload", "rng"].iter().all(|part| config[part].is_object());
     let config =
         whole.get_mut("vm_config").filter(is_whole).ok_or("the guest's configuration is incomplete")?;
-    if let Some(part) = IMMOVABLE.iter().find(|part| !config[part].is_null() && config[part] != json!([])) {
-        return Err(format!("the guest uses a device of its host (`{part}`). Use --cold"));
+    // Holm leaves this at its default.
+    config.as_object_mut().and_then(|parts| parts.remove("debug_console"));
+    if let Some(part) = foreign_part(config) {
+        return Err(format!("the guest uses a device or file of its host (`{part}`). Use --cold"));
     }
-    for part in ["landlock_enable", "landlock_rules", "serial"] {
+    for part in ["landlock_enable", "landlock_rules", "serial", "console"] {
         config[part] = local[part].clone();
     }
     config["rng"]["src"] = local["rng"]["src"].clone();
@@ -67,6 +72,23 @@ pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated,
     }
     relocated.config = serde_json::to_vec(&whole).map_err(malformed)?;
     Ok(relocated)
+}
+
+/// The name of a setting that Holm never makes.
+fn foreign_part(config: &Value) -> Option<&str> {
+    fn other<'a>(object: &'a Value, known: &[&str]) -> Option<&'a str> {
+        let mut set = object.as_object()?.iter().filter(|(_, value)| is_set(value));
+        set.find(|(name, _)| !known.contains(&name.as_str())).map(|(name, _)| name.as_str())
+    }
+    let mut devices = ["disks", "net"].into_iter().filter_map(|kind| config[kind].as_array()).flatten();
+    other(config, &PARTS)
+        .or_else(|| other(&config["payload"], &PAYLOAD_PARTS))
+        .or_else(|| is_set(&config["memory"]["zones"]).then_some("zones"))
+        .or_else(|| devices.any(|device| is_set(&device["vhost_socket"])).then_some("vhost_socket"))
+}
+
+fn is_set(value: &Value) -> bool {
+    ![Value::Null, json!(false), json!([])].contains(value)
 }
 
 fn devices<'a>(config: &'a mut Value, kind: &str) -> impl Iterator<Item = &'a mut Value> {
@@ -154,6 +176,10 @@ mod tests {
             ],
             "net": [{"mac": "52:54:00:00:00:AB", "tap": "old", "num_queues": 2, "host_mac": "02:00:00:00:00:01"}],
             "landlock_enable": false,
+            "console": {"mode": "File", "file": "/old/console"},
+            "debug_console": {"mode": "File", "file": "/old/debug"},
+            "memory": {"zones": null},
+            "pmem": null,
         })
     }
 
@@ -190,6 +216,9 @@ mod tests {
             ],
             "net": [{"mac": "52:54:00:00:00:AB", "tap": "new", "num_queues": 2, "host_mac": null, "mtu": null}],
             "serial": {"mode": "Tty"},
+            "console": {"mode": "Off"},
+            "memory": {"zones": null},
+            "pmem": null,
             "landlock_enable": true,
             "landlock_rules": [
                 {"path": "/new", "access": "rw"},
@@ -210,6 +239,10 @@ mod tests {
             ("/net/0/mac", json!("52:54:00:00:00:01"), "no tap for the guest's network interface"),
             ("/net/0/num_queues", json!(4), "the queues of the tap new do not match"),
             ("/payload", json!({"kernel": "/old/kernel"}), "another kind of image"),
+            ("/pmem", json!([{"file": "/old/pmem"}]), "`pmem`"),
+            ("/memory/zones", json!([{"file": "/old/zone"}]), "`zones`"),
+            ("/payload", json!({"firmware": "/old/fw", "initramfs": "/old/initrd"}), "`initramfs`"),
+            ("/disks/0", json!({"id": "root", "vhost_socket": "/old/socket"}), "`vhost_socket`"),
             ("/cpus", json!(1), "incomplete"),
         ] {
             let mut config = source();

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use holm_model::vm::StopMode;
 use holm_model::{Epoch, Revision};
-use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, StartSpec};
+use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, SendOptions, StartSpec};
 use holm_vmm::lease::{Lease, LeaseFile, LeaseId};
 use holm_vmm::{Hypervisor, host};
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 
 use super::pair::Pair;
@@ -159,6 +159,36 @@ async fn guest_that_never_converges_ends_in_an_error() {
     let text = outgoing.send_memory(Arc::default()).await.expect_err("too busy").to_string();
     assert!(text.contains("faster than it can be copied. After 11 passes"), "{text}");
     drop(outgoing);
+    pair.until_cancelled().await;
+}
+
+#[tokio::test]
+async fn broken_link_in_the_last_pass_does_not_keep_the_guest_paused() {
+    let Some(pair) = Pair::writing("silent link in the last pass", "").await else { return };
+    let ((near, mut input), (far, output)) = (tokio::io::duplex(64 << 10), tokio::io::duplex(64 << 10));
+    let (mut from_source, mut to_source) = tokio::io::split(&mut input);
+    let (mut answers, mut to_destination) = tokio::io::split(output);
+    // Each piece waits for a write of the guest, so the last pass is not empty, and is never forwarded.
+    let forward = async {
+        let mut piece = vec![0; 64 << 10];
+        while let Ok(length @ 1..) = from_source.read(&mut piece).await {
+            let seen = pair.events().len();
+            while pair.events()[seen..].iter().all(|event| event["event"] != "write") {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+            to_destination.write_all(&piece[..length]).await.expect("forwarded");
+        }
+    };
+    let send = async {
+        let sent = pair.source.driver.send(pair.vm, SendOptions { downtime_ms: 2000 }, Box::new(near)).await;
+        sent.expect("accepted").send_memory(Arc::default()).await
+    };
+    let text = tokio::select! {
+        sent = send => sent.expect_err("too late").to_string(),
+        received = pair.destination.driver.receive(pair.arriving_spec(), Box::new(far)) => panic!("{received:?}"),
+        _ = async { tokio::join!(forward, tokio::io::copy(&mut answers, &mut to_source)) } => panic!("closed"),
+    };
+    assert!(text.contains("did not arrive within 12 s"), "{text}");
     pair.until_cancelled().await;
 }
 
