@@ -1,7 +1,7 @@
 //! JSON over HTTP to one address, over kept connections: for the probe and the stages, which must not fail over by
 //! themselves as `holm` does.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use serde_json::Value;
@@ -20,6 +20,8 @@ pub struct Client {
     agent: Agent,
     /// `http://host:port` or `https://host:port`
     base: String,
+    /// For how long a request is repeated while the cluster is unavailable.
+    patience: Duration,
 }
 
 impl Client {
@@ -46,7 +48,24 @@ impl Client {
             // The daemons are on this machine, and their authority is known to nobody else.
             .tls_config(TlsConfig::builder().disable_verification(true).build())
             .build();
-        Self { agent: Agent::with_parts(config, DefaultConnector::default(), IpFirst), base: base.to_owned() }
+        Self { agent: Agent::with_parts(config, DefaultConnector::default(), IpFirst), base: base.to_owned(), patience: Duration::ZERO }
+    }
+
+    /// Repeats GET, POST and PUT for up to a minute while the cluster is unavailable, as it can be when its nodes switch to TLS.
+    pub fn patient(self) -> Self {
+        Self { patience: Duration::from_secs(60), ..self }
+    }
+
+    fn repeat(&self, path: &str, send: impl Fn() -> Result<ureq::http::Response<ureq::Body>, ureq::Error>) -> anyhow::Result<Value> {
+        let start = Instant::now();
+        loop {
+            match send() {
+                Ok(response) if response.status() == 503 && start.elapsed() < self.patience => {
+                    std::thread::sleep(Duration::from_millis(100));
+                }
+                result => return answer(path, result),
+            }
+        }
     }
 
     /// Sends a GET.
@@ -54,7 +73,7 @@ impl Client {
     /// # Errors
     /// When there is no answer, or its status is no success.
     pub fn get(&self, path: &str) -> anyhow::Result<Value> {
-        answer(path, self.agent.get(format!("{}{path}", self.base)).call())
+        self.repeat(path, || self.agent.get(format!("{}{path}", self.base)).call())
     }
 
     /// Sends a POST with a JSON body.
@@ -62,8 +81,8 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub fn post(&self, path: &str, body: &Value) -> anyhow::Result<Value> {
-        let request = self.agent.post(format!("{}{path}", self.base)).content_type("application/json");
-        answer(path, request.send(body.to_string()))
+        let request = || self.agent.post(format!("{}{path}", self.base)).content_type("application/json");
+        self.repeat(path, || request().send(body.to_string()))
     }
 
     /// Sends a PUT with a JSON body.
@@ -71,8 +90,8 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub fn put(&self, path: &str, body: &Value) -> anyhow::Result<Value> {
-        let request = self.agent.put(format!("{}{path}", self.base)).content_type("application/json");
-        answer(path, request.send(body.to_string()))
+        let request = || self.agent.put(format!("{}{path}", self.base)).content_type("application/json");
+        self.repeat(path, || request().send(body.to_string()))
     }
 
     /// Sends a PATCH with a JSON body.

@@ -118,7 +118,7 @@ impl Site {
         super::prepare(programs, &cluster)?;
         let leader = cluster.leader()?;
         tls::close(&mut cluster)?;
-        let mut site = Self { client: cluster.client(&leader, LIMIT), cluster, data: Vec::new() };
+        let mut site = Self { client: cluster.client(&leader, LIMIT).patient(), cluster, data: Vec::new() };
         site.client.post("/v1/vms", &disks::creation("moving"))?;
         until(&site.client, VM, "status", "ACTIVE")?;
         site.data = disks::fill(&site.disk()?, work.data_bytes, EXTENTS)?;

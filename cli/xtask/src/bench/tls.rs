@@ -31,7 +31,7 @@ pub struct Work {
 /// # Errors
 /// When the nodes do not get their keys.
 pub fn close(cluster: &mut DevCluster) -> anyhow::Result<()> {
-    let client = cluster.client(&cluster.leader()?, Duration::from_secs(10));
+    let client = cluster.client(&cluster.leader()?, PATIENCE).patient();
     client.put("/v1/access", &json!({"mode": "switching"}))?;
     interrupt::wait_for("the keys of all nodes", PATIENCE, || {
         let access = client.get("/v1/access")?;
