@@ -84,7 +84,7 @@ start_holmd() {
 }
 
 has_three_voters() {
-    [ "$(holm node list -o json | jq '[.items[] | select(.up and (.role == "voter" or .role == "leader"))] | length')" = 3 ]
+    [ "$(holm node list -o json | jq '[.[] | select(.up and (.role == "voter" or .role == "leader"))] | length')" = 3 ]
 }
 
 # Forms a closed cluster of the nodes host1, host2 and witness. Afterwards `holm` works on all three. If the proof has a

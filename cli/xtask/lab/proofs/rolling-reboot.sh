@@ -71,5 +71,5 @@ drain
 reboot_both
 run holm operation list
 same "results of all migrations" \
-    "$(holm operation list -o json | jq -r '[.items[] | "\(.details.mode) \(.state)"] | unique | join(", ")')" "live succeeded"
+    "$(holm operation list -o json | jq -r '[.[] | "\(.details.mode) \(.state)"] | unique | join(", ")')" "live succeeded"
 no_differences
