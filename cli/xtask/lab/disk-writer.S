@@ -1,5 +1,6 @@
 /* A guest for Cloud Hypervisor that counts, and writes each number to the second sector of its last disk. It waits for
-   every write to complete. The host therefore sees on that disk whether the guest runs.
+   every write to complete. The host therefore sees on that disk whether the guest runs. It sleeps between writes,
+   because a busy guest starves the daemon on the only CPU of an emulated host.
 
    The guest starts by the PVH protocol, in 32-bit mode without paging. The disk is a virtio 1.0 PCI device. */
 
@@ -15,6 +16,14 @@
 #define NOTIFY         0x6000
 
 #define VIRTIO_BLOCK   0x10421af4
+
+/* Registers of the local APIC. Its timer counts nanoseconds. */
+#define APIC_END_OF_INTERRUPT 0xfee000b0
+#define APIC_SPURIOUS         0xfee000f0
+#define APIC_TIMER            0xfee00320
+#define APIC_TIMER_COUNT      0xfee00380
+#define APIC_TIMER_DIVISOR    0xfee003e0
+#define TIMER_VECTOR          32
 
 /* Reads the PCI configuration register that %ecx addresses into %eax. */
 .macro read_pci
@@ -58,7 +67,20 @@ find_disk:
     movw $1, QUEUE_ENABLE(%ebx)
     movb $15, STATUS(%ebx)          /* and DRIVER_OK */
 
-write:
+    lgdt segments_pointer
+    lidt gates_pointer
+    mov $write, %eax
+    mov %ax, timer_gate
+    shr $16, %eax
+    mov %ax, timer_gate + 6
+    movl $0x1ff, APIC_SPURIOUS      /* enables the APIC */
+    movl $0xb, APIC_TIMER_DIVISOR   /* 1 */
+    movl $(0x20000 + TIMER_VECTOR), APIC_TIMER /* periodic */
+    movl $250000000, APIC_TIMER_COUNT
+
+write:                              /* also handles the timer, and never returns */
+    mov $stack, %esp
+    movl $0, APIC_END_OF_INTERRUPT
     incl sector
     mov sector, %eax
     mov %ax, available + 2          /* every entry of the ring names descriptor 0 */
@@ -66,7 +88,10 @@ write:
 wait:
     cmp used + 2, %ax
     jne wait
-    jmp write
+    sti
+sleep:
+    hlt
+    jmp sleep
 
 .data
 .balign 16
@@ -87,3 +112,17 @@ sector:
     .zero 512
 result:
     .byte 0
+
+.balign 8
+segments:
+    .quad 0, 0x00cf9b000000ffff     /* selector 8: all memory as code */
+segments_pointer:
+    .word 15; .long segments
+gates:
+    .zero TIMER_VECTOR * 8
+timer_gate:                         /* low half of the address, selector, kind, high half */
+    .word 0, 8, 0x8e00, 0
+gates_pointer:
+    .word TIMER_VECTOR * 8 + 7; .long gates
+    .zero 64
+stack:

@@ -92,7 +92,7 @@ create_guest() {
     mkdir -p /root/.ssh
     ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
     run on host1 holm image import /images/debian.qcow2 --name debian || fail "no import"
-    create_on_host1 web --image debian --memory 512M --disk 2G --publish 7000:7000
+    create_on_host1 web --image debian --memory 320M --disk 2G --publish 7000:7000
     logged_in
 }
 

@@ -41,7 +41,7 @@ create_guest() {
 }
 
 drain() {
-    run holm node drain host1 --migrate || fail "the drain failed"
+    run holm node drain host1 --migrate --max-pause 30s || fail "the drain failed"
     continues_on host2
     run cut_power host1
     until_so 300 "host1 is down" is_up host1 false
