@@ -59,7 +59,7 @@ fn end_of_simulated(record: SimulatedRecord) -> ExitCause {
 }
 
 /// Whether `run` may begin; otherwise the text of the refusal. A run begins once, but one that was lost
-/// with its host or its lease, or ended in an earlier boot, may begin again; and, with `again`, one that was
+/// with its host, its lease or a migration, or ended in an earlier boot, may begin again; and, with `again`, one that was
 /// ended for a shutdown of its host which did not come.
 pub fn may_begin(
     dir: &VmDir,
@@ -85,7 +85,10 @@ pub fn may_begin(
         )));
     }
     let lost = last.boot_id != Some(boot)
-        || matches!(last.state, InstanceState::Ended(ExitCause::HostLost | ExitCause::LeaseEnded))
+        || matches!(
+            last.state,
+            InstanceState::Ended(ExitCause::HostLost | ExitCause::LeaseEnded | ExitCause::GuestReset)
+        )
         || again && last.state == InstanceState::Ended(ExitCause::Requested);
     Ok(match last.run {
         begun if begun < run || (begun == run && lost) => Ok(()),
@@ -168,6 +171,8 @@ mod tests {
         assert!(begins(7, 2, true) && !begins(7, 1, true), "the shutdown it was ended for did not come");
         ended(&dir, 2, boot(1), ExitCause::HostLost);
         assert!(!may(7, 1) && may(7, 2), "the host went down under it");
+        ended(&dir, 2, boot(1), ExitCause::GuestReset);
+        assert!(may(7, 2), "the guest rebooted during a migration");
         began(&dir, 2, boot(0));
         assert!(!may(7, 1) && may(7, 2), "it was begun in an earlier boot");
         dir.set_epoch(EPOCH, true).expect("released");

@@ -48,7 +48,11 @@ impl Client {
             // The daemons are on this machine, and their authority is known to nobody else.
             .tls_config(TlsConfig::builder().disable_verification(true).build())
             .build();
-        Self { agent: Agent::with_parts(config, DefaultConnector::default(), IpFirst), base: base.to_owned(), patience: Duration::ZERO }
+        Self {
+            agent: Agent::with_parts(config, DefaultConnector::default(), IpFirst),
+            base: base.to_owned(),
+            patience: Duration::ZERO,
+        }
     }
 
     /// Repeats GET, POST and PUT for up to a minute while the cluster is unavailable, as it can be when its nodes switch to TLS.
@@ -56,7 +60,11 @@ impl Client {
         Self { patience: Duration::from_secs(60), ..self }
     }
 
-    fn repeat(&self, path: &str, send: impl Fn() -> Result<ureq::http::Response<ureq::Body>, ureq::Error>) -> anyhow::Result<Value> {
+    fn repeat(
+        &self,
+        path: &str,
+        send: impl Fn() -> Result<ureq::http::Response<ureq::Body>, ureq::Error>,
+    ) -> anyhow::Result<Value> {
         let start = Instant::now();
         loop {
             match send() {

@@ -52,6 +52,10 @@ async fn migrate(source: &Source, was_interrupted: bool) -> Result<(), Failure> 
     let Names { vm, source: here, destination } = &source.names;
     let is_live = source.migration.is_live;
     tracing::info!(vm, destination, is_live, "sending a VM to another node");
+    // A hand-over would give the VM an epoch that no longer shows the doubt (rule 25).
+    if let Some(risk) = source.app.raft.state().state.second_run_risk(&source.vm, None) {
+        return Err(risk.into());
+    }
     let _disks = match (is_live, was_interrupted) {
         (false, _) => cold::send(source).await.map(|()| None)?,
         // The guest may have written to its disks after the destination had confirmed them.

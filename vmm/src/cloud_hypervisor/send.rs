@@ -198,7 +198,8 @@ impl Sender {
             progress.done_bytes.store(0, Ordering::Relaxed);
             progress.total_bytes.store(total_bytes, Ordering::Relaxed);
             let began = Instant::now();
-            let estimate = previous.map(|(bytes, time)| time.mul_f64(total_bytes as f64 / bytes.max(1) as f64));
+            let estimate =
+                previous.map(|(bytes, time)| time.mul_f64(total_bytes as f64 / bytes.max(1) as f64));
             let overrun = pause_limit::overrun(&shim_socket, self.pause_limit, estimate);
             let (sent_bytes, on_link) = tokio::select! {
                 relayed = self.relay_pass(&mut stream, &ranges, passes.is_first(), progress) => relayed?,

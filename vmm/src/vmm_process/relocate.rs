@@ -14,7 +14,18 @@ use crate::volume_links;
 
 /// The parts of a configuration that Holm uses. Any other part could name a file of the host, so it must be unset.
 const PARTS: [&str; 12] = [
-    "balloon", "console", "cpus", "disks", "landlock_enable", "landlock_rules", "memory", "net", "payload", "platform", "rng", "serial",
+    "balloon",
+    "console",
+    "cpus",
+    "disks",
+    "landlock_enable",
+    "landlock_rules",
+    "memory",
+    "net",
+    "payload",
+    "platform",
+    "rng",
+    "serial",
 ];
 const PAYLOAD_PARTS: [&str; 3] = ["cmdline", "firmware", "kernel"];
 

@@ -47,9 +47,8 @@ pub fn on(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> St
         // The run ended by a stop that this replica has not seen, or by hand; the record knows which.
         InstanceState::Ended(ExitCause::Requested) => report(ObservedState::Stopped),
         InstanceState::Ended(ExitCause::GuestOff) => report(ObservedState::GuestOff),
-        InstanceState::Ended(ExitCause::GuestReset) => {
-            report(ObservedState::Failed { reason: "the guest rebooted during a migration".to_owned() })
-        }
+        // The guest only wanted to reboot, and its migration has ended for another reason meanwhile.
+        InstanceState::Ended(ExitCause::GuestReset) => begin(),
         // The VM never became ACTIVE: another host may do better.
         InstanceState::Ended(ExitCause::Failed { reason }) if vm.status == VmStatus::Build => {
             Step::GiveUp { epoch, run, reason: reason.clone() }

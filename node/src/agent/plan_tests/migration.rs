@@ -127,6 +127,13 @@ fn source_reports_only_the_end_of_a_migrating_guest() {
     check(vec![
         ("the VMM has paused it", live, vm(), here(10, 1, Paused), Step::Nothing),
         ("it has rebooted", live, vm(), here(10, 1, ended(ExitCause::GuestReset)), fail(true)),
+        (
+            "a cancellation came first",
+            on(),
+            active(),
+            here(10, 1, ended(ExitCause::GuestReset)),
+            start(false),
+        ),
         ("an old shim has lost its VMM", live, vm(), here(10, 1, ended(failed())), fail(true)),
         ("it has powered off", live, vm(), here(10, 1, ended(ExitCause::GuestOff)), fail(false)),
         ("a power cut before the seal", isolated, vm(), last_boot(ExitCause::HostLost), start(false)),
