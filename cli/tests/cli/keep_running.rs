@@ -95,7 +95,8 @@ async fn drain_without_pinned_lists_the_pinned_vms_and_both_choices() {
         stderr,
         "error: the drain did not start, because 1 VM on n1 is pinned. Use --pinned to stop or keep it:\n  \
          db (ACTIVE)\n  hint: `--pinned stop` shuts pinned VMs down until the node is uncordoned. `--pinned \
-         keep` leaves them running, so the machine must stay on\n"
+         keep` leaves them running, so the machine must stay on. `--migrate` moves them to other nodes \
+         with their disks\n"
     );
     drop(server);
 }

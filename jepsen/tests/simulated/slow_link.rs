@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use holm_api::{Vm, VmStatus};
+use holm_jepsen::harness::client::Call;
 use holm_jepsen::harness::{Cluster, Setup, wait_for};
 use serde_json::{Value, json};
 
@@ -22,6 +23,11 @@ async fn migration_from_the_leader_over_a_slow_link_causes_no_election() -> Resu
     let leader = cluster.leader().await?;
     let (source, destination) = (&cluster.daemons[leader], &cluster.daemons[(leader + 1) % 3]);
     let mut client = destination.client();
+    // The file systems of these nodes are smaller than the VM's sparse disk.
+    let inventory = json!({"inventory": {"DISK_GB": {"reserved": 0, "allocation_ratio": 100}}});
+    for daemon in [source, destination] {
+        client.call::<Value>(Call::patch(format!("/v1/nodes/{}", daemon.name), &inventory)).await?;
+    }
     client.import_kernel("guest", cluster.test_guest("banner")?).await?;
     let vm = json!({"name": "a", "image": "guest", "memory_mib": 16, "disk_gib": 1, "node": source.name});
     let vm: Vm = client.post("/v1/vms", vm).await?;

@@ -105,6 +105,7 @@ async fn stuck_receiver_dies_with_its_daemon_a_stop_or_its_lease() {
         };
         tokio::join!(outgoing.send_state(), interrupt).0.expect_err(end);
         pair.destination.until(vm, has_ended).await;
+        pair.destination.until_ended_on_disk(vm).await;
         driver.release(vm, pair.to()).await.expect("released");
         pair.until_cancelled().await;
     }
@@ -129,6 +130,7 @@ async fn refusal_of_the_destination_reaches_the_source_as_text() {
     assert!(text.ends_with("epoch 8 was replaced on this host by epoch 17"), "{text}");
 
     pair.misbehave("");
+    pair.destination.until_ended_on_disk(pair.vm).await;
     pair.destination.driver.release(pair.vm, pair.to()).await.expect("released");
     pair.destination.driver.forget(pair.vm).await.expect("forgotten");
     let (mut outgoing, _) = pair.begin().await;
