@@ -27,6 +27,15 @@ async fn until_logged(rig: &Rig, pair: &Pair, text: &str) {
     }
 }
 
+/// Releases the destination's epoch. Like the agent, this tries again while an ending shim still holds the lock.
+async fn release_receiver(pair: &Pair) {
+    let deadline = Instant::now() + PATIENCE;
+    while let Err(error) = pair.destination.driver.release(pair.vm, pair.to()).await {
+        assert!(matches!(error, Error::Refused(_)) && Instant::now() < deadline, "not released: {error}");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 /// Makes the source's shim look like one of an earlier release, which knows no operation for migrations.
 fn age_shim(pair: &Pair) {
     let path = pair.source.vm_dir(pair.vm).join("shim.json");
@@ -105,8 +114,7 @@ async fn stuck_receiver_dies_with_its_daemon_a_stop_or_its_lease() {
         };
         tokio::join!(outgoing.send_state(), interrupt).0.expect_err(end);
         pair.destination.until(vm, has_ended).await;
-        pair.destination.until_ended_on_disk(vm).await;
-        driver.release(vm, pair.to()).await.expect("released");
+        release_receiver(&pair).await;
         pair.until_cancelled().await;
     }
 }
@@ -130,8 +138,7 @@ async fn refusal_of_the_destination_reaches_the_source_as_text() {
     assert!(text.ends_with("epoch 8 was replaced on this host by epoch 17"), "{text}");
 
     pair.misbehave("");
-    pair.destination.until_ended_on_disk(pair.vm).await;
-    pair.destination.driver.release(pair.vm, pair.to()).await.expect("released");
+    release_receiver(&pair).await;
     pair.destination.driver.forget(pair.vm).await.expect("forgotten");
     let (mut outgoing, _) = pair.begin().await;
     pair.prepare_state(&mut *outgoing).await;
