@@ -63,6 +63,9 @@ impl Attack<'_> {
         } else {
             migration.wait_for(self.cluster, aim.step).await;
         }
+        if aim.disturbance == Disturbance::KillShim && aim.step == Step::CopyingMemory {
+            self.wait_for_vmm(victim).await;
+        }
         self.cluster.pause(victim)?;
         let is_awake = |node: &usize| *node != victim && !(holds_leader && *node == leader);
         let reader = (0..self.cluster.daemons.len()).find(is_awake).context("a test has three nodes")?;
@@ -88,6 +91,16 @@ impl Attack<'_> {
             self.journal.write(&json!({"type": "healed", "fault": fault}));
         }
         Ok(step.filter(|_| took_hold))
+    }
+
+    /// The source reports the copy of the memory before the destination has started its receiver. If none appears, the round
+    /// counts as a miss.
+    async fn wait_for_vmm(&self, node: usize) {
+        let has_vmm = || self.cluster.vmms_of(node).iter().any(|(vm, _)| *vm == self.migration.vm);
+        let deadline = std::time::Instant::now() + Duration::from_secs(10);
+        while !has_vmm() && std::time::Instant::now() < deadline {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
     }
 
     /// Begins the fault while the victim's daemon is stopped. Returns false if there was no shim to kill.
