@@ -34,7 +34,11 @@ async fn migration_from_the_leader_over_a_slow_link_causes_no_election() -> Resu
     client.wait_status("a", VmStatus::Active, LIMIT).await?;
     let disk = format!("vms/{}/root.img", vm.id);
     let data: Vec<u8> = (0..1 << 20).map(|_| rand::random()).collect();
-    std::fs::File::options().write(true).open(source.data_dir().join(&disk))?.write_all_at(&data, 0)?;
+    // The simulated driver creates no disk.
+    let file = std::fs::File::create(source.data_dir().join(&disk))?;
+    file.set_len(1 << 30)?;
+    file.write_all_at(&data, 0)?;
+    drop(file);
 
     let network = cluster.network.as_ref().context("nodes have networks")?;
     network.slow_down_with_queue(leader, 1_000, Duration::from_secs(20))?;
