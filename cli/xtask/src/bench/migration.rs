@@ -85,8 +85,10 @@ fn live(programs: &Programs, parent: &Path, work: Work, report: &mut Report) -> 
         _ => workspace::programs(["stand-in-vmm"]).map(|[built]| built)?,
     };
     let folder = tempfile::tempdir_in(parent)?;
+    // The sockets of the VMs are below the mount point, so its path must be short.
+    let mount = tempfile::tempdir()?;
     let disk =
-        Disk::with(FileSystem::Xfs, FILE_SYSTEM_BYTES, folder.path().join("disk"), folder.path().join("m"))?;
+        Disk::with(FileSystem::Xfs, FILE_SYSTEM_BYTES, folder.path().join("disk"), mount.path().join("m"))?;
     let site = Site::new(
         programs,
         DevCluster::up_with_stand_in(programs, disk.mount_point(), NODES, &stand_in)?,
