@@ -32,7 +32,7 @@ use crate::output::{self, text};
 
 pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     if let Some(vm) = &typed.abandon {
-        return abandon::run(cx, vm).await;
+        return Box::pin(abandon::run(cx, vm)).await;
     }
     let started = Instant::now();
     let from = typed.from.clone().expect("the parser requires a backup without --abandon");
