@@ -23,7 +23,7 @@ pub struct Binary {
 }
 
 impl Binary {
-    /// Only the program that stands in for Cloud Hypervisor in tests works without KVM. Its version shows what it is.
+    /// Only the stand-in VMM of the tests works without KVM. Its version string identifies it.
     pub fn needs_kvm(&self) -> bool {
         !self.version.ends_with("-stand-in")
     }

@@ -1,4 +1,4 @@
-//! Stands in for Cloud Hypervisor in tests and benchmarks. It takes the same command line, answers the same API calls and
+//! Stands in for Cloud Hypervisor in tests and benchmarks. It takes the same command line, serves the same API calls and
 //! speaks the same migration protocol, but needs no KVM. Its version ends in `-stand-in`, so a node shows what it runs.
 //!
 //! As with the real VMM, a source resumes when its migration socket closes, a receiver blocks the API and stays paused
