@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::VmId;
 use holm_net::desired::{DesiredState, Kind, Network, Port};
+use holm_net::devices::{self, Device};
 use holm_net::host::{Host, HostPlan};
 use holm_net::leases::leases;
 use holm_net::managers::Managers;
@@ -93,19 +94,30 @@ impl Node {
         todo
     }
 
-    /// Makes the host match until no step is left. A tap counts as in use, and stays, while a process that another test
-    /// starts at the same moment has inherited it.
+    /// Makes the host match until no step is left, including those that wait for a tap to be closed. A process that another
+    /// test starts at the same moment inherits open taps, until it executes its program.
     #[track_caller]
     pub fn settle(&self, wanted: &DesiredState, when: &str) {
         let begun = Instant::now();
         loop {
-            let HostPlan { steps, moves, .. } = self.reconcile(wanted);
-            if steps.is_empty() && moves.is_empty() {
+            let HostPlan { steps, moves, observed, .. } = self.reconcile(wanted);
+            let mut open_taps = observed.devices.iter().filter(|(_, device)| device.is_in_use);
+            let blocking = open_taps.find(|(name, tap)| !self.is_wanted(wanted, name, tap));
+            if steps.is_empty() && moves.is_empty() && blocking.is_none() {
                 return;
             }
-            assert!(begun.elapsed() < PATIENCE, "{when}: {steps:?} and {moves:?} are done again and again");
+            assert!(begun.elapsed() < PATIENCE, "{when}: {steps:?}, {moves:?} and {blocking:?} remain");
             std::thread::sleep(Duration::from_millis(10));
         }
+    }
+
+    /// Whether the tap can stay as it is.
+    fn is_wanted(&self, wanted: &DesiredState, name: &str, tap: &Device) -> bool {
+        let has_queues = matches!(tap.kind, devices::Kind::Tap { is_multi_queue: Some(true), .. });
+        wanted.networks.iter().flat_map(|network| &network.ports).any(|port| {
+            tap_name(self.host.scope, port.vm, port.index) == name
+                && port.is_multi_queue.is_none_or(|queues| queues == has_queues)
+        })
     }
 
     /// Makes the host match, and runs the servers for guests.
