@@ -4,6 +4,7 @@
 //! through a restart of the daemon and is lost with the host. A simulated VM ends with its lease as far as a
 //! driver within the daemon can see to that.
 
+mod console;
 mod hardware;
 mod leases;
 mod migration;
@@ -18,11 +19,9 @@ use holm_model::node::{HypervisorFacts, HypervisorKind};
 use holm_model::vm::{Hardware, StopMode};
 use holm_model::{BootId, Epoch, VmId};
 use parking_lot::{Mutex, MutexGuard};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::sync::{broadcast, mpsc};
 
-use crate::bounded_log::BoundedLog;
 use crate::durable::FORMAT;
 use crate::hardware::Headroom;
 use crate::host;
@@ -40,8 +39,6 @@ use crate::{last_run, seal};
 /// Refusal for a VM that Cloud Hypervisor still runs although the node's driver was changed.
 const REAL_ONE_RUNS: &str = "this VM is running on Cloud Hypervisor, but the node now uses the simulated hypervisor. Configure the \
      node to use Cloud Hypervisor again";
-/// Messages that a console client may lag behind before it misses output.
-const CONSOLE_BACKLOG: usize = 64;
 
 /// The simulated driver. Cheap to clone.
 #[derive(Clone)]
@@ -284,71 +281,6 @@ impl Simulated {
     /// The lock that is held while the record of a run is read and changed.
     fn changing(&self) -> MutexGuard<'_, ()> {
         self.shared.changing.lock()
-    }
-
-    /// Appends `bytes` to the console log and sends them to the connected clients.
-    fn print(&self, vm: VmId, bytes: &[u8]) {
-        BoundedLog::open(self.dir(vm).console_log()).append(bytes);
-        if let Some(console) = self.consoles().get(&vm) {
-            let _ = console.send(bytes.to_vec());
-        }
-    }
-
-    fn consoles(&self) -> MutexGuard<'_, HashMap<VmId, broadcast::Sender<Vec<u8>>>> {
-        self.shared.consoles.lock()
-    }
-
-    fn connect(&self, vm: VmId) -> Result<UnixStream, Error> {
-        if self.look(vm)? == Observation::Absent {
-            return Err(Error::NotHere);
-        }
-        if self.running(vm)?.is_none() {
-            return Err(Error::Refused(
-                "the VM is not running, so it has no console. Start the VM, or read its log".to_owned(),
-            ));
-        }
-        let (ours, theirs) =
-            UnixStream::pair().map_err(|e| Error::Unknown(format!("cannot create a socket pair: {e}")))?;
-        let output =
-            self.consoles().entry(vm).or_insert_with(|| broadcast::channel(CONSOLE_BACKLOG).0).subscribe();
-        tokio::spawn(serve_console(self.clone(), vm, ours, output));
-        Ok(theirs)
-    }
-}
-
-/// Echoes what is typed, `q` powers the guest off, as the test guest does.
-async fn serve_console(
-    driver: Simulated,
-    vm: VmId,
-    stream: UnixStream,
-    mut output: broadcast::Receiver<Vec<u8>>,
-) {
-    let (mut from_client, mut to_client) = stream.into_split();
-    let mut typed = [0; 1024];
-    loop {
-        tokio::select! {
-            printed = output.recv() => match printed {
-                Ok(bytes) => {
-                    if to_client.write_all(&bytes).await.is_err() {
-                        return;
-                    }
-                }
-                Err(broadcast::error::RecvError::Lagged(_)) => {}
-                Err(broadcast::error::RecvError::Closed) => return,
-            },
-            read = from_client.read(&mut typed) => match read {
-                Ok(n) if n > 0 => {
-                    let typed = &typed[..n];
-                    let off = typed.iter().position(|b| *b == b'q');
-                    driver.print(vm, &typed[..off.unwrap_or(n)]);
-                    if off.is_some() {
-                        let _ = driver.end(vm, ExitCause::GuestOff);
-                        return;
-                    }
-                }
-                Ok(_) | Err(_) => return,
-            },
-        }
     }
 }
 
