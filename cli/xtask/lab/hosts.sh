@@ -81,6 +81,8 @@ start_holmd() {
     mkdir -p /etc/systemd/system/holmd.service.d
     printf '[Service]\nStandardOutput=append:%s\n' "$log" >/etc/systemd/system/holmd.service.d/log.conf
     systemctl --quiet enable --now holmd holm-guests
+    # The installation must survive `cut_power`.
+    sync
 }
 
 has_three_voters() {

@@ -25,6 +25,7 @@ has_written() {
 open_session() {
     rm -f /root/commands
     mkfifo /root/commands
+    : >/root/writes
     guest "sudo python3 -S -c $(printf %q "$(cat /lab/verifier.py)")" </root/commands >/root/writes 2>>/lab/out/session.log &
     session=$!
     exec 3>/root/commands
@@ -117,7 +118,8 @@ cancel_a_migration() {
 
 reboot_during_a_migration() {
     local flushed
-    begin_migration copying_memory
+    # The limit leaves time for the reset before the memory has arrived.
+    begin_migration copying_memory --bandwidth 6M
     flushed=$(writes)
     echo reset >&3
     until_so 900 "the migration has ended" is_at null

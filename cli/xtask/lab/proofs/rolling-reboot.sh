@@ -57,7 +57,7 @@ reboot_both() {
     for host in "${hosts[@]}"; do
         boots[$host]=$(boot_id "$host")
     done
-    run holm cluster reboot "${hosts[@]}" --return-vms || fail "the reboot failed"
+    run holm cluster reboot "${hosts[@]}" --return-vms --max-pause 30s || fail "the reboot failed"
     for host in "${hosts[@]}"; do
         booted "$host"
         is_new_boot "$host" "${boots[$host]}" || fail "$host was not rebooted"
