@@ -53,7 +53,7 @@ async fn nodes_reboot_in_turn_and_the_vm_returns() {
     }
     nodes[0].post("/v1/vms", json!({"name": "web", "flavor": "tiny", "image": "guest"})).await.expect(202);
     let before = nodes[0].until_status("web", "ACTIVE").await;
-    let body = json!({"return_vms": true, "settle_s": 0});
+    let body = json!({"return_vms": true, "settle_s": 0, "max_pause_ms": 60_000});
     assert_eq!(refusal(&nodes[0], body.clone()).await, "reboot_vm_blocked");
     nodes[0].patch("/v1/nodes/n1", json!({"enabled": true})).await.expect(200);
 
@@ -91,9 +91,12 @@ async fn a_node_that_stays_away_stops_the_run_until_it_is_resumed() {
         return;
     }
     let mut nodes = Daemon::three_rebootable(ALL).await;
-    let body = json!({"nodes": ["n2", "n3"], "node_timeout_s": 8, "settle_s": 0});
+    let body = json!({"nodes": ["n2", "n3"], "settle_s": 0});
     nodes[0].post(REBOOT, body).await.expect(202);
     let away = next_reboot(&nodes, &[]).await;
+    // The short limit applies only to the reboot, because the earlier steps can be slow on a busy machine.
+    nodes[0].delete(REBOOT).await.expect(200);
+    nodes[0].post(REBOOT, json!({"resume": true, "node_timeout_s": 1})).await.expect(202);
     nodes[away].kill();
     let (name, other) = (nodes[away].name.clone(), 3 - away);
 

@@ -135,8 +135,8 @@ impl Step<'_> {
     /// Withdraws the request as soon as a voter falls silent, which is earlier than the state shows it as down.
     fn requested(&self) -> Verdict {
         check_drained_node(self.state, self.node).map_err(Delay::Failed)?;
-        if let Some(voter) = self.other_voters().find(|voter| self.is_silent(voter.id)) {
-            return Err(Delay::Failed(codes::reboot_node_behind(&voter.name)));
+        if self.other_voters().any(|voter| self.is_silent(voter.id)) {
+            return Ok(RebootDecision::Withdraw);
         }
         check_now(self.state, self.node).map_err(Delay::Waiting)?;
         Err(Delay::Waiting(codes::reboot_not_accepted(&self.node.name)))
@@ -165,12 +165,23 @@ impl Step<'_> {
         } else if node.report.as_ref().is_some_and(|report| report.hypervisor.kind != before.hypervisor) {
             // A node that chooses its hypervisor by itself simulates VMs if the new kernel lacks KVM.
             codes::reboot_hypervisor_changed(&node.name)
-        } else if self.has_lasted(self.options.settle_s) {
-            return Ok(RebootDecision::Reopen);
         } else {
-            return Err(Delay::Settling);
+            return self.settling();
         };
-        Err(Delay::Waiting(problem))
+        match self.turn.healthy_since {
+            Some(_) => Ok(RebootDecision::Settle { is_healthy: false }),
+            None => Err(Delay::Waiting(problem)),
+        }
+    }
+
+    /// A recovering node must be healthy for the whole time to settle.
+    fn settling(&self) -> Verdict {
+        let settle_ms = u64::from(self.options.settle_s) * 1_000;
+        match self.turn.healthy_since {
+            Some(since) if self.facts.now.since_ms(since) >= settle_ms => Ok(RebootDecision::Reopen),
+            Some(_) => Err(Delay::Settling),
+            None => Ok(RebootDecision::Settle { is_healthy: true }),
+        }
     }
 
     /// The state's own checks count the recorded voters, so those must be the ones that Raft uses.

@@ -324,13 +324,6 @@ fn a_problem_stops_the_run_at_once_or_at_the_time_limit() {
             false,
         ),
         (Requested, |_| {}, 60, "has not accepted", false),
-        (
-            Requested,
-            |site| site.facts.silent_ms.extend([(NodeId(3), 2_001)]),
-            0,
-            "`n3` does not respond",
-            false,
-        ),
         (Rebooting, |_| {}, 600, "still runs with its old boot id", true),
         (Rebooting, |site| site.cluster.set_up(2, false), 600, "has not come back", true),
         (Recovering, |site| site.facts.caught_up.retain(|node| node.0 != 2), 600, "has not caught up", true),
@@ -350,6 +343,10 @@ fn a_problem_stops_the_run_at_once_or_at_the_time_limit() {
     for (step, change, after_s, reason, stays) in table {
         let mut site = Site::at(*step);
         change(&mut site);
+        if *step == Recovering {
+            site.decide(&Reboot);
+            assert_eq!(site.turn().healthy_since, None, "{reason}");
+        }
         if *after_s > 0 {
             site.cluster.now.0 += after_s * 1_000 - 1;
             assert!(!site.decide(&Reboot), "{reason}: {:?}", site.run());
@@ -399,6 +396,35 @@ fn a_rebooted_node_settles_and_may_keep_its_old_conditions() {
     assert!(!site.decide(&Reboot));
     site.cluster.now.0 += 1;
     assert!(site.decide(&Reboot) && !site.is_in_maintenance(2));
+}
+
+#[test]
+fn problem_restarts_the_time_to_settle() {
+    let mut site = Site::of(3);
+    site.begin(RebootOptions { settle_s: 15, ..OPTIONS });
+    while site.run().turn.as_ref().is_none_or(|turn| turn.step != RebootStep::Recovering) {
+        site.proceed();
+    }
+    for is_up in [false, true] {
+        site.cluster.set_up(2, is_up);
+        site.cluster.now.0 += 20_000;
+        assert!(site.decide(&Reboot) && site.is_in_maintenance(2));
+    }
+    site.cluster.now.0 += 14_999;
+    assert!(!site.decide(&Reboot));
+    site.cluster.now.0 += 1;
+    assert!(site.decide(&Reboot) && !site.is_in_maintenance(2));
+}
+
+#[test]
+fn silent_voter_postpones_the_reboot() {
+    let mut site = Site::at(RebootStep::Requested);
+    site.facts.silent_ms.insert(NodeId(3), 2_001);
+    site.decide(&Reboot);
+    assert!(!site.decide(&Reboot) && site.run().is_running());
+    assert_eq!((site.turn().step, site.is_in_maintenance(2)), (RebootStep::Draining, true));
+    site.facts.silent_ms.clear();
+    site.finish();
 }
 
 #[test]

@@ -52,6 +52,7 @@ impl Cx<'_> {
             boot_id: boot_of(node),
             accepted_by: None,
             has_command_failed: false,
+            healthy_since: None,
             before: baseline(node),
             vms: BTreeSet::new(),
         });
@@ -71,6 +72,15 @@ impl Cx<'_> {
                 turn.boot_id = boot_of(&node);
                 self.event(Kind::Node, node.id, &node.name, "reboot-requested", "");
                 RebootStep::Requested
+            }
+            (RebootDecision::Withdraw, RebootStep::Requested) => {
+                self.event(Kind::Node, node.id, &node.name, "reboot-postponed", "");
+                RebootStep::Draining
+            }
+            (RebootDecision::Settle { is_healthy }, RebootStep::Recovering) => {
+                // The time limit of the step keeps running.
+                turn.healthy_since = is_healthy.then_some(self.at);
+                return Ok(());
             }
             (RebootDecision::Recover, RebootStep::Rebooting) if turn.has_rebooted(&node) => {
                 RebootStep::Recovering

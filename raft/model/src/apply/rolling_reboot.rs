@@ -126,6 +126,7 @@ impl Cx<'_> {
 
     pub(super) fn enter_step(&self, turn: &mut Turn, step: RebootStep) {
         (turn.step, turn.since, turn.step_revision) = (step, self.at, self.revision);
+        turn.healthy_since = (step == RebootStep::Recovering).then_some(self.at);
     }
 
     pub(super) fn put_reboot(&mut self, run: RollingReboot) {

@@ -48,8 +48,14 @@ pub enum RebootDecision {
     Drain(DrainRequest),
     /// Requests the reboot.
     Request,
+    /// Withdraws a request that the node has not accepted. The node stays drained.
+    Withdraw,
     /// Records that the node has reported a new boot.
     Recover,
+    /// Records that a recovering node has a problem, or is healthy again.
+    Settle {
+        is_healthy: bool,
+    },
     /// Ends the node's maintenance.
     Reopen,
     Fail(Message),

@@ -77,6 +77,8 @@ pub struct Turn {
     pub accepted_by: Option<Incarnation>,
     /// Whether that process has reported that the reboot command failed.
     pub has_command_failed: bool,
+    /// While the node recovers: since when it has had no problem.
+    pub healthy_since: Option<Timestamp>,
     pub before: Baseline,
     /// The VMs that are to return to the node.
     pub vms: BTreeSet<VmId>,

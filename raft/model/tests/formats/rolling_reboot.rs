@@ -49,6 +49,7 @@ fn an_ended_rolling_reboot_is_read_and_written_unchanged() {
             boot_id: BootId(uuid(9)),
             accepted_by: Some(Incarnation(uuid(10))),
             has_command_failed: true,
+            healthy_since: Some(Timestamp(8)),
             before: Baseline {
                 enabled: false,
                 disabled_reason: Some("new fan".into()),

@@ -34,7 +34,7 @@ fn action() -> impl Strategy<Value = Action> {
     let node = || (1..4u64).prop_map(NodeId);
     prop_oneof![
         20 => Just(Action::Proceed),
-        3 => (0..6u8).prop_map(Action::Decide),
+        3 => (0..9u8).prop_map(Action::Decide),
         2 => Just(Action::Replay),
         1 => Just(Action::Cancel),
         2 => node().prop_map(Action::Lead),
@@ -67,6 +67,8 @@ fn decide(state: &State, decision: u8) -> Command {
         2 => RebootDecision::Request,
         3 => RebootDecision::Recover,
         4 => RebootDecision::Reopen,
+        5 => RebootDecision::Withdraw,
+        6 | 7 => RebootDecision::Settle { is_healthy: decision == 6 },
         _ => RebootDecision::Fail("test".into()),
     };
     let expected = state.reboot.as_ref().map(|run| run.revision).unwrap_or_default();
