@@ -256,6 +256,9 @@ pub struct Vm {
     pub hypervisor: Option<Hypervisor>,
     /// Fencing token of the VM's current placement.
     pub epoch: Option<u64>,
+    /// The epoch in which the root disk was made, if the VM has migrated with that disk since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk_epoch: Option<u64>,
     pub flavor: VmFlavor,
     /// A change of hardware that the VM's node has not completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -67,6 +67,7 @@ pub fn record(node: NodeId) -> Vm {
         pending: None,
         clone_of: None,
         destination: None,
+        handed_over: None,
         rescue: None,
         id: VmId(Uuid::from_u128(7)),
         project: "default".into(),

@@ -41,6 +41,7 @@ async fn guest_moves_live_and_back_in_a_closed_cluster() {
     let mut site = Site::new().await;
     site.add_volume().await;
     close(&mut site.nodes).await;
+    let first = site.until_settled("ACTIVE").await;
 
     assert_eq!(site.migrate(N3, false, "ACTIVE").await["run"], 1);
     site.assert_disks(N3, "old");
@@ -50,6 +51,7 @@ async fn guest_moves_live_and_back_in_a_closed_cluster() {
     site.assert_disks(N2, "new");
     assert_eq!(site.guest(N2).unwrap()["paused"], true);
     site.act("resume", "ACTIVE").await;
+    assert_eq!(site.until_settled("ACTIVE").await["disk_epoch"], first["epoch"]);
     assert_eq!(boots(&site).await, 1);
 
     // Not even root can send a VM in the name of a node.

@@ -74,9 +74,9 @@ async fn login_name(cx: &Context, vm: &Vm) -> Result<Option<String>, Error> {
 
 fn arguments(vm: &Vm, user: Option<&str>, typed: &Ssh, program: &Path) -> Vec<OsString> {
     let option = |text: String| ["-o".into(), OsString::from(text)];
-    // A disk that was made anew has new host keys. Each disk has its own epoch in the name, so that ssh takes neither
-    // the new keys nor another VM of the same name for an attack.
-    let mut host_key = format!("holm-{}-{}", vm.id, vm.epoch.unwrap_or_default());
+    // A new disk has new host keys. The name contains the disk's epoch, so that ssh mistakes neither the new keys nor
+    // another VM of the same name for an attack. A migration keeps the disk, and therefore the known keys.
+    let mut host_key = format!("holm-{}-{}", vm.id, vm.disk_epoch.or(vm.epoch).unwrap_or_default());
     // A rescue and a rebuild make new keys within one epoch. A rebuild also changes the instance id.
     if vm.rescue.is_some() {
         host_key += &format!("-rescue-{}", vm.run);
@@ -128,6 +128,14 @@ mod tests {
 
     fn typed(words: &str) -> Ssh {
         Typed::try_parse_from(words.split(' ')).expect(words).ssh
+    }
+
+    #[test]
+    fn migration_keeps_the_known_host_keys() {
+        let of = |vm: &Vm| arguments(vm, None, &typed("ssh web"), Path::new("holm"));
+        let replaced = Vm { epoch: Some(99), ..active() };
+        assert_ne!(of(&replaced), of(&active()));
+        assert_eq!(of(&Vm { disk_epoch: active().epoch, ..replaced }), of(&active()));
     }
 
     #[test]

@@ -97,6 +97,7 @@ pub fn building() -> Vm {
         node_up: None,
         hypervisor: None,
         epoch: None,
+        disk_epoch: None,
         flavor: VmFlavor { id: id(2), name: "small".into(), vcpus: 2, memory_mib: 512, disk_gib: 4 },
         image: ImageRef { id: id(3), name: "debian-13".into() },
         kernel: None,

@@ -45,6 +45,7 @@ fn vm() -> Vm {
         node_up: Some(true),
         hypervisor: Some(hypervisor()),
         epoch: Some(7),
+        disk_epoch: None,
         flavor: vm::VmFlavor { id: id(2), name: "small".to_owned(), vcpus: 1, memory_mib: 64, disk_gib: 0 },
         image: vm::ImageRef { id: id(3), name: "guest".to_owned() },
         kernel: None,

@@ -225,6 +225,7 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         pending: None,
         clone_of: None,
         destination: None,
+        handed_over: None,
         rescue: None,
         created_at: Timestamp(u64::MAX),
         updated_at: Timestamp(0),

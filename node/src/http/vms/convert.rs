@@ -22,6 +22,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
     let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
     let report = node.and_then(|node| node.report.as_ref());
     let hosts = |reasons: &[model::vm::HostReason]| reasons.iter().map(|r| host_reason(state, r)).collect();
+    let epoch = vm.claim.as_ref().map(|claim| claim.epoch);
     api::Vm {
         id: vm.id.0,
         name: vm.name.clone(),
@@ -42,7 +43,8 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         node_id: vm.claim.as_ref().map(|claim| claim.node.0),
         node_up: node.map(|node| node.up),
         hypervisor: report.map(|report| hypervisor(&report.hypervisor)),
-        epoch: vm.claim.as_ref().map(|claim| claim.epoch.0.0),
+        epoch: epoch.map(|epoch| epoch.0.0),
+        disk_epoch: vm.disk_epoch().filter(|first| Some(*first) != epoch).map(|first| first.0.0),
         flavor: api::vm::VmFlavor {
             id: vm.spec.flavor.0,
             name: vm.spec.flavor_name.clone(),
@@ -246,6 +248,7 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         pending: None,
         rescue: None,
         epoch: None,
+        disk_epoch: None,
         kernel: None,
         cmdline: None,
         volumes: Vec::new(),

@@ -89,6 +89,7 @@ impl Cx<'_> {
         self.uncount_claim(vm.id, &source);
         self.count_claim(vm.id, &claim);
         self.move_stored_disks(&vm, from, to);
+        vm.handed_over = vm.disk_epoch().map(|first| (c.to, first));
         vm.claim = Some(claim);
         vm.spec.node = vm.spec.node.map(|_| to);
         (vm.observed, vm.decision) = (None, None);

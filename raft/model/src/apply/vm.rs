@@ -86,6 +86,7 @@ impl Cx<'_> {
             pending: None,
             clone_of: None,
             destination: None,
+            handed_over: None,
             rescue: None,
             created_at: self.at,
             updated_at: self.at,

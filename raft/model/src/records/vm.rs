@@ -72,6 +72,9 @@ pub struct Vm {
     /// snapshots and local volumes. A reservation does not allow the VM to run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub destination: Option<Box<Claim>>,
+    /// The epoch of the latest hand-over, and the epoch in which the disks that it moved were made. See [`Vm::disk_epoch`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub handed_over: Option<(Epoch, Epoch)>,
     /// The latest report of the node that holds the claim.
     pub observed: Option<Observed>,
     /// Hosts where this VM failed to build, and why. After [`MAX_BUILD_HOSTS`] in a round the VM goes to ERROR; a VM
@@ -122,6 +125,12 @@ pub struct Vm {
 }
 
 impl Vm {
+    /// The epoch in which the root disk was made. A migration keeps it, and any other new claim has a new disk.
+    pub fn disk_epoch(&self) -> Option<Epoch> {
+        let epoch = self.claim.as_ref()?.epoch;
+        Some(self.handed_over.filter(|(to, _)| *to == epoch).map_or(epoch, |(_, first)| first))
+    }
+
     /// The VM's entry in [`crate::State::building`], if it has one.
     pub fn building(&self) -> Option<(NodeId, VmId)> {
         let claim = self.claim.as_ref().filter(|_| self.status == VmStatus::Build)?;

@@ -107,6 +107,7 @@ impl Demands {
             id: VmId::default(),
             claim: None,
             destination: None,
+            handed_over: None,
             status: VmStatus::Build,
             batch: None,
             ..vm.clone()
