@@ -62,6 +62,22 @@ pub struct Cost {
     pub can_reflink: bool,
 }
 
+/// The assumed rate at which a node reads and hashes the disks of a paused guest. The node also measures the real rate before it
+/// pauses the guest.
+const COMPARED_BYTES_PER_MS: u64 = 400_000;
+
+/// The expected time for which a guest is paused while its node compares this much data with a copy.
+pub fn expected_pause_ms(data_bytes: u64) -> u64 {
+    data_bytes.div_ceil(COMPARED_BYTES_PER_MS)
+}
+
+impl Cost {
+    /// The expected pause of a live migration. None if it does not depend on the amount of data.
+    pub fn migration_pause_ms(&self) -> Option<u64> {
+        (!self.can_reflink && self.data_bytes > 0).then(|| expected_pause_ms(self.data_bytes))
+    }
+}
+
 impl dyn Hypervisor {
     /// The disk files of this driver's VMs.
     pub fn storage(&self) -> Storage {

@@ -62,7 +62,8 @@ async fn migrate(source: &Source, was_interrupted: bool) -> Result<(), Failure> 
         (true, true) => return Err(codes::transfer_daemon_restarted(vm, here).into()),
         (true, false) => match live::send(source).await {
             Ok(disks) => Some(disks),
-            Err(_) if live::has_guest_reset(source).await => {
+            Err(cause) if live::has_guest_reset(source).await => {
+                tracing::warn!(vm, cause = cause.worded(), "the guest ended while it was being sent");
                 return Err(Failure { reason: source.names.guest_ended(true), restart: true });
             }
             Err(reason) => return Err(reason.into()),

@@ -57,7 +57,7 @@ pub async fn dry_run(
         instant: can_reflink,
         copy_bytes,
         space_gib: space_gib(data_bytes),
-        expected_pause_ms: if is_on { disk_cost::expected_pause_ms(copy_bytes) } else { 0 },
+        expected_pause_ms: if is_on { holm_vmm::storage::expected_pause_ms(copy_bytes) } else { 0 },
     })
 }
 

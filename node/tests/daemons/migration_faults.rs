@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::daemon::Daemon;
 use crate::disk::{self, Disk};
-use crate::migration::site::{N2, N3, Site, assert_failed};
+use crate::migration::site::{MIGRATE, N2, N3, SLOW_BYTES_PER_S, Site, assert_failed};
 
 async fn assert_undisturbed(site: &Site) {
     assert_eq!(site.until_only_on(N2, "ACTIVE").await["run"], 1);
@@ -62,7 +62,33 @@ async fn full_destination_refuses_the_disks() {
     for mib in 1..=256 {
         std::os::unix::fs::FileExt::write_all_at(&root, &[1; 1 << 20], mib << 20).unwrap();
     }
-    let failed = site.until_ended(&site.begin(json!({"node": "n3"})).await).await;
+    let failed = site.until_ended(&site.begin(site.request(N3, false)).await).await;
     assert_failed(&failed, &["could not be copied to n3", "no space left", "--node"]);
+    assert_undisturbed(&site).await;
+}
+
+#[tokio::test]
+async fn long_pause_is_refused_before_the_copy() {
+    if disk::skipped("long_pause_is_refused_before_the_copy") {
+        return;
+    }
+    disk::enter_namespace();
+    let first = Daemon::first().await;
+    first.make_guest().await;
+    let mut ext4 = None;
+    let second = Daemon::joined_on("n2", &first, |dir| ext4 = Some(Disk::new(dir, 512))).await;
+    let third = Daemon::joined("n3", &first).await;
+    let site = Site::on(vec![first, second, third], json!({"node": "n2"})).await;
+    site.fill(N2, 32);
+    // At this rate, a copy would take longer than the test waits.
+    let request = json!({"node": "n3", "max_pause_ms": 50, "bandwidth_bytes_per_s": SLOW_BYTES_PER_S});
+
+    let plan = site.api().post(&format!("{MIGRATE}?dry_run=true"), request.clone()).await.expect(200).json;
+    assert_eq!((&plan["to"], &plan["cold_alternative"]), (&json!(null), &json!("n3")), "{plan}");
+    let failed = site.until_ended(&site.begin(request).await).await;
+    assert_failed(
+        &failed,
+        &["n2 has no reflinks", "--max-pause 1s", plan["obstacles"][0]["message"].as_str().unwrap()],
+    );
     assert_undisturbed(&site).await;
 }

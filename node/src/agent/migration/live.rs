@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use holm_model::migration::{refuse_long_pause, suggested_pause_s};
 use holm_model::operation::Step;
 use holm_model::{Message, codes};
 use holm_vmm::hypervisor::{self, InstanceState, Observation, Outgoing, SendOptions};
@@ -60,6 +61,7 @@ pub async fn has_guest_reset(source: &Source) -> bool {
 
 async fn attempt(source: &Source) -> Result<Sender, Message> {
     source.until_unsealed().await?;
+    check_expected_pause(source).await?;
     let (progress, pacer) = (Arc::<Progress>::default(), source.pacer());
     let disks = source.open_disks(connect(source, &pacer).await?, &progress).await?;
     let rounds = Rounds::new(Duration::from_millis(source.migration.request.max_pause_ms));
@@ -100,6 +102,17 @@ async fn attempt(source: &Source) -> Result<Sender, Message> {
     Ok(attempt.disks)
 }
 
+/// Refuses a pause that would be too long, before any data is sent. The copy reports a disk that cannot be read.
+async fn check_expected_pause(source: &Source) -> Result<(), Message> {
+    let Source { app, vm, names, migration, .. } = source;
+    let disks: Vec<_> = app.raft.state().state.local_disks_of(vm).iter().map(|disk| disk.id).collect();
+    let (storage, id) = (app.hypervisor.storage(), vm.id);
+    let cost = tokio::task::spawn_blocking(move || storage.cost(id, &disks)).await;
+    let expected_ms = cost.ok().and_then(Result::ok).and_then(|cost| cost.migration_pause_ms());
+    let refuse = |ms| refuse_long_pause(&names.vm, &names.source, ms, migration.request.max_pause_ms);
+    expected_ms.and_then(refuse).map_or(Ok(()), Err)
+}
+
 async fn connect(source: &Source, pacer: &Pacer) -> Result<Link, Message> {
     let began = Instant::now();
     loop {
@@ -124,7 +137,7 @@ impl Attempt<'_> {
         let can_reflink = app.hypervisor.storage().cost(vm.id, &[]).is_ok_and(|cost| cost.can_reflink);
         let refusal =
             if can_reflink { codes::transfer_writes_too_fast } else { codes::transfer_without_reflinks };
-        let suggested_s = (pause * 3 / 2).as_secs() + 1;
+        let suggested_s = suggested_pause_s(millis(pause));
         Err(refusal(&names.vm, &names.source, &millis(pause), &migration.request.max_pause_ms, &suggested_s))
     }
 

@@ -8,10 +8,6 @@ use holm_vmm::storage::Cost;
 use crate::app::{App, chain};
 use crate::ops::{Failure, Result, run_blocking};
 
-/// The assumed rate at which a node reads and hashes the disks of a paused guest. The node measures the real rate before it
-/// pauses the guest.
-const COMPARED_BYTES_PER_MS: u64 = 400_000;
-
 pub async fn measure(app: &App, state: &State, vm: &Vm) -> Result<Cost> {
     let (id, disks): (_, Vec<_>) = (vm.id, state.local_disks_of(vm).iter().map(|disk| disk.id).collect());
     let storage = app.hypervisor.storage();
@@ -21,9 +17,4 @@ pub async fn measure(app: &App, state: &State, vm: &Vm) -> Result<Cost> {
             format!("cannot measure the disks of VM `{}`: {}", vm.name, chain(&error)),
         )
     })
-}
-
-/// The expected time for which a guest is paused while its node compares this much data with a copy.
-pub fn expected_pause_ms(data_bytes: u64) -> u64 {
-    data_bytes.div_ceil(COMPARED_BYTES_PER_MS)
 }

@@ -44,6 +44,18 @@ pub fn check_source(state: &State, vm: &Vm, cold: bool) -> Result<(), Message> {
     Ok(())
 }
 
+/// A value for `--max-pause`, in seconds, that leaves a margin above the expected pause.
+pub fn suggested_pause_s(expected_ms: u64) -> u64 {
+    expected_ms.saturating_mul(3) / 2_000 + 1
+}
+
+/// The refusal of a live migration from a file system without reflinks, if its expected pause exceeds the limit.
+pub fn refuse_long_pause(vm: &str, source: &str, expected_ms: u64, max_pause_ms: u64) -> Option<Message> {
+    let suggested_s = suggested_pause_s(expected_ms);
+    (expected_ms > max_pause_ms)
+        .then(|| codes::transfer_without_reflinks(&vm, &source, &expected_ms, &max_pause_ms, &suggested_s))
+}
+
 /// The resources that a destination must reserve for `vm`.
 pub fn reservation_of(state: &State, vm: &Vm) -> Resources {
     let mut needs = vm.claim.as_ref().map_or_else(|| claim_of(&vm.spec), |claim| claim.resources.clone());

@@ -11,7 +11,6 @@ use holm_sched::queue::HELD_BACK_BY;
 use holm_vmm::storage::Cost;
 use holm_wording::Worded;
 
-use crate::ops::vms::disk_cost::expected_pause_ms;
 use crate::ops::{Failure, Project, node_name, vm_name};
 
 /// Replaces the refusal by the N+1 policy for a caller of one project, because that names the VMs of all projects.
@@ -52,22 +51,21 @@ pub fn assess(state: &State, project: &Project, vm: &Vm, request: &MigrationRequ
     Some(Assessment { plan, refusal })
 }
 
-/// Adds the amount of data to `plan`. `disks` is the measurement of the VM's node.
+/// Adds the amount of data to `plan`, and the obstacle of a pause that would be too long. `disks` is the measurement of the VM's node.
 pub fn add_cost(plan: &mut MigrationPlan, state: &State, vm: &Vm, request: &MigrationRequest, disks: &Cost) {
-    let pause_grows = plan.live && !disks.can_reflink && disks.data_bytes > 0;
-    let pause_ms = pause_grows.then(|| expected_pause_ms(disks.data_bytes));
+    let pause_ms = disks.migration_pause_ms().filter(|_| plan.live);
     plan.cost = Some(MigrationCost {
         disk_bytes: disks.data_bytes,
         snapshot_bytes: state.snapshots_of(vm).map(|snapshot| snapshot.data_bytes).sum(),
         memory_bytes: if plan.live { vm.spec.size.memory_mib << 20 } else { 0 },
         expected_pause_ms: pause_ms,
     });
-    if let Some(pause_ms) = pause_ms.filter(|pause_ms| *pause_ms > request.max_pause_ms) {
-        plan.warnings.push(format!(
-            "the migration may fail after it has copied the disks, because the expected pause of {pause_ms} ms exceeds the \
-             limit of {} ms. The file system of {} has no reflinks. Raise --max-pause, or use --cold",
-            request.max_pause_ms, plan.from
-        ));
+    let refuse =
+        |pause_ms| migration::refuse_long_pause(&plan.vm, &plan.from, pause_ms, request.max_pause_ms);
+    if let Some(refusal) = pause_ms.and_then(refuse) {
+        plan.obstacles.insert(0, MigrationObstacle { node: None, message: refusal.worded() });
+        plan.cold_alternative = plan.to.take().or(plan.cold_alternative.take());
+        plan.summary = summary(plan, vm);
     }
 }
 
