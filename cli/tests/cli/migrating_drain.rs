@@ -46,7 +46,7 @@ fn drain_migrates_what_it_can_and_names_the_vm_that_blocks_it() {
         assert!(plan.contains(expected), "{plan}");
     }
 
-    let blocked = holm(&site, "node drain n1 --migrate");
+    let blocked = holm(&site, "node drain n1 --migrate --max-pause 1m");
     let errors = stderr(&blocked);
     assert_eq!(code(&blocked), 1, "{errors}");
     assert!(errors.contains("web does not migrate: the VM was created with `--node n1`"), "{errors}");
@@ -77,7 +77,7 @@ fn rebalance_migrates_running_pinned_vms_with_their_disks() {
     let Some(site) = Site::new() else { return };
     create_on_first_node(&site, &["a", "b", "c"]);
     assert!(good(&site, "cluster rebalance --min-gain 0.01").contains("no move would improve"));
-    let made = good(&site, "cluster rebalance --min-gain 0.01 --migrate --apply");
+    let made = good(&site, "cluster rebalance --min-gain 0.01 --migrate --apply --max-pause 1m");
     assert!(made.starts_with("migrated 2 VMs"), "{made}");
     let mut places = ["a", "b", "c"].map(|vm| place(&site, vm));
     places.sort();

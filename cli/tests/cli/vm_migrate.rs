@@ -43,7 +43,7 @@ fn vm_migrates_live_and_cold_with_its_disk() {
     );
     assert_eq!(good(&site, "operation list -o name"), "");
 
-    let (exit_code, result, notes) = run(&site, "vm migrate web --node n2");
+    let (exit_code, result, notes) = run(&site, "vm migrate web --node n2 --max-pause 1m");
     assert_eq!(exit_code, 0, "{notes}");
     assert_has(&notes, &["Migrate VM web live from n1 to n2 is operation", "Ctrl-C ends only the wait"]);
     assert_has(&result, &["VM web is ACTIVE on n2 after a live migration", "from n1", "(simulated"]);

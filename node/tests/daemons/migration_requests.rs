@@ -85,7 +85,9 @@ async fn repeated_request_through_a_top_migrates_once() {
     let _n2 = Daemon::joined("n2", &cells[0]).await;
     until_usable(&cells[0], "n2").await;
     let headers = [("content-type", "application/json"), ("idempotency-key", "migrate-web")];
-    let request = async || top.send(Method::POST, MIGRATE, &headers, "{}".into()).await.expect(202);
+    let request = async || {
+        top.send(Method::POST, MIGRATE, &headers, r#"{"max_pause_ms": 60000}"#.into()).await.expect(202)
+    };
 
     let begun = request().await.json;
     assert_eq!((&begun["kind"], &begun["cell"]), (&json!("migration"), &json!("berlin")), "{begun}");
