@@ -88,9 +88,12 @@ impl Site {
 
     /// The code with which a new run for node 3 would be refused.
     fn refusal_of_new_run(&self) -> Option<String> {
+        self.refusal_of(Command::BeginReboot(BeginReboot { nodes: vec![NodeId(3)], options: OPTIONS }))
+    }
+
+    fn refusal_of(&self, command: Command) -> Option<String> {
         let mut state = self.cluster.state.clone();
         let actor = Actor { name: "test".into(), project: "default".into() };
-        let command = Command::BeginReboot(BeginReboot { nodes: vec![NodeId(3)], options: OPTIONS });
         let proposal = Proposal { key: None, seen: state.revision, actor, command };
         match holm_model::apply_hypothetically(&mut state, self.cluster.now, proposal) {
             Reply::Done(_) => None,
@@ -484,9 +487,14 @@ fn an_accepted_request_outlasts_a_cancellation() {
         let mut site = Site::at(Rebooting);
         let accepted = site.turn();
         site.cancel();
-        site.maintain(2, false);
         change(&mut site);
         let refusal = (*step == Rebooting).then_some("reboot_still_expected");
+        let off =
+            SetNodeMaintenance { node: NodeId(2), on: false, reason: None, drain: None, expected: None };
+        assert_eq!(site.refusal_of(Command::SetNodeMaintenance(off)).as_deref(), refusal, "row {row}");
+        if refusal.is_none() {
+            site.maintain(2, false);
+        }
         assert_eq!(site.refusal_of_new_run().as_deref(), refusal, "row {row}");
         site.resume(OPTIONS);
         assert_eq!((site.turn().step, site.turn() == accepted), (*step, *step == Rebooting), "row {row}");

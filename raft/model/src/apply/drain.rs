@@ -61,6 +61,9 @@ impl Cx<'_> {
             if node.maintenance.take().is_none() {
                 return Err(wrong_state(codes::node_not_in_maintenance(&node.name)));
             }
+            if self.state.node_about_to_reboot(self.at).is_some_and(|rebooting| rebooting.id == c.node) {
+                return Err(wrong_state(codes::reboot_still_expected(&node.name)));
+            }
             node.revision = self.revision;
             self.event(Kind::Node, c.node, &node.name, "maintenance-ended", "");
             self.state.nodes.insert(c.node, node);
