@@ -49,7 +49,7 @@ fn drain_migrates_what_it_can_and_names_the_vm_that_blocks_it() {
     let blocked = holm(&site, "node drain n1 --migrate --max-pause 1m");
     let errors = stderr(&blocked);
     assert_eq!(code(&blocked), 1, "{errors}");
-    assert!(errors.contains("web does not migrate: the VM was created with `--node n1`"), "{errors}");
+    assert!(errors.contains("web does not migrate: the VM is tied to node `n1`"), "{errors}");
     assert!(errors.contains("`holm vm migrate web --node NODE`"), "{errors}");
     assert_eq!(
         ["web", "db", "old"].map(|vm| place(&site, vm)),

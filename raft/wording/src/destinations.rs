@@ -6,7 +6,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("destination_refused", "{node}: {reason}"),
     (
         "destination_required",
-        "the VM was created with `--node {node}`, so it migrates only to a node that you name with `--node`",
+        "the VM is tied to node `{node}`, so it migrates only to a node that you name with `--node`. To allow any node, run \
+         `holm vm set NAME --any-node`",
     ),
     ("obstacle_device", "the guest uses a passed-through device ({devices}), whose state cannot be copied"),
     ("obstacle_simulated_destination", "the node only simulates VMs, but this VM has a real guest"),

@@ -54,7 +54,7 @@ fn single_node_has_no_destination() {
 fn vm_created_for_a_node_needs_a_named_destination() {
     let mut cluster = Cluster::of(&[MEDIUM; 2]);
     let vm = cluster.running_on(1, |cluster| cluster.create(SMALL_VM, |vm| vm.node = Some(NodeId(1))));
-    assert!(failure(&cluster, vm, any()).starts_with("the VM was created with `--node n1`"));
+    assert!(failure(&cluster, vm, any()).starts_with("the VM is tied to node `n1`"));
     assert_eq!((destination(&cluster, vm, cold()), destination(&cluster, vm, to(2))), (None, Some(2)));
 }
 

@@ -27,7 +27,8 @@ impl Filter for RequestedNode {
 
     fn fix(&self, request: &Request<'_>, host: &Host<'_>) -> String {
         if !is_required(request, host) {
-            return "the VM stays with its local disks. To run it elsewhere without a volume, run `holm vm detach NAME VOLUME`"
+            return "the VM stays with its local disks. To move it with them while their node is up, run `holm vm migrate NAME`. \
+                    To run it elsewhere without a volume, run `holm vm detach NAME VOLUME`"
                 .to_owned();
         }
         "create the VM without `--node`. If the VM is waiting or off, you can run \
