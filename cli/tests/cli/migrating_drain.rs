@@ -41,7 +41,9 @@ fn drain_migrates_what_it_can_and_names_the_vm_that_blocks_it() {
     good(&site, "vm attach old spare");
     good(&site, "vm detach old spare");
 
-    let plan = good(&site, "node drain n1 --migrate --dry-run");
+    let planned = holm(&site, "node drain n1 --migrate --dry-run");
+    assert_eq!(code(&planned), 1, "{}", stderr(&planned));
+    let plan = stdout(&planned);
     for expected in ["waiting to migrate live to n2", "waiting to migrate cold to n2", "blocks the drain"] {
         assert!(plan.contains(expected), "{plan}");
     }
@@ -70,6 +72,18 @@ fn drain_migrates_what_it_can_and_names_the_vm_that_blocks_it() {
         stderr(&done)
     );
     site.assert_disk("web", "what the guest wrote");
+}
+
+#[test]
+fn drain_names_the_guests_that_it_migrated_cold() {
+    let Some(site) = Site::new() else { return };
+    create_on_first_node(&site, &["old"]);
+    good(&site, "vm stop old");
+    good(&site, "vm set web --any-node");
+    // No guest with a disk can be paused this briefly.
+    std::fs::write(site.disk("web"), vec![7; 8 << 20]).expect("the VM has a directory");
+    let done = good(&site, "node drain n1 --migrate --allow-cold --max-pause 1ms");
+    assert!(done.contains("Migrated cold and started again: web. It stays"), "{done}");
 }
 
 #[test]

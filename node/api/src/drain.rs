@@ -96,6 +96,9 @@ pub struct MigratingDrain {
     pub staying_volumes: Vec<String>,
     /// Names of the VMs whose guests lost their memory in a migration of this drain, and were restarted.
     pub restarted_vms: Vec<String>,
+    /// Names of the running VMs that this drain shut down, migrated cold and started again.
+    #[serde(default)]
+    pub cold_migrated_vms: Vec<String>,
 }
 
 /// The details of a VM in a drain that migrates.

@@ -61,7 +61,7 @@ async fn options_of_a_migrating_drain_stay_and_are_not_taken_from_another_kind()
     let begun = drain(json!({"migrate": true, "allow_cold": true})).await.expect(202).json;
     assert_eq!(begun["migration"]["fallback"], Value::Null, "stopping guests must be chosen for this drain");
     let changed = drain(json!({"pinned": "keep"})).await.expect(202).json;
-    let expected = json!({"allow_cold": true, "fallback": "keep", "max_pause_ms": 2000, "blocked": false, "staying_volumes": [], "restarted_vms": []});
+    let expected = json!({"allow_cold": true, "fallback": "keep", "max_pause_ms": 2000, "blocked": false, "staying_volumes": [], "restarted_vms": [], "cold_migrated_vms": []});
     assert_eq!(changed["migration"], expected);
 }
 

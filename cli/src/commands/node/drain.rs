@@ -67,7 +67,8 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     };
     let begun = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     if typed.dry_run {
-        return cx.output.one(&begun);
+        cx.output.one(&begun)?;
+        return migrating_drain::check_plan(&begun);
     }
     warn(&snapshot_losses(&begun));
     match typed.wait.up_to(LIMIT) {

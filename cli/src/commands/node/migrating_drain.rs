@@ -42,7 +42,7 @@ impl Display {
     }
 }
 
-/// A sentence about the VMs that are left after a finished drain.
+/// A sentence about the VMs that a finished drain has left behind or interrupted.
 pub fn outcome(drain: &DrainProgress) -> String {
     let is_running = |vm: &&RemainingVm| vm.migration.as_ref().is_some_and(|migration| migration.running);
     let (running, stopped): (Vec<_>, Vec<_>) = drain.left.iter().partition(is_running);
@@ -52,7 +52,11 @@ pub fn outcome(drain: &DrainProgress) -> String {
     };
     let parts: Vec<String> =
         listed(running, "Still running").into_iter().chain(listed(stopped, "Stopped")).collect();
-    if parts.is_empty() { "No VMs are left on it".to_owned() } else { parts.join(". ") }
+    let left = if parts.is_empty() { "No VMs are left on it".to_owned() } else { parts.join(". ") };
+    match drain.migration.as_ref().map(|options| &options.cold_migrated_vms).filter(|vms| !vms.is_empty()) {
+        Some(vms) => format!("{left}. Migrated cold and started again: {}", vms.join(", ")),
+        None => left,
+    }
 }
 
 /// Prints the result of a finished drain, which `sentence` describes. It is an error if a guest was restarted.
@@ -64,6 +68,17 @@ pub fn finish(cx: &Context, drain: &DrainProgress, sentence: &str) -> Result<(),
     }
     let hint = Some("check these guests. `holm operation list` shows their migrations".to_owned());
     Err(Error::Failed { detail: format!("{restarted}\n  {sentence}"), hint })
+}
+
+/// Fails the dry run of a migrating drain that could not finish.
+pub fn check_plan(plan: &DrainProgress) -> Result<(), Error> {
+    let stuck = plan.left.iter().filter(|vm| vm.next == DrainAction::Stuck).count();
+    match plan.migration.is_some() && stuck > 0 {
+        true => {
+            Err(Error::failed(format!("{} would block the drain of {}", text::count(stuck, "VM"), plan.node)))
+        }
+        false => Ok(()),
+    }
 }
 
 /// The error for a drain that has done all that it can.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use holm_api as api;
 use holm_model::State;
 use holm_model::node::{Drain, DrainMigration, Node};
-use holm_model::operation::DEFAULT_MAX_PAUSE_MS;
+use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MigrationCause, Operation, OperationResult};
 use holm_sched::drain_outlook::may_run;
 use holm_sched::migrating_drain::{self, Departure, Status, Step};
 use holm_wording::Worded;
@@ -28,14 +28,28 @@ pub fn progress(
         max_pause_ms: options.max_pause_ms.unwrap_or(DEFAULT_MAX_PAUSE_MS),
         blocked: matches!(migrating_drain::status_of(state, &plan), Status::Blocked(_)),
         staying_volumes: volumes.map(|of| holm_model::names::qualified_name(&of.project, &of.name)).collect(),
-        restarted_vms: restarted_vms(state, node),
+        restarted_vms: vms_of(state, |operation| {
+            state.drain_that_restarted_guest(operation) == Some(node.id)
+        }),
+        cold_migrated_vms: vms_of(state, |operation| has_restarted_cold(operation, node, drain)),
     };
     (shown, plan.iter().map(|departure| remaining(state, departure)).collect())
 }
 
-fn restarted_vms(state: &State, node: &Node) -> Vec<String> {
-    let lost = state.operations.values().filter(|of| state.drain_that_restarted_guest(of) == Some(node.id));
-    let names = lost.map(|operation| {
+fn has_restarted_cold(operation: &Operation, node: &Node, drain: Drain) -> bool {
+    let is_of_drain = operation.migration().is_some_and(|migration| {
+        migration.from == node.id && migration.request.cause == MigrationCause::Drain && !migration.is_live
+    });
+    let has_succeeded = operation
+        .end
+        .as_ref()
+        .is_some_and(|end| end.at >= drain.since && end.result == OperationResult::Succeeded);
+    is_of_drain && has_succeeded && operation.starts_vm
+}
+
+/// The names of the VMs of the selected operations.
+fn vms_of(state: &State, is_selected: impl Fn(&Operation) -> bool) -> Vec<String> {
+    let names = state.operations.values().filter(|operation| is_selected(operation)).map(|operation| {
         let vm = operation.vm().filter(|vm| state.vms.contains_key(vm));
         vm.map_or_else(|| operation.target.name.clone(), |vm| vm_name(state, vm))
     });
