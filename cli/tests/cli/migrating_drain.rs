@@ -99,6 +99,22 @@ fn rebalance_migrates_running_pinned_vms_with_their_disks() {
     ["a", "b", "c"].into_iter().for_each(|vm| site.assert_disk(vm, vm));
 }
 
+#[test]
+fn failed_rebalance_names_the_vms_that_it_migrated() {
+    let Some(site) = Site::new() else { return };
+    create_on_first_node(&site, &["a", "b", "c"]);
+    let plan: serde_json::Value =
+        serde_json::from_str(&good(&site, "cluster rebalance --min-gain 0.01 --migrate -o json")).unwrap();
+    let [first, second] = [0, 1].map(|at| plan["moves"][at]["vm"].as_str().unwrap());
+    // A directory in place of its disk makes the migration fail.
+    std::fs::remove_file(site.disk(second)).unwrap();
+    std::fs::create_dir(site.disk(second)).unwrap();
+    let failed = holm(&site, "cluster rebalance --min-gain 0.01 --migrate --apply --max-pause 1m");
+    let errors = stderr(&failed);
+    assert_eq!(code(&failed), 1, "{errors}");
+    assert!(errors.contains(&format!("It has migrated 1 VM\n  {first}: from n1 to n2")), "{errors}");
+}
+
 #[tokio::test]
 async fn finished_drain_fails_if_it_restarted_a_guest() {
     let drain = json!({

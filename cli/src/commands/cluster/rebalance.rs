@@ -10,7 +10,7 @@ use crate::args::rebalance;
 use crate::client::path;
 use crate::commands::{Context, operation};
 use crate::error::Error;
-use crate::output::text;
+use crate::output::{note, text};
 
 const TARGET: &str = "/v1/rebalance";
 
@@ -42,49 +42,77 @@ async fn start(cx: &Context, typed: &rebalance::Rebalance, max_moves: u32) -> Re
     cx.client.write(Method::POST, TARGET, &body, "holm vm list").await
 }
 
-/// Makes up to `--max-moves` migrations. It stops at the first one that fails, because the next plan would repeat it.
+/// Makes the migrations, and names those that succeeded even if another one fails.
 async fn migrate(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error> {
-    let mut moves: Vec<PlannedMove> = Vec::new();
-    let mut left = typed.max_moves;
-    let last = loop {
-        let begun = start(cx, typed, left).await?;
-        for moved in &begun.moves {
-            let Some(id) = moved.operation else { continue };
-            let migration = operation::read(cx, &id.to_string(), None).await?;
-            operation::wait::until_succeeded(cx, migration, Duration::MAX).await?;
-        }
-        check_none_refused(&begun)?;
-        if begun.moves.is_empty() && begun.planned > 0 {
-            return Err(cannot_begin(moves.len(), &begun));
-        }
-        left = left.saturating_sub(begun.moves.len() as u32);
-        moves.extend_from_slice(&begun.moves);
-        if left == 0 || begun.moves.is_empty() {
-            break begun;
-        }
-    };
+    let mut moves = Vec::new();
+    let outcome = make_moves(cx, typed, &mut moves).await;
     let made = moves.iter().map(|moved| format!("\n  {}: from {} to {}", moved.vm, moved.from, moved.to));
+    let made: String = made.collect();
+    let last = outcome.inspect_err(|_| {
+        let (count, again) = (text::count(moves.len(), "VM"), "run the command again for a new plan");
+        note(&format!(
+            "The rebalance is incomplete. Fix the error below, and {again}. It has migrated {count}{made}"
+        ));
+    })?;
     let sentence = match moves.len() {
         0 => "no move would improve the balance enough".to_owned(),
         count => format!(
-            "migrated {}. The imbalance is now {:.2} points{}",
+            "migrated {}. The imbalance is now {:.2} points{made}",
             text::count(count, "VM"),
-            last.imbalance,
-            made.collect::<String>()
+            last.imbalance
         ),
     };
     let (planned, imbalance_after) = (moves.len() as u64, last.imbalance);
     cx.output.done(&Rebalance { moves, planned, imbalance_after, applied: true, ..last }, &sentence)
 }
 
-fn cannot_begin(made: usize, last: &Rebalance) -> Error {
+/// Adds up to `--max-moves` finished migrations to `moves`, and returns the last plan. After a failure it only waits for the
+/// migrations that have begun, because the next plan would repeat the failed one.
+async fn make_moves(
+    cx: &Context,
+    typed: &rebalance::Rebalance,
+    moves: &mut Vec<PlannedMove>,
+) -> Result<Rebalance, Error> {
+    let mut left = typed.max_moves;
+    loop {
+        let begun = start(cx, typed, left).await?;
+        let mut failure = None;
+        for moved in &begun.moves {
+            match wait_for(cx, moved).await {
+                Ok(()) => moves.push(moved.clone()),
+                Err(error @ Error::Failed { .. }) => {
+                    if let Some(earlier) = failure.replace(error) {
+                        note(&earlier.to_string());
+                    }
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        failure.map_or_else(|| check_none_refused(&begun), Err)?;
+        if begun.moves.is_empty() && begun.planned > 0 {
+            return Err(cannot_begin(&begun));
+        }
+        left = left.saturating_sub(begun.moves.len() as u32);
+        if left == 0 || begun.moves.is_empty() {
+            return Ok(begun);
+        }
+    }
+}
+
+async fn wait_for(cx: &Context, moved: &PlannedMove) -> Result<(), Error> {
+    let Some(id) = moved.operation else { return Ok(()) };
+    let migration = operation::read(cx, &id.to_string(), None).await?;
+    operation::wait::until_succeeded(cx, migration, Duration::MAX).await.map(drop)
+}
+
+fn cannot_begin(last: &Rebalance) -> Error {
     let why = match last.under_way {
         0 => "waiting VMs or failover need the free capacity",
         _ => "moves of an earlier command have not finished",
     };
-    let (made, planned) = (text::count(made, "VM"), text::count(last.planned as usize, "planned move"));
+    let planned = text::count(last.planned as usize, "planned move");
     Error::Failed {
-        detail: format!("migrated {made}, but {planned} cannot begin now, because {why}"),
+        detail: format!("{planned} cannot begin now, because {why}"),
         hint: Some("check `holm operation list` and `holm vm list`, and then run the command again".into()),
     }
 }
