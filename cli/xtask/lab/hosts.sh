@@ -92,13 +92,19 @@ has_three_voters() {
 # Forms a closed cluster of the nodes host1, host2 and witness. Afterwards `holm` works on all three. If the proof has a
 # function `configure_host`, that runs on each host before its daemon starts.
 start_cluster() {
-    local token host
+    local host
     for host in "${hosts[@]}"; do
         booted "$host"
     done
     run on host1 holmd init --cluster lab --name host1 --address 192.0.2.1
     ! declare -F configure_host >/dev/null || on host1 configure_host
     on host1 start_holmd
+    join_host1
+}
+
+# Adds host2 and the witness to the cluster of host1.
+join_host1() {
+    local token
     until_so 300 "host1 responds" on host1 holm node list
     token=$(on host1 holm node token create --uses 2)
     run on host2 holmd join - --name host2 <<<"$token"
@@ -140,6 +146,25 @@ only_on() {
     same "node of $1" "$(field "$1" .node)" "$2"
     until_so 300 "the only VMM runs on $2" has_vmms_on "$2"
     until_so 300 "$other has no files of $1" on "$other" test ! -e "/var/lib/holm/vms/$id"
+}
+
+# The number that the guest `disk-writer.elf` wrote last. The guest counts in its memory, and would begin at 1 after a restart.
+count_here() {
+    od --address-radix=n --format=u4 --skip-bytes=512 --read-bytes=4 /var/lib/holm/vms/*/root.img | tr -d ' '
+}
+
+counts_beyond() {
+    [ "$(on "$1" count_here)" -gt "$2" ]
+}
+
+# continues_on HOST: the first run of the VM `writer` continues on this host.
+count=0
+continues_on() {
+    only_on writer "$1"
+    counts_beyond "$1" "$count" || fail "the guest has lost its count of $count"
+    count=$(on "$1" count_here)
+    until_so 120 "the guest counts beyond $count" counts_beyond "$1" "$count"
+    same "status and run" "$(field writer '"\(.status) \(.run)"')" "ACTIVE 1"
 }
 
 # The result of a failure is easier to understand with the state of the cluster.

@@ -29,7 +29,7 @@ const SLOWNESS: u32 = 4;
 #[derive(Debug, Args)]
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `failed-pause`, `vlan`, `migrate`,
-    /// `rolling-reboot`, `systemd`, `package`, `old-kernel`, `hypervisor`, or your own bash script.
+    /// `migrate-upgraded`, `rolling-reboot`, `systemd`, `package`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
     /// restores it. `hypervisor` boots the same image without Holm, to check that the lab itself works.
@@ -161,7 +161,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of changes, cloud-image, failed-pause, hypervisor, migrate, old-kernel, package, rolling-reboot, systemd, vlan"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of changes, cloud-image, failed-pause, hypervisor, migrate, migrate-upgraded, old-kernel, package, rolling-reboot, systemd, vlan"
         );
     }
 }

@@ -10,25 +10,6 @@ configure_host() {
     printf '[reboot]\nenabled = true\n' >>/var/lib/holm/holmd.toml
 }
 
-# The number that the guest wrote last. The guest counts in its memory, and would begin at 1 after a restart.
-count_here() {
-    od --address-radix=n --format=u4 --skip-bytes=512 --read-bytes=4 /var/lib/holm/vms/*/root.img | tr -d ' '
-}
-
-counts_beyond() {
-    [ "$(on "$1" count_here)" -gt "$2" ]
-}
-
-# continues_on HOST: the first run of the guest continues on this host.
-count=0
-continues_on() {
-    only_on writer "$1"
-    counts_beyond "$1" "$count" || fail "the guest has lost its count of $count"
-    count=$(on "$1" count_here)
-    until_so 120 "the guest counts beyond $count" counts_beyond "$1" "$count"
-    same "status and run" "$(field writer '"\(.status) \(.run)"')" "ACTIVE 1"
-}
-
 is_up() {
     [ "$(holm node show "$1" -o json | jq .up)" = "$2" ]
 }
