@@ -2,6 +2,7 @@
 
 mod cells;
 mod cluster;
+mod copies;
 mod interleavings;
 mod migration;
 mod rules;
