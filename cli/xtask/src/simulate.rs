@@ -1,5 +1,5 @@
-//! `cargo xtask simulate`: runs the simulations of cluster, fencing and Raft with new seeds. `cargo test` runs a few
-//! seeds of each. A simulation that finds a fault prints the command that repeats it.
+//! `cargo xtask simulate`: runs the simulations of cluster, fencing, replicated disks and Raft with new seeds.
+//! `cargo test` runs a few seeds of each. A simulation that finds a fault prints the command that repeats it.
 
 use std::process::Command;
 
@@ -7,8 +7,9 @@ use crate::process;
 use crate::rounds::{self, Arguments};
 use crate::workspace;
 
-/// Number of seeds in a round: for the simulated cluster, and for Raft.
+/// Number of seeds in a round: for the simulated cluster, for replicated disks, and for Raft.
 const CLUSTERS: u64 = 200;
+const DISKS: u64 = 50_000;
 const RAFTS: u64 = 40;
 
 /// Runs the simulations with new seeds until the time is over.
@@ -36,6 +37,13 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             &first(CLUSTERS),
         ]))?;
         simulate(Command::new(&cluster).args(["fencing", "--seed", &seed.to_string()]))?;
+        simulate(Command::new(&cluster).args([
+            "copies",
+            "--seeds",
+            &DISKS.to_string(),
+            "--from",
+            &first(DISKS),
+        ]))?;
         simulate(Command::new(&raft).args(["--seeds", &RAFTS.to_string(), "--from", &first(RAFTS)]))
     })
 }

@@ -3,6 +3,7 @@
 use clap::{Parser, Subcommand};
 use holm_sim::cells;
 use holm_sim::cluster::{self, Bug, Options, Statistics};
+use holm_sim::copies;
 use holm_sim::fencing::{Rules, walk};
 
 /// Attack the fencing protocol and simulate the cluster.
@@ -24,6 +25,20 @@ enum Command {
         seed: u64,
         #[arg(long, default_value_t = 3_000_000)]
         steps: u64,
+    },
+    /// Search the model of replicated disks, and print the first counterexample.
+    Copies {
+        /// Leave out one rule, by its number in node/FENCING.md.
+        #[arg(long)]
+        without: Option<copies::Rule>,
+        /// The number of random walks.
+        #[arg(long, default_value_t = 50_000)]
+        seeds: u64,
+        #[arg(long, default_value_t = 1)]
+        from: u64,
+        /// Instead of walking, check the safety of every state that this many faults can reach.
+        #[arg(long)]
+        faults: Option<u8>,
     },
     /// Simulate the cluster, a seed a run, and print the command of the first that fails.
     Run {
@@ -58,6 +73,7 @@ enum Command {
 fn main() -> anyhow::Result<()> {
     match Args::parse().command {
         Command::Fencing { rules, seed, steps } => fencing(rules, seed, steps),
+        Command::Copies { without, seeds, from, faults } => run_copies(without, seeds, from, faults),
         Command::Run { seeds, from, trace, bug } => run(seeds, from, trace, bug),
         Command::Cells { seeds, from, trace, bug } => run_cells(seeds, from, trace, bug),
         Command::CellsAtScale(scale) => cells::scale::run(&scale),
@@ -76,6 +92,32 @@ fn fencing(rules: Rules, seed: u64, steps: u64) -> anyhow::Result<()> {
         println!("{:>3}  {action}", number + 1);
     }
     anyhow::bail!("holm-sim fencing --rules {rules} --seed {seed} --steps {steps}")
+}
+
+fn run_copies(
+    without: Option<copies::Rule>,
+    seeds: u64,
+    from: u64,
+    faults: Option<u8>,
+) -> anyhow::Result<()> {
+    let rules = copies::Rules { without };
+    let outcome = match faults {
+        Some(faults) => copies::search::search(rules, faults, false)
+            .map(|states| format!("{states} states"))
+            .map_err(|found| (format!("--faults {faults}"), found)),
+        None => copies::walk::walk(rules, from..from + seeds)
+            .map(|events| format!("{seeds} seeds from {from} with {events} events"))
+            .map_err(|(seed, found)| (format!("--from {seed} --seeds 1"), found)),
+    };
+    match outcome {
+        Ok(size) => println!("{size}, no violation found"),
+        Err((options, found)) => {
+            print!("{found}");
+            let without = without.map(|rule| format!(" --without {}", rule.number())).unwrap_or_default();
+            anyhow::bail!("holm-sim copies {options}{without}");
+        }
+    }
+    Ok(())
 }
 
 fn run(seeds: u64, from: u64, trace: bool, bug: Option<Bug>) -> anyhow::Result<()> {
