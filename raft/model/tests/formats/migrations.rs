@@ -69,6 +69,7 @@ fn snapshot_with_migrations_is_read_and_written_unchanged() {
     let (resources, parts) = (Resources::disk(3), Default::default());
     let reservation = Claim { node: NodeId(2), epoch, resources, parts, availability: Availability::Pinned };
     state.vms.get_mut(&id).unwrap().destination = Some(Box::new(reservation));
+    state.vms.get_mut(&id).unwrap().handed_over = Some((Epoch(Revision(4)), Epoch(Revision(3))));
     (state.policy.migrations_per_node, state.policy.migration_rate_bytes_per_s) = (2, Some(1 << 20));
     state.generations.push(Generation {
         number: 2,
