@@ -12,7 +12,7 @@ use crate::app::Shared;
 
 /// The first cluster version whose reports have these facts.
 const FIRST_VERSION: u32 = 6;
-/// A disk that hangs must not hold back the report that names the problem.
+/// A disk or a check of the networks that hangs must not hold back the report that names the problem.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The facts that do not change while the daemon runs.
@@ -30,12 +30,15 @@ impl MigrationProbe {
     }
 
     /// The facts for the next report. None while a member of the cluster may be unable to store them.
-    pub fn facts(&self, app: &Shared, state: &State) -> Option<MigrationFacts> {
+    pub async fn facts(&self, app: &Shared) -> Option<MigrationFacts> {
+        let has_networks = app.networks.is_enabled(PROBE_TIMEOUT).await;
+        let published = app.raft.state();
+        let state = &published.state;
         let has_device = |name: &str| nix::net::if_::if_nametoindex(name).is_ok();
         (state.version() >= FIRST_VERSION).then(|| MigrationFacts {
             cpu_features: self.cpu_features.clone(),
             can_reflink: self.can_reflink,
-            missing_networks: match app.networks.is_enabled() {
+            missing_networks: match has_networks {
                 None => BTreeSet::new(),
                 Some(false) => state.networks.keys().copied().collect(),
                 Some(true) => missing_networks(state, &app.networks.problems(), &has_device),

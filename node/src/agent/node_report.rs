@@ -78,7 +78,7 @@ pub async fn run(app: Shared, here: NodeSettings, found: Arc<Orphans>, stop: Can
         let facts = app.hypervisor.facts().await;
         let report =
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
-        let report = NodeReport { migration: migration.facts(&app, &app.raft.state().state), ..report };
+        let report = NodeReport { migration: migration.facts(&app).await, ..report };
         // A node that gets no lease may have missed that another host reports as this node: its own report reveals it.
         let refused = app.lease.live().is_none() && reported_at.is_none_or(|at| at.elapsed() >= REPEAT_AFTER);
         let pause = if known(&app, &here, &report) && !refused {

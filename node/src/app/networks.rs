@@ -141,9 +141,14 @@ impl HostNetworks {
         self.checked.send_replace(result);
     }
 
-    /// Whether this host makes networks for its guests. None if its guests are simulated, and before the first check.
-    pub fn is_enabled(&self) -> Option<bool> {
-        match &self.checked.borrow().scope {
+    /// Whether this host makes networks for its guests. None if its guests are simulated. Waits for the first check, but at most
+    /// for `limit`, and then returns None too.
+    pub async fn is_enabled(&self, limit: Duration) -> Option<bool> {
+        let mut checked = self.checked.subscribe();
+        let is_known =
+            |checked: &Arc<CheckResult>| checked.scope.is_ok() || checked.served_requests == u64::MAX;
+        let known = tokio::time::timeout(limit, checked.wait_for(is_known)).await.ok()?.ok()?;
+        match &known.scope {
             Ok(_) => Some(true),
             Err(lacks) => lacks.as_ref().map(|_| false),
         }
@@ -162,5 +167,20 @@ impl HostNetworks {
             scope: Err(lacks),
             ..CheckResult::default()
         }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn first_report_waits_until_the_networks_are_known() {
+        let networks = HostNetworks::default();
+        let (is_enabled, ()) = tokio::join!(networks.is_enabled(Duration::from_secs(600)), async {
+            tokio::task::yield_now().await;
+            networks.switch_off(true);
+        });
+        assert_eq!(is_enabled, Some(false));
     }
 }
