@@ -47,6 +47,13 @@ impl MigrationProbe {
     }
 }
 
+/// Whether the facts are the same in both states. The scheduler compares the facts of two nodes, so all nodes must update them at once.
+pub fn has_same_inputs(before: &State, now: &State) -> bool {
+    let has_same_networks =
+        before.networks.ptr_eq(&now.networks) || before.networks.keys().eq(now.networks.keys());
+    before.version() == now.version() && has_same_networks
+}
+
 /// The host reports problems only for networks that it uses, so the interfaces of the others are looked up.
 fn missing_networks(
     state: &State,
@@ -102,6 +109,7 @@ mod tests {
                 Network { id, project, name, kind, number, last_given: None, created_at, revision },
             );
         }
+        assert!(has_same_inputs(&state, &state.clone()) && !has_same_inputs(&State::default(), &state));
         let missing = |problem: Problem| -> Vec<u128> {
             let missing = missing_networks(&state, &[problem].into(), &|device| device == "eth0");
             missing.into_iter().map(|id| id.0.as_u128()).collect()

@@ -21,7 +21,7 @@ use super::host_facts::{self, Cpu};
 use super::host_parts::{DedicatedParts, DetectedParts};
 use super::host_topology::Topology;
 use super::load;
-use super::migration_facts::MigrationProbe;
+use super::migration_facts::{self, MigrationProbe};
 use super::orphans::Orphans;
 use super::recovery_survey::RecoverySurvey;
 use crate::app::Shared;
@@ -68,7 +68,9 @@ pub async fn run(app: Shared, here: NodeSettings, found: Arc<Orphans>, stop: Can
     let mut probe = HostProbe::new(here.places.clone());
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
     let migration = MigrationProbe::new(&app).await;
+    let mut inputs = app.raft.watch_part(migration_facts::has_same_inputs);
     loop {
+        inputs.mark_unchanged();
         let Some(orphans) = survey.orphans(&app).await else {
             tokio::select! {
                 () = stop.cancelled() => return,
@@ -125,6 +127,7 @@ pub async fn run(app: Shared, here: NodeSettings, found: Arc<Orphans>, stop: Can
         tokio::select! {
             () = stop.cancelled() => return,
             () = tokio::time::sleep(pause) => {}
+            Ok(()) = inputs.changed() => {}
         }
     }
 }
