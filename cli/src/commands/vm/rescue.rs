@@ -18,13 +18,13 @@ pub async fn rescue(cx: &Context, typed: &WithImage) -> Result<(), Error> {
     let (target, look) = (path::of("vms", &typed.vm, "/rescue")?, format!("holm vm show {}", typed.vm));
     let body = ImageChoice { image: typed.image.clone() };
     let vm = cx.client.write(Method::POST, &target, &body, &look).await?;
-    finish(cx, vm, "rescue", typed.wait.limit()).await
+    Box::pin(finish(cx, vm, "rescue", typed.wait.limit())).await
 }
 
 pub async fn unrescue(cx: &Context, typed: &Unrescue) -> Result<(), Error> {
     let (target, look) = (path::of("vms", &typed.vm, "/unrescue")?, format!("holm vm show {}", typed.vm));
     let vm = cx.client.write(Method::POST, &target, &(), &look).await?;
-    finish(cx, vm, "unrescue", typed.wait.limit()).await
+    Box::pin(finish(cx, vm, "unrescue", typed.wait.limit())).await
 }
 
 async fn finish(cx: &Context, vm: Vm, verb: &str, limit: Option<Duration>) -> Result<(), Error> {
