@@ -10,7 +10,7 @@ use crate::args::rebalance;
 use crate::client::path;
 use crate::commands::{Context, operation};
 use crate::error::Error;
-use crate::output::{note, text};
+use crate::output::{text, warn};
 
 const TARGET: &str = "/v1/rebalance";
 
@@ -48,12 +48,11 @@ async fn migrate(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error
     let outcome = make_moves(cx, typed, &mut moves).await;
     let made = moves.iter().map(|moved| format!("\n  {}: from {} to {}", moved.vm, moved.from, moved.to));
     let made: String = made.collect();
-    let last = outcome.inspect_err(|_| {
-        let (count, again) = (text::count(moves.len(), "VM"), "run the command again for a new plan");
-        note(&format!(
-            "The rebalance is incomplete. Fix the error below, and {again}. It has migrated {count}{made}"
-        ));
-    })?;
+    if outcome.is_err() && !moves.is_empty() {
+        let count = text::count(moves.len(), "VM");
+        warn(&[format!("the rebalance is incomplete. It has migrated {count}{made}")]);
+    }
+    let last = outcome?;
     let sentence = match moves.len() {
         0 => "no move would improve the balance enough".to_owned(),
         count => format!(
@@ -76,16 +75,17 @@ async fn make_moves(
     let mut left = typed.max_moves;
     loop {
         let begun = start(cx, typed, left).await?;
-        let mut failure = None;
+        let mut failure: Option<Error> = None;
         for moved in &begun.moves {
-            match wait_for(cx, moved).await {
-                Ok(()) => moves.push(moved.clone()),
-                Err(error @ Error::Failed { .. }) => {
-                    if let Some(earlier) = failure.replace(error) {
-                        note(&earlier.to_string());
-                    }
-                }
-                Err(error) => return Err(error),
+            let Err(error) = wait_for(cx, moved).await else {
+                moves.push(moved.clone());
+                continue;
+            };
+            // The last error ends the command, and the earlier ones are warnings.
+            warn(failure.take().as_ref().map(Error::to_string).as_slice());
+            match error {
+                Error::Failed { .. } => failure = Some(error),
+                _ => return Err(error),
             }
         }
         failure.map_or_else(|| check_none_refused(&begun), Err)?;
