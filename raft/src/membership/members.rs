@@ -152,7 +152,14 @@ async fn ask_around(core: &Core) {
         let asked = core.peers.call(node, Lane::Calls, 2 * PERIOD, |client, context, caller| async move {
             client.standing(context, caller).await
         });
-        if asked.await.is_ok() && has_moved(core) && core.version_known_by(node).await >= Some(KNOWS_MOVED) {
+        let Ok(standing) = asked.await else { continue };
+        // Raft may name a leader that has moved too. Proposals then never ask the other members for its address.
+        if let (Some(leader), Some(addr)) = (standing.leader, standing.leader_addr)
+            && core.addr_of(leader).as_ref() != Some(&addr)
+        {
+            core.peers.learn_from_member(leader, &addr);
+        }
+        if has_moved(core) && core.version_known_by(node).await >= Some(KNOWS_MOVED) {
             let addr = core.advertise.clone();
             let told = core.peers.call(node, Lane::Calls, 2 * PERIOD, |client, context, caller| async move {
                 client.moved(context, caller, addr).await

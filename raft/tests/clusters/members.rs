@@ -2,6 +2,10 @@
 
 use holm_model::command::RemoveNode;
 use holm_model::{Command, NodeId};
+use holm_raft::types::TypeConfig;
+use holm_raft::{Identity, store};
+use openraft::alias::VoteOf;
+use openraft::storage::RaftLogStorage;
 
 use crate::support::{
     Cluster, PATIENCE, done, eventually, flavor, free_addr, has_flavor, id, keyed, quick, report,
@@ -119,6 +123,35 @@ async fn two_of_three_nodes_that_moved_at_once_are_found_again() {
     for node in cluster.running() {
         eventually("all hear the leader", || has_flavor(node, "after-both-moved")).await;
     }
+    cluster.stop_all().await;
+}
+
+/// A candidate that loses an election can adopt the winner's vote from a third node, without ever hearing the winner.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moved_node_finds_a_moved_leader_that_it_already_names() {
+    let mut cluster = Cluster::new(3, quick()).await;
+    let first = cluster.leader().await;
+    let (winner, loser) = ((first + 1) % 3, (first + 2) % 3);
+    for at in [loser, winner] {
+        cluster.stop(at).await;
+        cluster.places[at].addr = free_addr();
+    }
+    cluster.start(winner).await;
+    let node = cluster.node(winner);
+    node.propose(report(node, cluster.places[winner].addr), PATIENCE).await.unwrap();
+    cluster.hand_over(winner).await;
+
+    let vote = VoteOf::<TypeConfig>::new_committed(node.status().borrow().term, id(node).0);
+    let data_dir = cluster.places[loser].data_dir();
+    let mut log = store::open(data_dir, &Identity::load(data_dir).unwrap()).unwrap();
+    log.save_vote(&vote).await.unwrap();
+    log.close().await;
+    drop(log);
+
+    cluster.start(loser).await;
+    let node = cluster.node(loser);
+    let committed = node.propose(report(node, cluster.places[loser].addr), PATIENCE).await.unwrap();
+    assert!(done(&committed.reply), "{:?}", committed.reply);
     cluster.stop_all().await;
 }
 
