@@ -1,5 +1,7 @@
 //! Rolling reboots: the order of the steps, the guards of the quorum, and the state in which a problem leaves the node.
 
+mod settling;
+
 use holm_model::command::{
     BeginLeadership, BeginReboot, CancelReboot, FailMigration, FinishMigration, HandOver, RebootReport,
     RecordVoters, ReportReboot, ResumeReboot, SetNodeMaintenance,
@@ -384,39 +386,6 @@ fn a_cancelled_run_resumes_and_reboots_each_node_once() {
         );
         assert_eq!(site.node_of_vm(), 2, "{step:?}");
     }
-}
-
-#[test]
-fn a_rebooted_node_settles_and_may_keep_its_old_conditions() {
-    let mut site = Site::of(3);
-    site.add_condition("DiskLow");
-    site.begin(RebootOptions { settle_s: 15, ..OPTIONS });
-    while site.run().turn.as_ref().is_none_or(|turn| turn.step != RebootStep::Recovering) {
-        site.proceed();
-    }
-    site.add_condition("ClockJump");
-    site.cluster.now.0 += 14_999;
-    assert!(!site.decide(&Reboot));
-    site.cluster.now.0 += 1;
-    assert!(site.decide(&Reboot) && !site.is_in_maintenance(2));
-}
-
-#[test]
-fn problem_restarts_the_time_to_settle() {
-    let mut site = Site::of(3);
-    site.begin(RebootOptions { settle_s: 15, ..OPTIONS });
-    while site.run().turn.as_ref().is_none_or(|turn| turn.step != RebootStep::Recovering) {
-        site.proceed();
-    }
-    for is_up in [false, true] {
-        site.cluster.set_up(2, is_up);
-        site.cluster.now.0 += 20_000;
-        assert!(site.decide(&Reboot) && site.is_in_maintenance(2));
-    }
-    site.cluster.now.0 += 14_999;
-    assert!(!site.decide(&Reboot));
-    site.cluster.now.0 += 1;
-    assert!(site.decide(&Reboot) && !site.is_in_maintenance(2));
 }
 
 #[test]
