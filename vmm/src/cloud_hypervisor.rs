@@ -9,6 +9,7 @@ mod departure;
 pub mod firmware;
 mod host_devices;
 mod hotplug;
+mod kill;
 pub mod landlock;
 mod observe;
 mod pause;
@@ -210,6 +211,14 @@ impl Hypervisor for CloudHypervisor {
 
     fn enforce(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(self.enforce_lease(vm))
+    }
+
+    fn kill(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.kill_vmm(vm))
+    }
+
+    fn may_have_vmm(&self, vm: VmId) -> bool {
+        self.dir(vm).has_processes().unwrap_or(true)
     }
 
     fn bind(&self, vm: VmId, epoch: Epoch, bound: bool) -> BoxFuture<'_, Result<(), Error>> {

@@ -61,6 +61,17 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// Kills shim and VMM of a run whose lease has ended and whose shim has not ended it. Asks the shim nothing.
     fn enforce(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>>;
 
+    /// Kills the VM's VMM. Returns as soon as there is no VMM or SIGKILL has been delivered to it, because a VMM whose I/O
+    /// is held cannot exit. Repeatable. After the exit, the run has ended as [`ExitCause::LeaseEnded`] and can begin again.
+    /// A run that was already stopping keeps its cause, and a shim of an earlier release records a failure.
+    ///
+    /// After an error, a guest may still run. The call does not cancel a [`start`](Self::start) that has no shim yet.
+    fn kill(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>>;
+
+    /// Whether a VMM may exist, or a shim is about to start one. True when in doubt, and until a killed VMM has exited.
+    /// Contacts neither the shim nor the VMM.
+    fn may_have_vmm(&self, vm: VmId) -> bool;
+
     /// Writes down, durably, whether `epoch` may run under a lease only: a node that reads an old replica after a power
     /// cut must not start the VM without one.
     fn bind(&self, vm: VmId, epoch: Epoch, bound: bool) -> BoxFuture<'_, Result<(), Error>>;
@@ -93,6 +104,8 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// Applies as much of `wanted` as possible to a running guest, or to the files of a stopped VM. A disk never shrinks.
     /// The call waits up to 10 s for the guest to release a detached volume. If the guest releases it later, the VM is
     /// reported by [`changes`](Self::changes). Do not call it concurrently with [`start`](Self::start) for the same VM.
+    ///
+    /// The files of a copy are never changed. A replicated run gets [`Error::NotYet`] until its devices have the wanted sizes.
     fn reconfigure(&self, vm: VmId, wanted: WantedHardware) -> BoxFuture<'_, Result<Reconfigured, Error>>;
 
     /// The hardware of the present run, as of its start or of the last completed [`reconfigure`](Self::reconfigure).
@@ -227,6 +240,9 @@ pub struct StartSpec {
     /// Begins the same run once more: it was ended for a shutdown of its host, which did not come.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub again: bool,
+    /// Whether the root disk and the local volumes are DRBD devices. They must exist, and their files are not touched.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_replicated: bool,
 }
 
 fn is_zero(n: &i32) -> bool {
@@ -237,6 +253,11 @@ impl StartSpec {
     /// Content of the seed disk; `None` for a guest that boots a kernel alone, which has no use for one.
     pub fn seed_disk(&self) -> Option<&Seed> {
         self.seed.as_ref().filter(|_| matches!(self.booted(), Boot::Disk { .. }))
+    }
+
+    /// Whether the guest has a root disk.
+    pub fn has_root_disk(&self) -> bool {
+        matches!(self.boot, Boot::Disk { .. }) || self.disk_gib > 0
     }
 
     /// The image that this run boots.

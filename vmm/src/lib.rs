@@ -3,6 +3,7 @@
 
 pub mod bounded_log;
 pub mod cloud_hypervisor;
+mod device_nodes;
 pub mod disk;
 pub mod disk_floor;
 pub mod disk_image;

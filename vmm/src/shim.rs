@@ -49,6 +49,9 @@ pub const CONSOLE_SOCKET: &str = "console.sock";
 /// See [`CONTROL_SOCKET`].
 pub const API_SOCKET: &str = "api.sock";
 
+/// An empty file in a VM's run directory. The daemon creates it before it kills the VMM, so that the exit is not a failure.
+pub const KILL_MARK: &str = "killed";
+
 /// The shim's message over the pipe once the run has begun.
 const READY: &[u8] = b"ready";
 

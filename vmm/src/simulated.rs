@@ -182,7 +182,9 @@ impl Simulated {
         }
         self.prepare_epoch(spec)?;
         vm_files::settle_disks(&dir)?;
-        self.storage().provide(spec.vm, &spec.hardware())?;
+        if !spec.is_replicated {
+            self.storage().provide(spec.vm, &spec.hardware())?;
+        }
         self.print(spec.vm, format!("Holm simulated guest {}\r\n", spec.name).as_bytes());
         self.record_start(spec.vm, &self.new_run(spec))
     }
@@ -191,6 +193,7 @@ impl Simulated {
     fn prepare_epoch(&self, spec: &StartSpec) -> Result<(), Error> {
         validate(spec).map_err(Error::BuildFailed)?;
         let dir = self.dir(spec.vm);
+        vm_files::require_plain_disks(&dir, spec)?;
         let unreadable = || io_error("cannot read", dir.path());
         if dir.is_locked().map_err(unreadable())? {
             return Err(Error::Unknown(REAL_ONE_RUNS.to_owned()));
@@ -224,6 +227,7 @@ impl Simulated {
             hardware: Some((spec.hardware().as_hardware(), Headroom::of(spec))),
             paused: false,
             migration: None,
+            is_replicated: spec.is_replicated,
         }
     }
 
@@ -341,6 +345,23 @@ impl Hypervisor for Simulated {
     fn enforce(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>> {
         // `running` ends a run whose lease has ended.
         Box::pin(async move { self.running(vm).map(drop) })
+    }
+
+    fn kill(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let dir = self.dir(vm);
+            if !vm_files::lock_ends(&dir).await.map_err(io_error("cannot read", dir.path()))? {
+                return Err(Error::Unknown(REAL_ONE_RUNS.to_owned()));
+            }
+            match self.running(vm)? {
+                Some(_) => self.end(vm, ExitCause::LeaseEnded),
+                None => Ok(()),
+            }
+        })
+    }
+
+    fn may_have_vmm(&self, vm: VmId) -> bool {
+        self.dir(vm).has_processes().unwrap_or(true) || !matches!(self.running(vm), Ok(None))
     }
 
     fn bind(&self, vm: VmId, epoch: Epoch, bound: bool) -> BoxFuture<'_, Result<(), Error>> {

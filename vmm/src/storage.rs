@@ -4,6 +4,7 @@
 //! <root>/<vm>/root.img                            the root disk, whose disk id is the UUID of the VM
 //! <root>/<vm>/snapshots/<snapshot>/<disk>.img     read-only, and deleted with the VM's epoch
 //! <root>/volumes/<disk>.img
+//! <root>/copies/<vm>/{root.img,snapshots/}        used instead for a replicated VM, and independent of its epoch
 //!
 //! capture ───────┐             ┌─► keep_snapshot
 //! open_snapshot ─┼─► Captured ─┤
@@ -20,6 +21,7 @@ mod error;
 mod estimate;
 pub(crate) mod files;
 mod live_copy;
+mod packed_snapshot;
 mod progress;
 mod replace;
 mod snapshots;
@@ -34,10 +36,9 @@ pub use self::error::Error;
 pub use self::progress::{CancelOnDrop, Progress};
 pub use self::replace::{Staged, Target};
 pub(crate) use self::replace::{enter_epoch, has_epoch, lock_stopped};
-pub(crate) use self::snapshots::snapshot_dir;
 pub(crate) use self::volumes::DETACHED;
 use crate::hypervisor::Hypervisor;
-use crate::vm_dir::VmDir;
+use crate::vm_dir::{VmDir, copies_dir};
 use crate::{disk_journal, vm_files};
 
 /// The disk files below one directory. Cheap to clone.
@@ -95,11 +96,33 @@ impl Storage {
     ///
     /// Failures are ignored here, because the next start of the VM tries again and reports them.
     pub(crate) fn recover(&self) {
-        for vm in vm_files::list(&self.root).unwrap_or_default() {
+        let copies = self.copies().unwrap_or_default();
+        for vm in vm_files::list(&self.root).unwrap_or_default().into_iter().chain(copies) {
             let dir = self.dir(vm);
             let _ = vm_files::settle_disks(&dir);
             let _ = snapshots::remove_unfinished(&dir);
         }
+    }
+
+    /// Completes or discards an interrupted [`commit`](Self::commit). Call it before DRBD attaches the VM's disks, and before
+    /// its copy is dissolved or deleted. The VM needs no directory here.
+    pub fn settle(&self, vm: VmId) -> Result<(), Error> {
+        vm_files::settle_disks(&self.dir(vm)).map_err(Error::Directory)
+    }
+
+    /// Whether this host has a copy directory for `vm`.
+    pub fn has_copy(&self, vm: VmId) -> bool {
+        self.dir(vm).has_copy()
+    }
+
+    /// The directory of all copy directories. It may not exist.
+    pub fn copies_dir(&self) -> PathBuf {
+        copies_dir(&self.root)
+    }
+
+    /// The VMs that have a copy directory on this host.
+    pub(crate) fn copies(&self) -> std::io::Result<Vec<VmId>> {
+        files::list_ids(&self.copies_dir(), "")
     }
 
     /// The path of a VM's root disk. The file may not exist.

@@ -26,6 +26,9 @@
 //!   console.log   what the guest printed (+ console.log.1)
 //!   vmm.log       stderr of the VMM;   shim.log  of the shim
 //!   simulated.json  the latest run of the simulated driver
+//!
+//! <vm_dir>/copies/<vm-id>/   this node's copy of a replicated VM. It belongs to no epoch, and can exist alone
+//!   root.img, snapshots/, staged/, committed/   take the place of those above
 //! ```
 
 use std::fs::{File, OpenOptions};
@@ -48,6 +51,8 @@ use crate::vm_state::ExitCause;
 const RESERVE_BYTES: usize = 16 * 1024;
 const SEAL: &str = "sealed.json";
 const INCOMPLETE: &str = "incomplete.json";
+const ROOT_DISK: &str = "root.img";
+const SNAPSHOTS: &str = "snapshots";
 
 /// `epoch.json`: the epoch that the directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,6 +132,9 @@ pub struct SimulatedRecord {
     pub paused: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<SimulatedMigration>,
+    /// As [`crate::hypervisor::StartSpec::is_replicated`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_replicated: bool,
 }
 
 /// Why a migration keeps a simulated guest from running.
@@ -143,6 +151,16 @@ pub enum SimulatedMigration {
 
 fn is_zero(n: &i32) -> bool {
     *n == 0
+}
+
+/// The directory of all copy directories, which is next to the directories of VMs in `root`.
+pub fn copies_dir(root: &Path) -> PathBuf {
+    root.join("copies")
+}
+
+/// A path that cannot be examined counts as present, so that its use fails instead of falling back to another file.
+fn may_exist(path: &Path) -> bool {
+    path.try_exists().unwrap_or(true)
 }
 
 /// The directory of one VM; it need not exist.
@@ -177,14 +195,59 @@ impl VmDir {
         self.file("kernel")
     }
 
-    /// The root disk.
-    pub fn root_disk(&self) -> PathBuf {
-        self.file("root.img")
+    /// The directory that contains the directories of VMs.
+    pub fn root(&self) -> &Path {
+        self.path.parent().unwrap_or(&self.path)
     }
 
-    /// The directory of the VM's snapshots.
+    /// The directory of this node's copy of a replicated VM. The end of an epoch never changes it.
+    pub fn copy_dir(&self) -> PathBuf {
+        copies_dir(self.root()).join(self.path.file_name().unwrap_or_default())
+    }
+
+    /// Whether the copy directory exists.
+    pub fn has_copy(&self) -> bool {
+        may_exist(&self.copy_dir())
+    }
+
+    /// Whether the disks belong to a copy. This is not the case until a plain root disk has moved into the copy directory.
+    pub fn uses_copy(&self) -> bool {
+        self.has_copied_root_disk() || self.has_copy() && !may_exist(&self.plain_root_disk())
+    }
+
+    /// The root disk of the copy if there is one, and otherwise the plain one.
+    pub fn root_disk(&self) -> PathBuf {
+        if self.has_copied_root_disk() { self.copied_root_disk() } else { self.plain_root_disk() }
+    }
+
+    /// The root disk that belongs to the epoch.
+    pub fn plain_root_disk(&self) -> PathBuf {
+        self.file(ROOT_DISK)
+    }
+
+    /// The root disk in the copy directory.
+    pub fn copied_root_disk(&self) -> PathBuf {
+        self.copy_dir().join(ROOT_DISK)
+    }
+
+    /// Whether [`copied_root_disk`](Self::copied_root_disk) exists.
+    pub fn has_copied_root_disk(&self) -> bool {
+        may_exist(&self.copied_root_disk())
+    }
+
+    /// The directory of the copy's snapshots if there is one, and otherwise the plain one.
     pub fn snapshots(&self) -> PathBuf {
-        self.file("snapshots")
+        Some(self.copied_snapshots()).filter(|path| may_exist(path)).unwrap_or_else(|| self.plain_snapshots())
+    }
+
+    /// The directory of the snapshots that belong to the epoch.
+    pub fn plain_snapshots(&self) -> PathBuf {
+        self.file(SNAPSHOTS)
+    }
+
+    /// The directory of snapshots in the copy directory.
+    pub fn copied_snapshots(&self) -> PathBuf {
+        self.copy_dir().join(SNAPSHOTS)
     }
 
     /// The directory of a rescue. It contains a root disk and a kernel, like the directory of a VM.
@@ -334,15 +397,34 @@ impl VmDir {
 
     /// Whether a shim or its VMM lives.
     pub fn is_locked(&self) -> io::Result<bool> {
-        let file = match OpenOptions::new().read(true).write(true).open(self.lock_file()) {
-            Ok(file) => file,
-            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(false),
-            Err(e) => return Err(e),
-        };
-        let mut probe = whole_file();
-        fcntl(file.as_fd(), FcntlArg::F_OFD_GETLK(&mut probe))?;
-        Ok(i32::from(probe.l_type) != libc::F_UNLCK)
+        is_locked(&self.lock_file())
     }
+
+    /// Opens `spec.json` with a lock that marks the start of a shim. The shim inherits the file as its standard input, so
+    /// the mark lasts until the shim has the VM's lock, even if the daemon is killed.
+    pub fn mark_shim_start(&self) -> io::Result<File> {
+        let file = File::open(self.file("spec.json"))?;
+        let shared = libc::flock { l_type: libc::F_RDLCK as libc::c_short, ..whole_file() };
+        fcntl(file.as_fd(), FcntlArg::F_OFD_SETLK(&shared))?;
+        Ok(file)
+    }
+
+    /// Whether a shim is starting, or a shim or its VMM lives.
+    pub fn has_processes(&self) -> io::Result<bool> {
+        // A shim takes the second lock before it gives up the first, so this order cannot miss it.
+        Ok(is_locked(&self.file("spec.json"))? || self.is_locked()?)
+    }
+}
+
+fn is_locked(path: &Path) -> io::Result<bool> {
+    let file = match File::open(path) {
+        Ok(file) => file,
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(false),
+        Err(e) => return Err(e),
+    };
+    let mut probe = whole_file();
+    fcntl(file.as_fd(), FcntlArg::F_OFD_GETLK(&mut probe))?;
+    Ok(i32::from(probe.l_type) != libc::F_UNLCK)
 }
 
 /// Proof that no process runs the VM of a directory, for as long as this process needs it. Dropping it frees
@@ -421,6 +503,17 @@ mod tests {
             assert!(begun.elapsed() < Duration::from_secs(30), "no copy is left, and the lock is held");
             std::thread::sleep(Duration::from_millis(1));
         }
+    }
+
+    #[test]
+    fn starting_shim_counts_as_a_process() {
+        let root = tempfile::tempdir().expect("temporary directory");
+        let dir = VmDir::at(root.path().to_owned());
+        std::fs::write(dir.file("spec.json"), "{}").expect("written");
+        assert!(!dir.has_processes().expect("probe"));
+        let _starting = dir.mark_shim_start().expect("marked");
+        assert!(dir.has_processes().expect("probe"));
+        assert!(dir.lock().expect("lock").is_some(), "the shim can still take the VM's lock");
     }
 
     #[test]

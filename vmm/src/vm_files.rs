@@ -10,7 +10,7 @@ use std::time::Duration;
 use holm_model::{Epoch, VmId};
 
 use crate::bounded_log;
-use crate::hypervisor::Error;
+use crate::hypervisor::{Error, StartSpec};
 use crate::vm_dir::{EpochRecord, Lock, VmDir};
 use crate::{disk, disk_journal, durable, volume_links};
 
@@ -132,6 +132,16 @@ pub fn require_complete_disks(dir: &VmDir, epoch: Epoch) -> Result<(), Error> {
     Ok(())
 }
 
+/// Refuses a run without replication while the root disk belongs to a copy. The run would create a new disk from its image.
+pub fn require_plain_disks(dir: &VmDir, spec: &StartSpec) -> Result<(), Error> {
+    if !spec.is_replicated && dir.has_copied_root_disk() {
+        return Err(Error::NotYet(
+            "the VM's root disk on this node still belongs to a replicated copy".to_owned(),
+        ));
+    }
+    Ok(())
+}
+
 /// Refuses to resume a received guest without a lease if its epoch needs one.
 pub fn check_lease_need(dir: &VmDir, is_armed: bool) -> Result<(), Error> {
     match dir.epoch().map_err(io_error("cannot read the epoch of", dir.path()))? {
@@ -144,7 +154,9 @@ pub fn check_lease_need(dir: &VmDir, is_armed: bool) -> Result<(), Error> {
 
 /// Completes or discards an interrupted replacement of disks. Call it before the disks are used.
 pub fn settle_disks(dir: &VmDir) -> Result<(), Error> {
-    if !disk_journal::is_unsettled(dir).map_err(io_error("cannot read", dir.path()))? {
+    disk_journal::settle_copy(dir)
+        .map_err(io_error("cannot complete the replacement of the disks in", &dir.copy_dir()))?;
+    if !disk_journal::is_plain_unsettled(dir).map_err(io_error("cannot read", dir.path()))? {
         return Ok(());
     }
     let Some(_lock) = dir.lock().map_err(io_error("cannot lock", dir.path()))? else {
@@ -154,7 +166,8 @@ pub fn settle_disks(dir: &VmDir) -> Result<(), Error> {
 }
 
 fn settle_locked(dir: &VmDir) -> Result<(), Error> {
-    disk_journal::settle(dir).map_err(io_error("cannot complete the replacement of the disks in", dir.path()))
+    disk_journal::settle_plain(dir)
+        .map_err(io_error("cannot complete the replacement of the disks in", dir.path()))
 }
 
 /// Deletes disks and kernel of a released VM.
@@ -164,14 +177,15 @@ pub fn delete_disks(dir: &VmDir) -> Result<(), Error> {
     remove_boot_files(dir)
 }
 
-/// Removes the kernel, the disks and the snapshots of the epoch. The caller holds the lock.
+/// Removes the kernel, the disks and the snapshots of the epoch, and nothing of a copy. The caller holds the lock.
 pub fn remove_boot_files(dir: &VmDir) -> Result<(), Error> {
     // Local volumes outlive the epoch, so they must not stay half replaced.
     settle_locked(dir)?;
-    disk_journal::remove_dir(&dir.snapshots()).map_err(io_error("cannot delete", &dir.snapshots()))?;
+    let snapshots = dir.plain_snapshots();
+    disk_journal::remove_dir(&snapshots).map_err(io_error("cannot delete", &snapshots))?;
     volume_links::keep_only(dir, &[]).map_err(io_error("cannot remove the volume links in", dir.path()))?;
     remove_rescue(dir)?;
-    remove(dir, &[dir.root_disk(), dir.kernel(), dir.seed_disk(), dir.file(RESTORED)])
+    remove(dir, &[dir.plain_root_disk(), dir.kernel(), dir.seed_disk(), dir.file(RESTORED)])
 }
 
 /// Removes the temporary disk and kernel of a rescue.
@@ -184,7 +198,7 @@ pub fn remove_rescue(dir: &VmDir) -> Result<(), Error> {
 }
 
 fn remove(dir: &VmDir, files: &[PathBuf]) -> Result<(), Error> {
-    disk::remove_unfinished(&dir.root_disk()).map_err(io_error("cannot clear", dir.path()))?;
+    disk::remove_unfinished(&dir.plain_root_disk()).map_err(io_error("cannot clear", dir.path()))?;
     for path in files {
         match std::fs::remove_file(path) {
             Ok(()) => {}

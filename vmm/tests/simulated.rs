@@ -38,6 +38,7 @@ fn spec(n: u128) -> StartSpec {
         cluster: None,
         start_order: 0,
         again: false,
+        is_replicated: false,
     }
 }
 
@@ -172,6 +173,19 @@ async fn a_vm_ends_with_its_lease_without_being_looked_at_and_may_begin_again_un
     let again = StartSpec { lease: lease(&file, 2), ..bound };
     driver.start(again.clone()).await.expect("the same run, under the new lease");
     assert_eq!(state(&driver, again.vm).await, InstanceState::Running);
+}
+
+#[tokio::test]
+async fn killed_run_can_begin_again() {
+    let dir = tempfile::tempdir().expect("temporary directory");
+    let (driver, spec) = (driver(&dir), spec(1));
+    driver.kill(spec.vm).await.expect("an absent VM has no VMM");
+    driver.start(spec.clone()).await.expect("started");
+    assert!(driver.may_have_vmm(spec.vm));
+    driver.kill(spec.vm).await.expect("killed");
+    assert_eq!(state(&driver, spec.vm).await, InstanceState::Ended(ExitCause::LeaseEnded));
+    assert!(!driver.may_have_vmm(spec.vm));
+    driver.start(spec).await.expect("the same run");
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! `holmd reset`: takes the node out of this host, so that `holmd join` works again. The disks of its guests are kept unless the
 //! operator gives them up, in a folder that no later node takes for its own.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -118,11 +119,13 @@ fn check_is_idle(config: Option<&Config>, args: &Reset, data_dir: &Path) -> Resu
     Ok(())
 }
 
-/// Number of guests that have a folder here.
+/// Number of guests that have a folder or a replicated copy here.
 fn count(dir: &Path) -> usize {
-    let volumes = Storage::new(dir).volumes_dir();
-    let is_of_guest = |entry: &std::fs::DirEntry| entry.path().is_dir() && entry.path() != volumes;
-    std::fs::read_dir(dir).map_or(0, |entries| entries.flatten().filter(is_of_guest).count())
+    let storage = Storage::new(dir);
+    let shared = [storage.volumes_dir(), storage.copies_dir()];
+    let folders = [dir, shared[1].as_path()].into_iter().flat_map(std::fs::read_dir).flatten().flatten();
+    let of_guests = folders.filter(|entry| entry.path().is_dir() && !shared.contains(&entry.path()));
+    of_guests.map(|entry| entry.file_name()).collect::<BTreeSet<_>>().len()
 }
 
 /// `name` in `dir`, with a number if it is taken.

@@ -3,9 +3,11 @@
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use holm_model::DiskId;
 use holm_model::image::ImageKind;
 
 use super::{Settings, VmmUser, firmware};
+use crate::device_nodes::{device_path, usable_bytes};
 use crate::durable::{self, Sync};
 use crate::hypervisor::{Boot, DiskFormat, Error, StartSpec};
 use crate::storage::Storage;
@@ -19,7 +21,7 @@ pub struct Payload {
     pub firmware: Option<PathBuf>,
 }
 
-/// Creates the files that are missing, and grows the disks that are too small. Blocks.
+/// Creates the files that are missing, and grows the disks that are too small, unless they are replicated. Blocks.
 pub fn prepare(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<Payload, Error> {
     let user = settings.vmm_user;
     vm_files::settle_disks(dir)?;
@@ -35,14 +37,11 @@ pub fn prepare(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<Pay
             link_payload(dir, &spec.boot, settings)?
         }
     };
-    make_root_disk(dir, &spec.boot, spec.disk_gib, user)?;
-    let storage = Storage::new(&settings.vm_dir);
-    storage.provide(spec.vm, &spec.hardware())?;
     volume_links::keep_only(dir, &[]).map_err(io_error("cannot remove the volume links in", dir.path()))?;
-    for volume in &spec.local_volumes {
-        let file = storage.volume_path(volume.id.into());
-        volume_links::create(dir, volume.id, &file, user)
-            .map_err(io_error("cannot link the volume", &file))?;
+    if spec.is_replicated {
+        require_devices(spec)?;
+    } else {
+        provide_plain_disks(dir, spec, settings)?;
     }
     if let Some(seed) = spec.seed_disk() {
         let path = dir.seed_disk();
@@ -50,6 +49,28 @@ pub fn prepare(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<Pay
         written.map_err(io_error("cannot write the cloud-init disk", &path))?;
     }
     Ok(payload)
+}
+
+fn provide_plain_disks(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<(), Error> {
+    make_root_disk(dir, &spec.boot, spec.disk_gib, settings.vmm_user)?;
+    let storage = Storage::new(&settings.vm_dir);
+    storage.provide(spec.vm, &spec.hardware())?;
+    for volume in &spec.local_volumes {
+        let file = storage.volume_path(volume.id.into());
+        volume_links::create(dir, volume.id, &file, settings.vmm_user)
+            .map_err(io_error("cannot link the volume", &file))?;
+    }
+    Ok(())
+}
+
+/// Checks that the devices have the sizes with which the run is recorded. Otherwise the guest would miss their growth.
+fn require_devices(spec: &StartSpec) -> Result<(), Error> {
+    let root = spec.has_root_disk().then_some((DiskId(spec.vm.0), spec.disk_gib));
+    let volumes = spec.local_volumes.iter().map(|volume| (volume.id.into(), volume.size_gib));
+    for (disk, size_gib) in root.into_iter().chain(volumes) {
+        usable_bytes(&device_path(spec.vm, disk), size_gib).map_err(Error::NotYet)?;
+    }
+    Ok(())
 }
 
 /// The directory for a rescue with `image`. Files that were made from another image are removed.
@@ -103,7 +124,7 @@ fn link_or_copy(source: &Path, target: &Path) -> Result<(), Error> {
 
 /// Creates the root disk in `dir` unless it exists.
 pub fn make_root_disk(dir: &VmDir, boot: &Boot, disk_gib: u64, user: Option<VmmUser>) -> Result<(), Error> {
-    let target = dir.root_disk();
+    let target = dir.plain_root_disk();
     if !target.exists() {
         let made = match boot {
             Boot::Kernel { .. } if disk_gib == 0 => return Ok(()),

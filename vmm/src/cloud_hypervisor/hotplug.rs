@@ -73,6 +73,11 @@ impl Guest {
         // Cloud Hypervisor would truncate a file that is already larger.
         let file_bytes = file.metadata().map_err(io_error("cannot read the size of", file))?.len();
         let bytes = file_bytes.max(size_gib << 30).next_multiple_of(512);
+        self.resize_disk(id, bytes).await
+    }
+
+    /// Notifies the guest of the size of a disk. Cloud Hypervisor resizes a file, and requires that a device has this size.
+    pub async fn resize_disk(&self, id: &str, bytes: u64) -> Result<(), Setback> {
         self.change(Endpoint::ResizeDisk, json!({"id": id, "desired_size": bytes})).await
     }
 

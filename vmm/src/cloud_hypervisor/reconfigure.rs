@@ -14,7 +14,7 @@ use crate::vm_files::{self, io_error};
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::disks::{self, Disk};
 use crate::vmm_process::info::Info;
-use crate::{volume, volume_links};
+use crate::{device_nodes, volume, volume_links};
 
 /// The specification of the present run, or `None` if the VM is not running.
 pub(super) fn present_run(dir: &VmDir) -> Result<Option<RunSpec>, Error> {
@@ -44,15 +44,19 @@ impl CloudHypervisor {
             has: run.hardware(),
             run: &run,
             obstacle: None,
+            awaited_device: None,
         };
         let outcome = change.apply(&wanted).await;
         change.note(outcome)?;
-        let Change { has, obstacle, .. } = change;
+        let Change { has, obstacle, awaited_device, .. } = change;
         if has != run.hardware() {
             give_up_volumes(&dir, &has).await;
             let path = dir.file("spec.json");
             let run = RunSpec { changed: Some(has.clone()), ..run };
             durable::write_json(&path, &run, Sync::No).map_err(io_error("cannot write", &path))?;
+        }
+        if let Some(reason) = awaited_device {
+            return Err(Error::NotYet(reason));
         }
         Ok(match obstacle {
             Some(Obstacle::StartedByEarlierRelease) if wanted.is_met_by(&has) => {
@@ -71,6 +75,9 @@ impl CloudHypervisor {
         let has = wanted.as_hardware();
         keep_links(dir, &[])?;
         give_up_volumes(dir, &has).await;
+        if dir.has_copy() {
+            return Ok(Reconfigured { has, obstacle: None });
+        }
         let (storage, dir) = (self.storage(), dir.clone());
         blocking(move || {
             vm_files::settle_disks(&dir)?;
@@ -90,6 +97,8 @@ struct Change<'a> {
     has: Hardware,
     /// The first obstacle that was found.
     obstacle: Option<Obstacle>,
+    /// The reason why the first replicated disk is not ready.
+    awaited_device: Option<String>,
 }
 
 impl Change<'_> {
@@ -170,10 +179,35 @@ impl Change<'_> {
             if !has_root {
                 return Err(Obstacle::NoHeadroom.into());
             }
-            self.guest.grow_disk(disks::ROOT, &self.dir.root_disk(), disk_gib).await?;
-            self.has.disk_gib = disk_gib;
+            if self.grow(disks::ROOT, Disk::root(&self.run.start, self.dir), disk_gib).await? {
+                self.has.disk_gib = disk_gib;
+            }
         }
         Ok(())
+    }
+
+    /// Gives the guest's disk `id` at least `size_gib`. Returns false if its replicated device is not ready.
+    async fn grow(&mut self, id: &str, disk: Disk, size_gib: u64) -> Result<bool, Setback> {
+        if !self.run.start.is_replicated {
+            self.guest.grow_disk(id, &disk.path, size_gib).await?;
+        } else if let Some(bytes) = self.device_bytes(&disk, size_gib).await? {
+            self.guest.resize_disk(id, bytes).await?;
+        } else {
+            return Ok(false);
+        }
+        Ok(true)
+    }
+
+    /// The size of a replicated device that has at least `size_gib`. Any other device is remembered as awaited.
+    async fn device_bytes(&mut self, disk: &Disk, size_gib: u64) -> Result<Option<u64>, Error> {
+        let path = disk.path.clone();
+        match blocking(move || device_nodes::usable_bytes(&path, size_gib)).await? {
+            Ok(bytes) => Ok(Some(bytes)),
+            Err(reason) => {
+                self.awaited_device.get_or_insert(reason);
+                Ok(None)
+            }
+        }
     }
 
     async fn detach(&mut self, volumes: &[VolumeId]) -> Result<(), Setback> {
@@ -208,13 +242,20 @@ impl Change<'_> {
 
     async fn attach_or_grow(&mut self, volume: &LocalVolume) -> Result<(), Setback> {
         let LocalVolume { id, size_gib, .. } = *volume;
-        if let Some(attached) = self.has.volumes.iter_mut().find(|attached| attached.id == id) {
-            if attached.size_gib < size_gib {
-                let link = volume_links::path(self.dir, id);
-                self.guest.grow_disk(&disks::device_id(id), &link, size_gib).await?;
-                attached.size_gib = size_gib;
+        let disk = Disk::local(&self.run.start, self.dir, volume);
+        if let Some(position) = self.has.volumes.iter().position(|attached| attached.id == id) {
+            if self.has.volumes[position].size_gib < size_gib
+                && self.grow(&disks::device_id(id), disk, size_gib).await?
+            {
+                self.has.volumes[position].size_gib = size_gib;
             }
             return Ok(());
+        }
+        if self.run.start.is_replicated {
+            return match self.device_bytes(&disk, size_gib).await? {
+                Some(_) => self.add(disk, AttachedVolume { id, size_gib }).await,
+                None => Ok(()),
+            };
         }
         let storage = self.storage.clone();
         let created = blocking(move || storage.ensure_volume(id.into(), size_gib)).await?;
@@ -222,7 +263,7 @@ impl Change<'_> {
         let file = self.storage.volume_path(id.into());
         volume_links::create(self.dir, id, &file, self.run.vmm_user)
             .map_err(|error| failed(volume, &error))?;
-        self.add(Disk::local(self.dir, volume), AttachedVolume { id, size_gib }).await
+        self.add(disk, AttachedVolume { id, size_gib }).await
     }
 
     async fn add(&mut self, disk: Disk, volume: AttachedVolume) -> Result<(), Setback> {

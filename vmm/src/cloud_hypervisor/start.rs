@@ -94,6 +94,7 @@ impl CloudHypervisor {
 
     async fn check_start(&self, spec: &StartSpec) -> Result<program::Binary, Error> {
         validate(spec).map_err(Error::BuildFailed)?;
+        vm_files::require_plain_disks(&self.dir(spec.vm), spec)?;
         host_devices::check(spec, self.settings.vmm_user).map_err(Error::BuildFailed)?;
         let binary = self.detect().await.map_err(Error::BuildFailed)?;
         if let Some(lease) = &spec.lease {
@@ -114,7 +115,7 @@ impl CloudHypervisor {
     pub(super) async fn prepare_root_disk(&self, disk: NewRootDisk) {
         let NewRootDisk { vm, epoch, cluster, boot, disk_gib } = disk;
         let (dir, user) = (self.dir(vm), self.settings.vmm_user);
-        if dir.path().exists() || self.begin_epoch(&dir, epoch, Some(cluster)).is_err() {
+        if dir.path().exists() || dir.has_copy() || self.begin_epoch(&dir, epoch, Some(cluster)).is_err() {
             return;
         }
         let _ = tokio::task::spawn_blocking(move || boot_files::make_root_disk(&dir, &boot, disk_gib, user))
@@ -187,7 +188,7 @@ impl CloudHypervisor {
         command
             .args(&self.settings.shim.args)
             .args(args.to_command_line())
-            .stdin(std::process::Stdio::null());
+            .stdin(dir.mark_shim_start().map_err(io_error("cannot lock", &path))?);
         let output = tokio::time::timeout(SHIM_PATIENCE, command.output())
             .await
             .map_err(|_| Error::Unknown("the shim did not start in time".to_owned()))?

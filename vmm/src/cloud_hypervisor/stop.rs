@@ -81,17 +81,13 @@ impl CloudHypervisor {
         if record.boot_id != self.boot_id {
             return Err(Error::Unknown("the VM is starting".to_owned()));
         }
+        let mut has_killed = false;
         for process in record.vmm.iter().chain([&record.shim]) {
             if let Ok(Some(process)) = Handle::open(*process) {
-                process.signal(libc::SIGKILL);
+                has_killed |= process.kill().is_ok();
             }
         }
         let ended = lock_ends(dir).await.map_err(io_error("cannot read", dir.path()))?;
-        if !ended {
-            return Err(Error::Unknown("Cloud Hypervisor was killed but has not exited yet".to_owned()));
-        }
-        volume_links::keep_only(dir, &[])
-            .map_err(io_error("cannot remove the volume links in", dir.path()))?;
         let ended_at_ms = SystemTime::now()
             .duration_since(UNIX_EPOCH)
             .map_or(0, |since| u64::try_from(since.as_millis()).unwrap_or(u64::MAX));
@@ -103,7 +99,14 @@ impl CloudHypervisor {
             cause,
             ended_at_ms,
         };
-        dir.set_exit(&exit).map_err(io_error("cannot write the exit record in", dir.path()))
+        // A VMM whose I/O is held exits later, when no shim is left to record the cause.
+        if ended || has_killed {
+            dir.set_exit(&exit).map_err(io_error("cannot write the exit record in", dir.path()))?;
+        }
+        if !ended {
+            return Err(Error::Unknown("Cloud Hypervisor was killed but has not exited yet".to_owned()));
+        }
+        volume_links::keep_only(dir, &[]).map_err(io_error("cannot remove the volume links in", dir.path()))
     }
 }
 

@@ -1,6 +1,7 @@
 //! A run and its lease: the run begins under a lease, is bound to one or freed while it goes on, and ends
 //! with it. At the end of the lease the VMM is killed first, and the rest comes after.
 
+use super::KILL_MARK;
 use super::run::Run;
 use super::setup::{self, note};
 use crate::lease::{ArmedRecord, Lease};
@@ -12,6 +13,15 @@ impl Run {
         if self.lease.has_ended() {
             self.step(Input::LeaseEnded);
             note("killed Cloud Hypervisor because the lease expired");
+        }
+    }
+
+    /// Ends the run as with its lease if the daemon has killed the VMM. The lease stays armed, in case the daemon dies.
+    pub(super) fn notice_kill(&mut self) {
+        if !matches!(self.phase, Phase::Ending(_) | Phase::Ended(_)) && self.run_dir.join(KILL_MARK).exists()
+        {
+            self.step(Input::LeaseEnded);
+            note("the daemon killed Cloud Hypervisor");
         }
     }
 

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::ExitStatus;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use super::cgroup;
 use super::setup::note;
+use super::{KILL_MARK, cgroup};
 use crate::durable::FORMAT;
 use crate::hypervisor::ExitCause;
 use crate::lease::ArmedRecord;
@@ -72,6 +72,7 @@ pub fn clean_up(run_dir: &Path, record: &ShimRecord) {
         let _ = std::fs::remove_file(socket);
     }
     let _ = ArmedRecord::remove(run_dir);
+    let _ = std::fs::remove_file(run_dir.join(KILL_MARK));
     let _ = std::fs::remove_dir(run_dir);
     if let Some(group) = &record.cgroup {
         cgroup::leave(group);

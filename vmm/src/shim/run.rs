@@ -97,6 +97,10 @@ impl Run {
         let ready = self.wait();
         // The lease is checked before anything else: this process, or its host, may have slept meanwhile.
         self.end_with_lease();
+        // A killed VMM also closes its connections, which must not be taken for a failure.
+        if ready.iter().any(|token| matches!(token, Token::VmmExit | Token::Api | Token::ControlClient(_))) {
+            self.notice_kill();
+        }
         for token in ready {
             self.handle(token);
         }

@@ -13,7 +13,11 @@ impl Simulated {
         if let Observation::Unknown { reason } = self.look(vm)? {
             return Err(Error::Unknown(reason));
         }
-        self.storage().provide(vm, wanted)?;
+        let is_replicated =
+            self.running(vm)?.map_or_else(|| self.dir(vm).has_copy(), |run| run.is_replicated);
+        if !is_replicated {
+            self.storage().provide(vm, wanted)?;
+        }
         let _changing = self.changing();
         let run = self.running_while_changing(vm)?;
         let Some((run, (had, headroom))) = run.and_then(|run| run.hardware.clone().map(|had| (run, had)))

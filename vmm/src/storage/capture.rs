@@ -20,7 +20,7 @@ use holm_model::{DiskId, Epoch, VmId};
 use super::captured::{Origin, Stamp};
 use super::live_copy::LiveCopy;
 use super::{Captured, CapturedDisk, Error, Progress, Storage, files, is_root};
-use crate::hypervisor::{self, Boot, DiskFormat, Hypervisor, InstanceState, Observation, Pause};
+use crate::hypervisor::{self, DiskFormat, Hypervisor, InstanceState, Observation, Pause};
 use crate::{disk_journal, vm_files};
 
 impl Storage {
@@ -80,7 +80,7 @@ impl Storage {
         Ok(Captured { disks: disks.collect(), paused: if runs { paused } else { Duration::ZERO } })
     }
 
-    /// Opens the disks themselves. Without `epoch`, a root disk in the directory belongs to an earlier placement.
+    /// Opens the disks themselves. Without `epoch`, a plain root disk belongs to an earlier placement.
     pub(crate) fn open_disks(
         &self,
         vm: VmId,
@@ -93,7 +93,7 @@ impl Storage {
         for &id in ids {
             let is_root = is_root(vm, id);
             let file = match epoch {
-                None if is_root => None,
+                None if is_root && !dir.has_copied_root_disk() => None,
                 _ => files::open_existing(&self.disk_path(vm, id))?,
             };
             let (format, origin) = match &file {
@@ -121,9 +121,7 @@ impl Storage {
     /// Whether a real guest has run with `disk` in `epoch`, so that a missing file means lost data.
     fn has_run_with(&self, vm: VmId, epoch: Option<Epoch>, disk: DiskId) -> bool {
         let run = files::latest_run(&self.dir(vm)).filter(|run| Some(run.start.epoch) == epoch);
-        run.is_some_and(|run| {
-            is_root(vm, disk) && (run.start.disk_gib > 0 || matches!(run.start.boot, Boot::Disk { .. }))
-        })
+        run.is_some_and(|run| is_root(vm, disk) && run.start.has_root_disk())
     }
 
     async fn reflink(&self, guest: &Guest<'_>, runs: bool) -> Result<(Vec<File>, Duration), Error> {

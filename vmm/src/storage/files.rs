@@ -127,15 +127,16 @@ pub fn start_writeback(file: &File) {
 
 /// The format of a root disk of the VM in `dir`, or of a snapshot of it.
 ///
-/// A guest can write a qcow2 header into its raw disk, so the format of the latest run takes precedence.
+/// A guest can write a qcow2 header into its raw disk, so the format of the latest run takes precedence. A copy is
+/// always raw.
 pub fn root_format(dir: &VmDir, file: &File) -> DiskFormat {
     let mut magic = [0; 4];
-    if file.read_exact_at(&mut magic, 0).is_err() || &magic != b"QFI\xfb" {
+    if file.read_exact_at(&mut magic, 0).is_err() || &magic != b"QFI\xfb" || dir.uses_copy() {
         return DiskFormat::Raw;
     }
-    match latest_run(dir).map(|run| run.start.boot) {
-        Some(Boot::Kernel { .. }) => DiskFormat::Raw,
-        Some(Boot::Disk { format, .. }) => format,
+    match latest_run(dir).map(|run| (run.start.is_replicated, run.start.boot)) {
+        Some((true, _) | (_, Boot::Kernel { .. })) => DiskFormat::Raw,
+        Some((false, Boot::Disk { format, .. })) => format,
         // The record of the run is lost. A raw disk usually has a size of whole GiB.
         None if file.metadata().is_ok_and(|meta| meta.len().is_multiple_of(1 << 30)) => DiskFormat::Raw,
         None => DiskFormat::Qcow2,

@@ -1,5 +1,5 @@
 //! Replaces the disks of a stopped VM, all or none. [`Storage::stage`] does the long work and changes nothing.
-//! [`Storage::commit`] is short, and uses the [journal](crate::disk_journal) of the VM's directory.
+//! [`Storage::commit`] is short, and uses the [journal](crate::disk_journal) of the VM's disks.
 
 use std::fs::File;
 use std::io::Read;
@@ -82,7 +82,7 @@ impl Storage {
 
     /// Makes the staged disks the disks of a VM that does not run. Its other disks and its snapshots stay.
     ///
-    /// After a crash, the VM has all old disks or all new ones.
+    /// After a crash, the VM has all old disks or all new ones. DRBD must not have the disks attached.
     ///
     /// # Errors
     /// [`Error::Running`], and [`Error::Moved`] if the epoch has ended here. Both leave the disks as they were.

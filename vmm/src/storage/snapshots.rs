@@ -47,7 +47,9 @@ impl Storage {
         let _naming = NAMING.lock();
         progress.advance(0)?;
         if !path.try_exists()? {
-            let published = publish(&dir, &path, &copies);
+            // The VMM's user may not even enter this directory.
+            let published =
+                files::create_dir(&dir.snapshots(), 0o700).and_then(|()| publish(&dir, &path, &copies));
             // The VM may have been deleted during the copy.
             let outcome = replace::has_epoch(&dir, placement).and(published.map_err(Error::from));
             if outcome.is_err() {
@@ -56,6 +58,25 @@ impl Storage {
             outcome?;
         }
         Ok(())
+    }
+
+    /// Stores the durable nameless files `disks` as a snapshot in the VM's copy directory, unless the snapshot exists.
+    pub(super) fn keep_in_copy(
+        &self,
+        vm: VmId,
+        snapshot: SnapshotId,
+        disks: &[(DiskId, File)],
+    ) -> Result<(), Error> {
+        let dir = self.dir(vm);
+        let path = dir.copied_snapshots().join(snapshot.to_string());
+        let _naming = NAMING.lock();
+        if !dir.copied_snapshots().try_exists()? {
+            return Err(Error::Moved);
+        }
+        if path.try_exists()? {
+            return Ok(durable::sync_parent(&path)?);
+        }
+        Ok(publish(&dir, &path, disks)?)
     }
 
     /// Opens the disks of a snapshot. They stay readable even if the snapshot is deleted.
@@ -139,8 +160,6 @@ pub(super) fn remove_unfinished(dir: &VmDir) -> io::Result<()> {
 }
 
 fn publish(dir: &VmDir, path: &Path, copies: &[(DiskId, File)]) -> io::Result<()> {
-    // The VMM's user may not even enter this directory.
-    files::create_dir(&dir.snapshots(), 0o700)?;
     remove_unfinished(dir)?;
     let filling = unfinished(path);
     std::fs::create_dir(&filling)?;
@@ -164,7 +183,7 @@ fn remove(dir: &VmDir, path: &Path) -> io::Result<()> {
     remove_unfinished(dir)
 }
 
-pub(crate) fn snapshot_dir(dir: &VmDir, snapshot: SnapshotId) -> PathBuf {
+fn snapshot_dir(dir: &VmDir, snapshot: SnapshotId) -> PathBuf {
     dir.snapshots().join(snapshot.to_string())
 }
 

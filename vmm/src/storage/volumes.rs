@@ -41,12 +41,12 @@ impl Storage {
         Ok(durable::sync_parent(&path)?)
     }
 
-    /// Grows the root disk to `size_gib`. A missing file is not an error, because the first start creates it at full size.
+    /// Grows a plain root disk to `size_gib`. A missing file is not an error, because the first start creates it at full size.
     ///
     /// # Errors
     /// [`Error::Qcow2`] for a disk of the first release that is not raw.
     pub fn grow_root(&self, vm: VmId, size_gib: u64) -> Result<(), Error> {
-        let file = match open_for_writing(&self.root_path(vm)) {
+        let file = match open_for_writing(&self.dir(vm).plain_root_disk()) {
             // The VMM reports a path that is not a disk.
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::IsADirectory) => {
                 return Ok(());
@@ -68,7 +68,7 @@ impl Storage {
         match self.grow_root(vm, wanted.disk_gib) {
             // No VMM has the file open, so its header can be changed.
             Err(Error::Qcow2) => {
-                let mut file = open_for_writing(&self.root_path(vm))?;
+                let mut file = open_for_writing(&self.dir(vm).plain_root_disk())?;
                 crate::disk::grow(&mut file, DiskFormat::Qcow2, wanted.disk_gib)?;
                 Ok(file.sync_all()?)
             }

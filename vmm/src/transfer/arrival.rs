@@ -40,6 +40,10 @@ pub fn admit(storage: &Storage, placement: Placement, offer: &Offer) -> Result<A
         }
         Some(_) => return Err(Error::Outdated),
     };
+    let items: BTreeSet<Item> = offer.files.iter().map(|file| file.item).collect();
+    if dir.has_copy() && (!offer.volumes.is_empty() || items.union(&ours).any(|item| item.is_replicable())) {
+        return Err(Error::HasCopy);
+    }
     for &volume in &offer.volumes {
         if !ours.contains(&Item::Volume(volume)) && storage.volume_path(volume).try_exists()? {
             let is_leftover = !has_epoch && record.volumes.contains(&volume);
@@ -47,7 +51,6 @@ pub fn admit(storage: &Storage, placement: Placement, offer: &Offer) -> Result<A
         }
     }
 
-    let items: BTreeSet<Item> = offer.files.iter().map(|file| file.item).collect();
     for &item in ours.difference(&items) {
         match item {
             Item::Snapshot(snapshot, _) => storage.delete_snapshot(placement.vm, snapshot)?,

@@ -24,6 +24,8 @@ pub struct Departure {
     pub volumes: Vec<DiskId>,
     /// Whether the disks can change before [`Sender::finish`](super::Sender::finish). This includes a paused guest.
     pub is_running: bool,
+    /// Whether the destination has its own copy of the root disk, the volumes and the snapshots. They are then left out.
+    pub is_replicated: bool,
 }
 
 /// The open files of a [`Departure`]. The snapshots of a disk come first, from the oldest, and the disk follows them.
@@ -44,9 +46,14 @@ pub struct Source {
 
 impl Sources {
     /// Opens the files, and records the volumes durably. Begins the epoch if the VM has never started here.
-    pub fn open(storage: Storage, departure: Departure) -> Result<Self, Error> {
+    pub fn open(storage: Storage, mut departure: Departure) -> Result<Self, Error> {
         let Placement { vm, epoch, .. } = departure.placement;
         let dir = storage.dir(vm);
+        if departure.is_replicated {
+            departure.volumes.clear();
+        } else if dir.has_copy() {
+            return Err(Error::HasCopy);
+        }
         if !departure.is_running || !storage::has_epoch(&dir, departure.placement)? {
             let _lock = storage::lock_stopped(&dir)?;
             storage::enter_epoch(&dir, departure.placement)?;
@@ -54,15 +61,19 @@ impl Sources {
         if dir.has_incomplete_disks(epoch)? {
             return Err(Error::Incomplete);
         }
-        vm_files::settle_disks(&dir).map_err(storage::Error::Directory)?;
-        let mut record = Record::read(&dir)?;
-        record.volumes.extend(&departure.volumes);
-        record.write(&dir)?;
+        if !departure.is_replicated {
+            vm_files::settle_disks(&dir).map_err(storage::Error::Directory)?;
+            let mut record = Record::read(&dir)?;
+            record.volumes.extend(&departure.volumes);
+            record.write(&dir)?;
+        }
 
         let fingerprint = fingerprint(&storage, &departure)?;
         let mut sources = Self { storage, departure, files: Vec::new(), fingerprint };
-        for states in sources.open_disks()? {
-            sources.add(states)?;
+        if !sources.departure.is_replicated {
+            for states in sources.open_disks()? {
+                sources.add(states)?;
+            }
         }
         let others = [Item::Seed, Item::Kernel, Item::RescueRoot, Item::RescueKernel, Item::RescueImage];
         for item in others.into_iter().chain([Item::Detached, Item::RotatedConsoleLog, Item::ConsoleLog]) {

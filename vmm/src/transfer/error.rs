@@ -37,6 +37,8 @@ pub enum Error {
     VolumeExists(DiskId),
     #[error("the destination has not yet deleted its earlier copy of volume {0}. Try again")]
     NotCleanedUp(DiskId),
+    #[error("a node has not yet removed its replicated copy of the VM's disks. Try again")]
+    HasCopy,
     #[error("the destination already uses epoch {0} of the VM for other disks")]
     EpochInUse(Epoch),
     #[error("the VM may have written to its disks since their copy was completed. Start the migration again")]
@@ -59,7 +61,7 @@ impl Error {
         match self {
             Self::Refused { is_interruption, .. } => *is_interruption,
             Self::Link(_) | Self::Closed | Self::Silent(_) | Self::Stalled(_) | Self::Damaged => true,
-            Self::Superseded | Self::NotCleanedUp(_) => true,
+            Self::Superseded | Self::NotCleanedUp(_) | Self::HasCopy => true,
             _ => false,
         }
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use holm_model::{DiskId, SnapshotId, VmId};
 use serde::{Deserialize, Serialize};
 
-use crate::storage::{DETACHED, Storage, snapshot_dir};
+use crate::storage::{DETACHED, Storage};
 use crate::{bounded_log, disk_journal};
 
 /// Twice the largest disk, because a qcow2 file is longer than the disk in it.
@@ -31,17 +31,18 @@ pub enum Item {
 }
 
 impl Item {
+    /// The path of the file, which is never in the VM's copy directory.
     pub fn path(self, storage: &Storage, vm: VmId) -> PathBuf {
         let dir = storage.dir(vm);
         match self {
-            Self::Root => dir.root_disk(),
+            Self::Root => dir.plain_root_disk(),
             Self::Volume(disk) => storage.volume_path(disk),
             Self::Snapshot(snapshot, disk) => {
-                snapshot_dir(&dir, snapshot).join(disk_journal::file_name(disk))
+                dir.plain_snapshots().join(snapshot.to_string()).join(disk_journal::file_name(disk))
             }
             Self::Seed => dir.seed_disk(),
             Self::Kernel => dir.kernel(),
-            Self::RescueRoot => dir.rescue().root_disk(),
+            Self::RescueRoot => dir.rescue().plain_root_disk(),
             Self::RescueKernel => dir.rescue().kernel(),
             Self::RescueImage => dir.rescue().file("image.json"),
             Self::Detached => dir.file(DETACHED),
@@ -71,6 +72,11 @@ impl Item {
     /// Whether a running guest writes to the file.
     pub fn is_writable_disk(self) -> bool {
         matches!(self, Self::Root | Self::Volume(_) | Self::RescueRoot)
+    }
+
+    /// Whether the file is part of the copy of a replicated VM.
+    pub fn is_replicable(self) -> bool {
+        matches!(self, Self::Root | Self::Volume(_) | Self::Snapshot(..))
     }
 
     pub fn is_log(self) -> bool {

@@ -45,8 +45,19 @@ impl Record {
 impl Storage {
     /// The local volumes that this node has sent or received with `vm`. The list ends with the VM's directory, so delete
     /// the volumes that belong to another node after releasing the epoch and before forgetting the VM.
+    ///
+    /// Volumes that have become part of a copy are left out, because they are deleted with that copy.
     pub fn transferred_volumes(&self, vm: VmId) -> Result<Vec<DiskId>, storage::Error> {
-        Ok(Record::read(&self.dir(vm))?.volumes.into_iter().collect())
+        if self.has_copy(vm) {
+            return Ok(Vec::new());
+        }
+        let mut volumes = Record::read(&self.dir(vm))?.volumes;
+        for other in self.copies()? {
+            for disk in storage::files::list_ids::<DiskId>(&self.dir(other).copy_dir(), ".md")? {
+                volumes.remove(&disk);
+            }
+        }
+        Ok(volumes.into_iter().collect())
     }
 }
 

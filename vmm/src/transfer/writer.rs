@@ -16,7 +16,7 @@ use super::channel::{Channel, Payload};
 use super::item::Item;
 use super::message::{Offer, Response, validate_runs};
 use super::pieces::{self, PIECE_BYTES, Piece};
-use crate::storage::{self, Placement, Progress, Storage, files, snapshot_dir};
+use crate::storage::{self, Placement, Progress, Storage, files};
 use crate::{disk_floor, durable};
 
 /// The bytes that are written between two checks of the free space.
@@ -57,8 +57,8 @@ impl<'a> Writer<'a> {
         match item {
             Item::Volume(_) => self.storage.create_volumes_dir()?,
             Item::Snapshot(snapshot, _) => {
-                files::create_dir(&dir.snapshots(), 0o700)?;
-                files::create_dir(&snapshot_dir(&dir, snapshot), 0o700)?;
+                files::create_dir(&dir.plain_snapshots(), 0o700)?;
+                files::create_dir(&dir.plain_snapshots().join(snapshot.to_string()), 0o700)?;
             }
             Item::RescueRoot | Item::RescueKernel | Item::RescueImage => {
                 files::create_dir(dir.rescue().path(), 0o755)?

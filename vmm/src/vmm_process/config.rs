@@ -6,6 +6,7 @@ use holm_model::vm::{GuestProfile, Hardware};
 use serde::{Deserialize, Serialize};
 
 use super::disks::{self, Disk};
+use crate::device_nodes::device_dir;
 use crate::durable::FORMAT;
 use crate::hardware::Headroom;
 use crate::host::VmmUser;
@@ -254,6 +255,10 @@ fn landlock_rules(spec: &StartSpec, dir: &Path, firmware: Option<&Path>) -> Vec<
     let rule = |path: &Path, access: &str| LandlockRule { path: path.to_owned(), access: access.to_owned() };
     let mut rules = vec![rule(dir, "rw")];
     rules.extend(firmware.map(|path| rule(path, "r")));
+    if spec.is_replicated {
+        // This also covers the device nodes of volumes that are attached later.
+        rules.push(rule(&device_dir(spec.vm), "rw"));
+    }
     if !spec.pci_devices.is_empty() {
         rules.push(rule(Path::new("/dev/vfio"), "rw"));
     }
@@ -270,7 +275,7 @@ pub(crate) mod tests {
     use holm_model::{Epoch, Revision, VmId};
 
     use super::*;
-    use crate::hypervisor::{Boot, DiskFormat, HostSize, Seed, SharedVolume};
+    use crate::hypervisor::{Boot, DiskFormat, HostSize, LocalVolume, Seed, SharedVolume};
 
     pub fn spec(boot: Boot) -> StartSpec {
         StartSpec {
@@ -297,6 +302,7 @@ pub(crate) mod tests {
             cluster: None,
             start_order: 0,
             again: false,
+            is_replicated: false,
         }
     }
 
@@ -384,6 +390,33 @@ pub(crate) mod tests {
                  "id": "volume-00000000-0000-0000-0000-000000abcdef", "serial": "a-name-of-moreabcdef"},
             ])
         );
+    }
+
+    #[test]
+    fn replicated_disks_are_raw_devices_with_direct_io() {
+        const DEVICES: &str = "/dev/holm/00000000-0000-0000-0000-000000000000";
+        const DATA: &str = "00000000-0000-0000-0000-000000000002";
+        let image = |format| Boot::Disk { source: "/images/d".into(), format, kernel: None };
+        let id = DATA.parse().expect("id");
+        let spec = StartSpec {
+            is_replicated: true,
+            local_volumes: vec![LocalVolume { id, name: "data".into(), size_gib: 1, kept_serial: None }],
+            rescue: Some(image(DiskFormat::Raw)),
+            ..spec(image(DiskFormat::Qcow2))
+        };
+        let config = vm_config(&spec, Path::new("/vms/a"), None, Some(Path::new("/fw")), true);
+        let json = serde_json::to_value(config).expect("json");
+        assert_eq!(
+            json["disks"],
+            serde_json::json!([
+                {"path": "/vms/a/rescue/root.img", "image_type": "Raw", "id": "rescue"},
+                {"path": format!("{DEVICES}/00000000-0000-0000-0000-000000000000"), "image_type": "Raw",
+                 "direct": true, "id": "root", "serial": "holm-root"},
+                {"path": format!("{DEVICES}/{DATA}"), "image_type": "Raw", "direct": true,
+                 "id": format!("volume-{DATA}"), "serial": "data"},
+            ])
+        );
+        assert_eq!(json["landlock_rules"][2], serde_json::json!({"path": DEVICES, "access": "rw"}));
     }
 
     #[test]

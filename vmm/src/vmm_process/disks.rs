@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use holm_model::VolumeId;
 use holm_model::vm::GuestProfile;
 use holm_model::volume::serial;
+use holm_model::{DiskId, VolumeId};
 use serde::{Deserialize, Serialize};
 
+use crate::device_nodes::device_path;
 use crate::hypervisor::{Boot, DiskFormat, LocalVolume, SharedVolume, StartSpec};
 use crate::vm_dir::VmDir;
 use crate::volume_links;
@@ -47,11 +48,25 @@ impl Disk {
 
     /// The disk in `dir` that was made from `boot`.
     fn made_from(boot: &Boot, dir: &VmDir, id: &str) -> Self {
-        let disk = Self::raw(dir.root_disk(), id.to_owned());
+        let disk = Self::raw(dir.plain_root_disk(), id.to_owned());
         match boot {
             Boot::Disk { format: DiskFormat::Qcow2, .. } => Self { image_type: "Qcow2".to_owned(), ..disk },
             _ => disk,
         }
+    }
+
+    /// The root disk of the VM itself.
+    pub fn root(spec: &StartSpec, dir: &VmDir) -> Self {
+        if spec.is_replicated {
+            Self::replicated(spec, DiskId(spec.vm.0), ROOT.to_owned())
+        } else {
+            Self::made_from(&spec.boot, dir, ROOT)
+        }
+    }
+
+    /// The page cache of a migration's destination would not see the writes that arrive through DRBD.
+    fn replicated(spec: &StartSpec, disk: DiskId, id: String) -> Self {
+        Self { direct: true, ..Self::raw(device_path(spec.vm, disk), id) }
     }
 
     pub fn shared(volume: &SharedVolume) -> Self {
@@ -63,9 +78,14 @@ impl Disk {
         }
     }
 
-    pub fn local(dir: &VmDir, volume: &LocalVolume) -> Self {
+    pub fn local(spec: &StartSpec, dir: &VmDir, volume: &LocalVolume) -> Self {
         let serial = volume.kept_serial.clone().or_else(|| Some(serial(volume.id, &volume.name)));
-        Self { serial, ..Self::raw(volume_links::path(dir, volume.id), device_id(volume.id)) }
+        let disk = if spec.is_replicated {
+            Self::replicated(spec, volume.id.into(), device_id(volume.id))
+        } else {
+            Self::raw(volume_links::path(dir, volume.id), device_id(volume.id))
+        };
+        Self { serial, ..disk }
     }
 
     /// Gives the disk one queue per vCPU, if the profile allows it. Cloud Hypervisor refuses more.
@@ -82,15 +102,15 @@ pub fn at_boot(spec: &StartSpec, dir: &VmDir) -> Vec<Disk> {
     if let Some(rescue @ Boot::Disk { .. }) = &spec.rescue {
         disks.push(Disk::made_from(rescue, &dir.rescue(), "rescue"));
     }
-    if matches!(spec.boot, Boot::Disk { .. }) || spec.disk_gib > 0 {
+    if spec.has_root_disk() {
         let serial = spec.rescue.as_ref().map(|_| RESCUED_SERIAL.to_owned());
-        disks.push(Disk { serial, ..Disk::made_from(&spec.boot, dir, ROOT) });
+        disks.push(Disk { serial, ..Disk::root(spec, dir) });
     }
     disks.extend(spec.volumes.iter().map(Disk::shared));
     let scaled = |disk: Disk| disk.with_queues(spec.profile, spec.vcpus);
     let seed =
         spec.seed_disk().map(|_| Disk { readonly: true, ..Disk::raw(dir.seed_disk(), SEED.to_owned()) });
-    let local = spec.local_volumes.iter().map(|volume| scaled(Disk::local(dir, volume)));
+    let local = spec.local_volumes.iter().map(|volume| scaled(Disk::local(spec, dir, volume)));
     disks.into_iter().map(scaled).chain(seed).chain(local).collect()
 }
 

@@ -35,7 +35,12 @@ impl Handle {
     }
 
     pub fn signal(&self, signal: i32) {
-        send_signal(self.pidfd.as_fd(), signal);
+        let _ = send_signal(self.pidfd.as_fd(), signal);
+    }
+
+    /// Sends SIGKILL. After a success, the process executes no more code of its own.
+    pub fn kill(&self) -> io::Result<()> {
+        send_signal(self.pidfd.as_fd(), libc::SIGKILL)
     }
 
     /// Whether a signal has stopped every thread.

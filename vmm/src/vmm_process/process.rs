@@ -8,6 +8,8 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command};
 
+use nix::errno::Errno;
+
 use super::program::check_privileges;
 use crate::host::VmmUser;
 
@@ -91,7 +93,7 @@ impl Vmm {
 
     /// Sends `signal`; a VMM that is gone already is no error.
     pub fn signal(&self, signal: i32) {
-        send_signal(self.pidfd.as_fd(), signal);
+        let _ = send_signal(self.pidfd.as_fd(), signal);
     }
 
     /// The VMM's exit status, once it has exited.
@@ -100,17 +102,21 @@ impl Vmm {
     }
 }
 
-/// Sends `signal` to the process behind `pidfd`.
-pub fn send_signal(pidfd: BorrowedFd<'_>, signal: i32) {
+/// Sends `signal` to the process behind `pidfd`. A process that is gone is not an error.
+pub fn send_signal(pidfd: BorrowedFd<'_>, signal: i32) -> io::Result<()> {
     // SAFETY: the descriptor is open; a null siginfo is what kill(2) sends.
-    unsafe {
+    let sent = unsafe {
         libc::syscall(
             libc::SYS_pidfd_send_signal,
             pidfd.as_raw_fd(),
             signal,
             std::ptr::null::<libc::siginfo_t>(),
             0,
-        );
+        )
+    };
+    match Errno::result(sent) {
+        Ok(_) | Err(Errno::ESRCH) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -7,10 +7,9 @@ use holm_model::VolumeId;
 use serde_json::{Value, json};
 
 use super::config::RunSpec;
-use super::disks;
+use super::disks::{self, Disk};
 use crate::hypervisor::StartSpec;
 use crate::vm_dir::VmDir;
-use crate::volume_links;
 
 /// The parts of a configuration that Holm uses. Any other part could name a file of the host, so it must be unset.
 const PARTS: [&str; 12] = [
@@ -33,7 +32,7 @@ const PAYLOAD_PARTS: [&str; 3] = ["cmdline", "firmware", "kernel"];
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Relocated {
     pub config: Vec<u8>,
-    /// The root disk and the seed disk.
+    /// The root disk and the seed disk. Neither list contains replicated disks.
     pub disks: Vec<PathBuf>,
     pub local_volumes: Vec<VolumeId>,
 }
@@ -140,16 +139,24 @@ fn relocate_disk(
         None => disk["path"].as_str() == shared.path.to_str(),
     });
     let local = spec.local_volumes.iter().find(|local| Some(local.id) == volume);
+    // Only replicated disks use direct I/O. A guest on plain files has written data that the devices here lack.
+    if (id == disks::ROOT || local.is_some()) && (disk["direct"] == true) != spec.is_replicated {
+        return Err(
+            "the guest was started before its number of copies changed. Restart it with `holm vm reboot`"
+                .into(),
+        );
+    }
     let (path, volume) = match (id, shared, local) {
+        (disks::ROOT, ..) if spec.is_replicated => (Disk::root(spec, dir).path, None),
         (disks::ROOT | disks::SEED, ..) => {
-            let path = if id == disks::ROOT { dir.root_disk() } else { dir.seed_disk() };
+            let path = if id == disks::ROOT { dir.plain_root_disk() } else { dir.seed_disk() };
             files.disks.push(path.clone());
             (path, None)
         }
         (_, Some(shared), _) => (shared.path.clone(), Some(shared.id)),
         (_, _, Some(local)) => {
-            files.local_volumes.push(local.id);
-            (volume_links::path(dir, local.id), Some(local.id))
+            files.local_volumes.extend((!spec.is_replicated).then_some(local.id));
+            (Disk::local(spec, dir, local).path, Some(local.id))
         }
         _ => return Err(still_attached(id)),
     };
@@ -195,9 +202,14 @@ mod tests {
     }
 
     fn relocated(config: &Value) -> Result<Relocated, String> {
+        relocated_as(config, false)
+    }
+
+    fn relocated_as(config: &Value, is_replicated: bool) -> Result<Relocated, String> {
         let mac = "52:54:00:00:00:ab".to_owned();
         let id = LOCAL.parse().expect("id");
         let start = StartSpec {
+            is_replicated,
             cpu_affinity: [0, 1].map(|vcpu| VcpuAffinity { vcpu, host_cpus: vec![vcpu + 4] }).into(),
             volumes: vec![volume("/srv/data.img")],
             local_volumes: vec![LocalVolume { id, name: "b".into(), size_gib: 1, kept_serial: None }],
@@ -240,6 +252,21 @@ mod tests {
         });
         let config: Value = serde_json::from_slice(&config).expect("JSON");
         assert_eq!(config, json!({"vm_config": expected, "common_cpuid": [7]}));
+    }
+
+    #[test]
+    fn replicated_guest_gets_the_devices_of_this_host() {
+        let mut source = source();
+        assert!(relocated_as(&source, true).expect_err("plain files").contains("holm vm reboot"));
+        for position in [0, 3] {
+            source["disks"][position]["direct"] = json!(true);
+        }
+        assert!(relocated(&source).expect_err("devices").contains("holm vm reboot"));
+        let Relocated { config, disks, local_volumes } = relocated_as(&source, true).expect("relocated");
+        assert_eq!((disks, local_volumes), (vec![PathBuf::from("/new/seed.img")], vec![]));
+        let (config, vm): (Value, _) = (serde_json::from_slice(&config).expect("JSON"), uuid::Uuid::nil());
+        assert_eq!(config["vm_config"]["disks"][0]["path"], format!("/dev/holm/{vm}/{vm}"));
+        assert_eq!(config["vm_config"]["disks"][3]["path"], format!("/dev/holm/{vm}/{LOCAL}"));
     }
 
     #[test]

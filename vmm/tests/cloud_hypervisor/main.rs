@@ -11,6 +11,7 @@ mod lifecycle;
 mod migration;
 mod misbehaviour;
 mod nics;
+mod replicated;
 mod rescue;
 mod rig;
 mod snapshots;

@@ -165,6 +165,7 @@ impl Rig {
             cluster: None,
             start_order: 0,
             again: false,
+            is_replicated: false,
         }
     }
 

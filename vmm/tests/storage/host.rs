@@ -71,6 +71,21 @@ impl Host {
         host
     }
 
+    pub fn copy_dir(&self) -> PathBuf {
+        self.storage.copies_dir().join(VM.to_string())
+    }
+
+    /// A host that has a copy of the VM's two disks, both filled with `byte`, and no directory of the VM.
+    pub fn with_copy(root: &Path, byte: u8) -> Self {
+        let host = Self::open(root);
+        std::fs::create_dir_all(host.copy_dir().join("snapshots")).expect("copy directory");
+        let disk = std::fs::File::create(host.copy_dir().join("root.img")).expect("root disk");
+        disk.set_len(1 << 30).expect("grown");
+        host.storage.ensure_volume(VOLUME, 1).expect("volume");
+        host.fill(byte);
+        host
+    }
+
     /// Writes to both disks, as the guest would.
     pub fn fill(&self, byte: u8) {
         for disk in [ROOT, VOLUME] {

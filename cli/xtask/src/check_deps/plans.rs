@@ -70,6 +70,7 @@ pub const PLANS: &[Plan] = &[
         layers: &[
             &[
                 "bounded_log",
+                "device_nodes",
                 "durable",
                 "host",
                 "image_check",

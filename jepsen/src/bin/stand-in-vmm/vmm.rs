@@ -1,7 +1,7 @@
 //! The state of the VM, and the API calls that change it.
 
 use std::fs::{File, OpenOptions};
-use std::io::Write;
+use std::io::{Seek, SeekFrom, Write};
 use std::sync::Once;
 use std::time::Instant;
 
@@ -163,8 +163,13 @@ impl Machine {
             "vm.resize-disk" => {
                 let path =
                     disks.iter().find(|disk| disk["id"] == body["id"]).and_then(|disk| disk["path"].as_str());
-                let file = OpenOptions::new().write(true).open(path.context("no such disk")?)?;
-                file.set_len(body["desired_size"].as_u64().context("no size")?)?;
+                let mut file = OpenOptions::new().write(true).open(path.context("no such disk")?)?;
+                let bytes = body["desired_size"].as_u64().context("no size")?;
+                if file.metadata()?.is_file() {
+                    file.set_len(bytes)?;
+                } else {
+                    ensure!(file.seek(SeekFrom::End(0))? == bytes, "the block device has another size");
+                }
             }
             _ if body["desired_vcpus"].is_null() => {
                 self.config["memory"]["size"] = body["desired_ram"].clone()

@@ -153,8 +153,12 @@ impl Source {
     ) -> Result<Sender, CopyError> {
         let placement =
             Placement { vm: self.vm.id, epoch: self.from, cluster: self.app.raft.identity().cluster };
-        let departure =
-            Departure { placement, volumes: self.volumes.clone(), is_running: self.migration.is_live };
+        let departure = Departure {
+            placement,
+            volumes: self.volumes.clone(),
+            is_running: self.migration.is_live,
+            is_replicated: false,
+        };
         let storage = self.app.hypervisor.storage();
         if let Some(missing) = self.volumes.iter().find(|disk| !storage.volume_path(**disk).exists()) {
             let error = transfer::Error::from(storage::Error::MissingDisk(*missing));

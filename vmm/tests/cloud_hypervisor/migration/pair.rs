@@ -29,7 +29,7 @@ pub struct Pair {
 }
 
 /// A rig whose VMM is the stand-in from `jepsen`, under an unprivileged user if possible.
-fn stand_in(test: &str) -> Option<Rig> {
+pub fn stand_in(test: &str) -> Option<Rig> {
     let program = Path::new(env!("CARGO_BIN_EXE_holm-vmm-shim")).with_file_name("stand-in-vmm");
     if !program.exists() {
         skipped(test, "stand-in-vmm is not built. Run the tests with --workspace");

@@ -144,7 +144,8 @@ async fn vm_returns_only_after_its_old_volume_is_cleaned_up() {
     let back = async || {
         let (near, far) = link(Fault::None);
         let receiving = receive(&first, Placement { epoch: Epoch(Revision(20)), ..PLACED }, far);
-        let departure = Departure { placement: RESERVED, volumes: vec![VOLUME], is_running: false };
+        let departure =
+            Departure { placement: RESERVED, volumes: vec![VOLUME], is_running: false, is_replicated: false };
         let sent = async {
             Sender::open(&second.storage, departure, near, Default::default()).await?.finish().await
         };

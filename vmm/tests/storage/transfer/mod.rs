@@ -4,6 +4,7 @@ mod cold;
 mod faults;
 mod live;
 mod protocol;
+mod replicated;
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -83,7 +84,7 @@ fn receive(to: &Host, placement: Placement, link: Link) -> Receiving {
 async fn open(from: &Host, to: &Host, is_running: bool, fault: Fault) -> (Result<Sender, Error>, Receiving) {
     let (near, far) = link(fault);
     let receiving = receive(to, RESERVED, far);
-    let departure = Departure { placement: PLACED, volumes: vec![VOLUME], is_running };
+    let departure = Departure { placement: PLACED, volumes: vec![VOLUME], is_running, is_replicated: false };
     (Sender::open(&from.storage, departure, near, Default::default()).await, receiving)
 }
 
