@@ -108,8 +108,10 @@ available:
     .zero 14
 used:
     .zero 48
-sector:
-    .zero 512
+sector:                             /* the number, and a text that a packet capture can be searched for */
+    .long 0
+    .ascii "private data of the guest"
+    .org sector + 512
 result:
     .byte 0
 

@@ -5,6 +5,7 @@
 mod backup;
 mod boot;
 mod cells;
+mod copies;
 mod creates;
 mod devices;
 mod disks;
@@ -82,6 +83,9 @@ enum Part {
     Disks,
     /// A cold migration, compared with `tar` through TLS, and the pause of a live one on XFS, which needs root.
     Migration,
+    /// A replicated disk, compared with DRBD configured by hand, on the lab's emulated hosts. Needs root, and runs only
+    /// if you name it.
+    Copies,
 }
 
 impl Arguments {
@@ -255,6 +259,12 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
     }
     if arguments.wants(Part::Migration) {
         migration::measure(programs, parent, arguments.quick, report)?;
+    }
+    if arguments.only == Some(Part::Copies) {
+        eprintln!("two emulated hosts and a witness, DRBD, hypervisor simulated");
+        report.add(copies::measure(programs, arguments.quick)?);
+    } else if arguments.only.is_none() {
+        report.note("replicated disks are measured only with `--only copies`".to_owned());
     }
     if !arguments.wants(Part::Guests) && !arguments.wants(Part::Devices) {
         return Ok(());

@@ -25,11 +25,13 @@ use store::{Part, Store};
 const WITHOUT_HOLM: &str = "hypervisor";
 /// Factor by which a machine's clock is slower than ours: see `slowclock.c`.
 const SLOWNESS: u32 = 4;
+const MEMORY_MIB: u32 = 6144;
 
 #[derive(Debug, Args)]
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `failed-pause`, `vlan`, `migrate`,
-    /// `migrate-upgraded`, `rolling-reboot`, `systemd`, `package`, `old-kernel`, `hypervisor`, or your own bash script.
+    /// `migrate-upgraded`, `rolling-reboot`, `copies`, `copies-encrypted`, `systemd`, `package`, `old-kernel`,
+    /// `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
     /// restores it. `hypervisor` boots the same image without Holm, to check that the lab itself works.
@@ -52,7 +54,7 @@ pub struct Arguments {
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
     /// Memory of each emulated host.
-    #[arg(long, value_name = "MIB", default_value_t = 6144)]
+    #[arg(long, value_name = "MIB", default_value_t = MEMORY_MIB)]
     memory_mib: u32,
     /// Factor by which the clocks of the emulated hosts are slower than real time. Raise it for unoptimised programs or
     /// on a busy machine. The default is 4, or 1 for a script that needs `real-time`.
@@ -96,6 +98,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let host = store.part(if needs.old_kernel { Part::OldHost } else { Part::Host })?;
     let image = store.part(match arguments.image {
+        _ if needs.busybox => Part::Busybox,
         Image::Fast => Part::Fast,
         Image::Debian => Part::Debian,
     })?;
@@ -114,6 +117,21 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     machine::run(&job, &hardware, store.folder())?;
     println!("\nlab: passed in {} min", start.elapsed().as_secs().div_ceil(60));
     Ok(())
+}
+
+/// Runs a script of `lab/benchmarks/` with the given programs, and copies the files that it leaves to `out`.
+///
+/// # Errors
+/// As for [`run`].
+pub fn benchmark(name: &str, arguments: &[String], programs: &Programs, out: &Path) -> anyhow::Result<()> {
+    let script = scripts().join("benchmarks").join(name).with_extension("sh");
+    let programs = [tools::check()?, programs.holm.clone(), programs.holmd.clone()];
+    let store = Store::open()?;
+    let (host, images) = (store.part(Part::Host)?, store.part(Part::Busybox)?);
+    let needs = Needs::read(&script)?;
+    let job = Job { script: &script, needs, arguments, programs: &programs, files: &[], out: Some(out) };
+    let hardware = Hardware { host: &host, images: &images, memory_mib: MEMORY_MIB, slowness: SLOWNESS };
+    machine::run(&job, &hardware, store.folder())
 }
 
 fn step(what: &str) {
@@ -161,7 +179,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of changes, cloud-image, failed-pause, hypervisor, migrate, migrate-upgraded, old-kernel, package, rolling-reboot, systemd, vlan"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of changes, cloud-image, copies, copies-encrypted, failed-pause, hypervisor, migrate, migrate-upgraded, old-kernel, package, rolling-reboot, systemd, vlan"
         );
     }
 }

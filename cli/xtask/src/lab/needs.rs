@@ -18,6 +18,8 @@ pub struct Needs {
     pub real_time: bool,
     /// `two-hosts`: the script runs on a witness that is connected to two hosts. `systemd` then applies to those hosts.
     pub two_hosts: bool,
+    /// `busybox`: `/images` holds the small guest of `busybox.sh` instead of Debian's cloud image.
+    pub busybox: bool,
 }
 
 impl Needs {
@@ -39,9 +41,10 @@ impl Needs {
                 "linux-6.1" => needs.old_kernel = true,
                 "real-time" => needs.real_time = true,
                 "two-hosts" => needs.two_hosts = true,
+                "busybox" => needs.busybox = true,
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
-                     `real-time` or `two-hosts`"
+                     `real-time`, `two-hosts` or `busybox`"
                 ),
             }
         }

@@ -26,6 +26,8 @@ pub enum Part {
     Debian,
     /// The guest image with less to do at its boot.
     Fast,
+    /// A kernel and a root disk with only busybox.
+    Busybox,
 }
 
 impl Part {
@@ -35,6 +37,7 @@ impl Part {
             Self::OldHost => "old-host",
             Self::Debian => "debian",
             Self::Fast => "fast",
+            Self::Busybox => "busybox",
         }
     }
 
@@ -42,6 +45,7 @@ impl Part {
         match self {
             Self::Host | Self::OldHost => "host.sh",
             Self::Debian | Self::Fast => "image.sh",
+            Self::Busybox => "busybox.sh",
         }
     }
 
@@ -51,6 +55,7 @@ impl Part {
             Self::OldHost => "the emulated host with the kernel of Debian 12",
             Self::Debian => "a guest image similar to Debian's cloud image",
             Self::Fast => "a guest image similar to Debian's cloud image that boots faster",
+            Self::Busybox => "a guest with Debian's cloud kernel and busybox",
         }
     }
 }

@@ -16,6 +16,7 @@ const TOOLS: &[(&str, &str)] = &[
     ("qemu-system-x86_64", "qemu-system-x86"),
     ("sgdisk", "gdisk"),
     ("xz", "xz-utils"),
+    ("zstd", "zstd"),
 ];
 
 /// Checks that all programs are installed, and returns the path of Cloud Hypervisor.

@@ -1,0 +1,119 @@
+#!/usr/bin/env bash
+# Makes a Linux guest that boots quickly: `busybox.sh FOLDER` writes Debian's cloud kernel to FOLDER/linux.elf, its command
+# line to FOLDER/cmdline, and a root disk with ext4 and busybox to FOLDER/busybox.img.
+#
+# At its first boot, the guest writes a file of random data. At every boot it then counts in another file. It prints:
+#   wrote SHA256         once the file is synced
+#   found SHA256 COUNT   at each later boot
+#   synced COUNT         once a number is synced
+set -euo pipefail
+scripts=$(cd "$(dirname "$0")" && pwd)
+source "$scripts/debian.sh"
+
+folder=$1
+work=$folder/work
+debian=$work/debian
+kernel=$folder/linux.elf
+# In the guest's memory, above the kernel.
+initramfs_address=$((96 << 20))
+mkdir "$work"
+
+# number FILE OFFSET BYTES
+number() {
+    od --address-radix=n --format="u$3" --skip-bytes="$2" --read-bytes="$3" "$1" | tr -d ' '
+}
+
+# bytes COUNT NUMBER…: prints each number with its lowest byte first.
+bytes() {
+    local count=$1 value index
+    shift
+    for value; do
+        for ((index = 0; index < count; index++)); do
+            printf '%b' "\\x$(printf %02x $((value >> 8 * index & 255)))"
+        done
+    done
+}
+
+# An emulated guest would take long to unpack its kernel. The offsets are those of Linux's x86 boot protocol.
+unpack_kernel() {
+    local packed start length
+    packed=$(echo "$debian"/boot/vmlinuz-*)
+    start=$((($(number "$packed" 0x1f1 1) + 1) * 512 + $(number "$packed" 0x248 4)))
+    # The last four bytes are the unpacked size.
+    length=$(($(number "$packed" 0x24c 4) - 4))
+    dd if="$packed" iflag=skip_bytes,count_bytes skip="$start" count="$length" bs=1M status=none |
+        zstd --decompress --quiet >"$kernel"
+}
+
+# Debian's driver for the disk is a module, and Holm passes no initramfs to a kernel. The initramfs therefore becomes one
+# more segment of the ELF file, whose address the command line names.
+append_initramfs() {
+    local size offset headers
+    size=$(stat -c %s "$1")
+    truncate --size %4096 "$kernel"
+    offset=$(stat -c %s "$kernel")
+    cat "$1" >>"$kernel"
+    headers=$(number "$kernel" 56 2)
+    # A loadable and readable segment. Padding follows the existing program headers.
+    { bytes 4 1 4 && bytes 8 "$offset" $initramfs_address $initramfs_address "$size" "$size" 4096; } |
+        dd of="$kernel" bs=1 seek=$(($(number "$kernel" 32 8) + headers * 56)) conv=notrunc status=none
+    bytes 2 $((headers + 1)) | dd of="$kernel" bs=1 seek=56 conv=notrunc status=none
+    # Linux does not reserve that memory by itself.
+    echo "initrdmem=$initramfs_address,$size memmap=8M\$$initramfs_address console=ttyS0 quiet no_timer_check" \
+        "mitigations=off lsm=capability audit=0 random.trust_cpu=on cryptomgr.notests" >"$folder/cmdline"
+}
+
+small_initramfs() {
+    mkdir -p "$work"/initramfs/{bin,dev,root}
+    cp "$debian/usr/bin/busybox" "$work/initramfs/bin/"
+    xz --decompress --stdout "$(find "$debian" -name virtio_blk.ko.xz)" >"$work/initramfs/virtio_blk.ko"
+    install -m 755 /dev/stdin "$work/initramfs/init" <<'INIT'
+#!/bin/busybox sh
+/bin/busybox mount -t devtmpfs devtmpfs /dev
+/bin/busybox insmod /virtio_blk.ko
+until [ -b /dev/vda ]; do /bin/busybox sleep 0.1; done
+/bin/busybox mount -t ext4 /dev/vda /root
+/bin/busybox mount --move /dev /root/dev
+exec /bin/busybox switch_root /root /init
+INIT
+    (cd "$work/initramfs" && find . | cpio --quiet --create --format newc)
+}
+
+root_disk() {
+    local program
+    mkdir -p "$work"/root/{bin,dev}
+    cp "$debian/usr/bin/busybox" "$work/root/bin/"
+    for program in dd sha256sum sh sleep sync tail; do
+        ln -s busybox "$work/root/bin/$program"
+    done
+    install -m 755 /dev/stdin "$work/root/init" <<'INIT'
+#!/bin/sh -e
+count=0
+if [ -e /file ]; then
+    count=$(tail -n 1 /count)
+    set -- $(sha256sum /file)
+    echo "found $1 $count"
+else
+    dd if=/dev/urandom of=/file bs=64k count=4 2>/dev/null
+    echo 0 >/count
+    sync /file /count /
+    set -- $(sha256sum /file)
+    echo "wrote $1"
+fi
+while sleep 1; do
+    echo $((count += 1)) >>/count
+    sync /count
+    echo "synced $count"
+done
+INIT
+    # A copy of the disk must be easy to tell from the guest's own writes.
+    head -c 8M /dev/urandom >"$work/root/data"
+    mkfs.ext4 -q -F -b 4096 -E lazy_itable_init=0,nodiscard -d "$work/root" "$folder/busybox.img" 32M >/dev/null
+}
+
+unpack_debian "$suite" "$debian" --variant=extract --include=linux-image-cloud-amd64,busybox-static
+unpack_kernel
+small_initramfs >"$work/initrd"
+append_initramfs "$work/initrd"
+root_disk
+rm -rf "$work"
