@@ -57,7 +57,7 @@ trust_the_lan() {
 
 # The file of the root disk's copy on this host.
 copy_here() {
-    find /var/lib/holm -path '*/copies/*' -name root.img
+    find /var/lib/holm -ignore_readdir_race -type f -path '*/copies/*' -name root.img
 }
 
 # Replaces the function of hosts.sh. The loop device bypasses the page cache, so this read does too.

@@ -94,7 +94,7 @@ writers_of_the_copy() {
 }
 
 root_disks() {
-    find /var/lib/holm -name root.img -printf '%p %i\n'
+    find /var/lib/holm -ignore_readdir_race -type f -name root.img -printf '%p %i\n'
 }
 
 received_kib() {
