@@ -31,6 +31,7 @@ pub mod usage;
 pub mod value;
 pub mod vm;
 pub mod vm_backup;
+pub mod vm_copies;
 pub mod vm_copy;
 pub mod vm_create;
 pub mod vm_metadata;
@@ -256,6 +257,7 @@ impl Noun {
                 vm::Verb::List(typed) => !typed.watch,
                 vm::Verb::Top(_) | vm::Verb::Usage(_) => true,
                 vm::Verb::Show(_) | vm::Verb::Explain(_) => true,
+                vm::Verb::Copies(verb) => matches!(verb, vm_copies::Verb::Show(_)),
                 _ => false,
             },
             Self::Node(verb) => {

@@ -8,7 +8,6 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand, ValueEnum};
 use holm_jepsen::harness::Hypervisor;
-use holm_jepsen::harness::cluster::isolation_missing;
 use holm_jepsen::matrix::{self, Profile};
 use holm_jepsen::nemesis::{Nemesis, RunLength};
 use holm_jepsen::report::{Report, serve};
@@ -172,7 +171,7 @@ async fn one(args: Run) -> ExitCode {
         extent: args.seconds.map_or(RunLength::Rounds(options.rounds), RunLength::Seconds),
     });
     if (plan.is_some() || args.test.is_isolated())
-        && let Some(why) = isolation_missing()
+        && let Some(why) = args.test.isolation_missing()
     {
         eprintln!("SKIPPED: {}: {why}", args.test.name());
         return ExitCode::from(3);

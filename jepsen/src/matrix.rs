@@ -8,7 +8,6 @@ use std::path::Path;
 use clap::ValueEnum;
 
 use crate::harness::Hypervisor;
-use crate::harness::cluster::isolation_missing;
 use crate::harness::real;
 use crate::nemesis::{Nemesis, RunLength};
 use crate::report::Report;
@@ -177,6 +176,7 @@ fn nightly() -> Vec<Entry> {
         own(Wiped, 4),
         own(CatchUp, 2),
         own(Test::Migration, 100),
+        own(Test::Copies, 70),
     ]);
     list
 }
@@ -193,6 +193,7 @@ fn soak() -> Vec<Entry> {
         long(StaleRead, Mix, 1_800),
         long(Limits, Mix, 1_200),
         own(Test::Migration, 400),
+        Entry { nodes: 4, ..own(Test::Copies, 200) },
     ]
 }
 
@@ -273,7 +274,7 @@ fn not_run(rows: &[Row]) -> String {
 }
 
 async fn one(entry: Entry, seed: u64, store: &Path) -> Outcome {
-    let missing = isolation_missing();
+    let missing = entry.test.isolation_missing();
     let real = (entry.hypervisor == Hypervisor::CloudHypervisor).then(real::obstacle).flatten();
     if let Some(why) = missing.or(real) {
         eprintln!("SKIPPED: {}: {why}", entry.test.name());

@@ -2,6 +2,7 @@
 //! fault took hold, and heals it before the next.
 
 mod choice;
+pub mod copies;
 pub mod faults;
 mod host;
 pub mod kill;

@@ -5,6 +5,7 @@
 mod again;
 mod append;
 mod catch_up;
+mod copies;
 mod failover;
 mod given_back;
 mod lagging_host;
@@ -36,7 +37,7 @@ pub use self::test::Test;
 use crate::checker::{CheckResult, Verdict};
 use crate::harness::client::Endpoint;
 use crate::harness::real::StandIn;
-use crate::harness::{Cluster, Hypervisor, Setup};
+use crate::harness::{Cluster, Hypervisor, Scratch, Setup};
 use crate::history::Journal;
 use crate::nemesis::faults::{self, InjectedFaults, Injector};
 use crate::nemesis::{Nemesis, Progress, RunLength, UnverifiedFault, kill, leader_restart};
@@ -111,6 +112,14 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
     let parameters = Parameters::of(test, options, plan);
     let store = make_store(&options.store, &parameters.test)?;
     let journal = Arc::new(Journal::create(&store.join(stored::HISTORY), &parameters)?);
+    if test == Test::Copies {
+        let (mut site, witness) =
+            Box::pin(copies::start(options)).await.context("the cluster did not start")?;
+        let evidence = Box::pin(copies::run(&mut site, witness, options, &journal)).await;
+        site.save_logs(&store)?;
+        let gathered = evidence.and_then(|evidence| Ok(serde_json::to_value(evidence)?));
+        return conclude(parameters, began, store, gathered, &mut site.scratch);
+    }
     let stand_in = test.uses_stand_in().then(StandIn::install).transpose()?;
     let setup = Setup {
         hypervisor: if stand_in.is_some() { Hypervisor::CloudHypervisor } else { options.hypervisor },
@@ -125,6 +134,17 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
     let mut context = TestContext { options: options.clone(), plan, cluster, journal };
     let gathered = Box::pin(gather(test, &mut context)).await;
     context.cluster.save_logs(&store)?;
+    conclude(parameters, began, store, gathered, &mut context.cluster.scratch)
+}
+
+/// Stores and checks the evidence, and writes the report. The nodes' directory is kept unless the run is valid.
+fn conclude(
+    parameters: Parameters,
+    began: Instant,
+    store: PathBuf,
+    gathered: Result<serde_json::Value>,
+    scratch: &mut Scratch,
+) -> Result<Report> {
     let judged = match gathered {
         Ok(evidence) => {
             std::fs::write(store.join(stored::EVIDENCE), serde_json::to_vec(&evidence)?)?;
@@ -134,7 +154,7 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
     };
     let mut report = Report {
         test: parameters.test,
-        seed: options.seed,
+        seed: parameters.seed,
         command: parameters.command,
         took_s: began.elapsed().as_secs_f64(),
         verdicts: judged.verdicts,
@@ -144,9 +164,9 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
         kept: None,
     };
     if !report.is_valid() {
-        context.cluster.scratch.keep();
-        report.kept = Some(context.cluster.scratch.path().to_owned());
-        report.figures.push(format!("the nodes' folders: {}", context.cluster.scratch.path().display()));
+        scratch.keep();
+        report.kept = Some(scratch.path().to_owned());
+        report.figures.push(format!("the nodes' folders: {}", scratch.path().display()));
     }
     report.write()?;
     Ok(report)
@@ -181,6 +201,7 @@ async fn gather(test: Test, context: &mut TestContext) -> Result<serde_json::Val
         Test::GivenBack => serde_json::to_value(given_back::run(context).await?),
         Test::CatchUp => serde_json::to_value(catch_up::run(context).await?),
         Test::Migration => serde_json::to_value(migration::run(context).await?),
+        Test::Copies => anyhow::bail!("this test runs on emulated hosts"),
         Test::Wiped => serde_json::to_value(wiped::run(context).await?),
     };
     Ok(evidence?)

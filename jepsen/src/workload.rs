@@ -3,6 +3,7 @@
 
 pub mod aggregates;
 pub mod burst;
+pub mod copies;
 pub mod flavor_set;
 pub mod lists;
 pub mod migration;

@@ -1,7 +1,9 @@
 //! State that the parts of the daemon share, such as the Raft handle, the hypervisor and the image store.
 
 pub mod imports;
+pub mod mirrors;
 pub mod networks;
+pub mod replication_links;
 pub mod transfers;
 
 use std::collections::BTreeMap;
@@ -15,7 +17,9 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use self::imports::Imports;
+use self::mirrors::Mirrors;
 use self::networks::HostNetworks;
+use self::replication_links::ReplicationLinks;
 use self::transfers::Transfers;
 use crate::audit::Audit;
 pub use crate::error_chain::chain;
@@ -39,8 +43,12 @@ pub struct App {
     pub lease: Arc<Current>,
     /// Imports that are storing images here.
     pub imports: Arc<Imports>,
+    /// The copies of replicated VMs on this host.
+    pub mirrors: Mirrors,
     /// The networks of this host's VMs.
     pub networks: HostNetworks,
+    /// The addresses between which DRBD may connect to other nodes.
+    pub replication_links: ReplicationLinks,
     /// The transfers of migrating VMs to and from this node.
     pub transfers: Arc<Transfers>,
     /// The resource use of this host and its VMs.
@@ -86,7 +94,9 @@ impl App {
         run_dir: &Path,
         origins: OwnOrigins,
     ) -> Self {
+        let drbd = holm_vmm::drbd::Drbd::new(hypervisor.vm_root(), run_dir, crate::hypervisor::vmm_user());
         Self {
+            mirrors: Mirrors::new(drbd),
             raft,
             hypervisor,
             images,
@@ -96,6 +106,7 @@ impl App {
             lease: Arc::new(Current::new(run_dir)),
             imports: Arc::default(),
             networks: HostNetworks::default(),
+            replication_links: ReplicationLinks::default(),
             transfers: Arc::default(),
             usage: Usage::default(),
             links: Arc::default(),

@@ -26,6 +26,7 @@ pub mod quotas;
 mod read;
 pub mod reboot;
 pub mod recovery;
+pub mod replication;
 pub mod snapshots;
 mod stream;
 pub mod usage;

@@ -2,6 +2,7 @@
 
 mod cells;
 pub mod controller;
+pub mod copies;
 pub mod drain;
 pub mod fencing;
 pub mod migration;
@@ -12,6 +13,7 @@ pub mod reboot;
 pub mod restart;
 
 pub use cells::Cells;
+pub use copies::Copies;
 pub use drain::Drain;
 pub use fencing::Fencing;
 pub use migration::Migration;
@@ -31,6 +33,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(Restart),
         Box::new(Overdue),
         Box::new(Placement),
+        Box::new(Copies),
         Box::new(Drain),
         Box::new(Migration),
         Box::new(Reboot),

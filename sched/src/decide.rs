@@ -3,12 +3,14 @@
 pub mod admissible_prefix;
 pub mod admission;
 pub mod cells;
+pub(crate) mod copies;
 pub mod drain_outlook;
 pub(crate) mod hold_back;
 pub(crate) mod hypothetical_state;
 pub mod migrating_drain;
 pub mod migration;
 pub mod n_plus_one;
+pub(crate) mod other_copy;
 pub mod preempt;
 pub mod queue;
 pub mod reasons;

@@ -11,5 +11,6 @@ pub mod policy;
 pub mod queue_order;
 pub mod request;
 pub mod reservation;
+pub(crate) mod standby;
 pub mod weigher;
 pub mod weighers;

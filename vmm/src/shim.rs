@@ -24,6 +24,7 @@ pub mod protocol;
 mod reset_counter;
 mod run;
 pub mod setup;
+mod step_down;
 pub(crate) mod vmm_log;
 
 use std::ffi::OsString;

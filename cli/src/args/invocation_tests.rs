@@ -59,6 +59,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("vm attach", "post /v1/vms/{}/attach", ""),
     ("vm backup", "get /v1/vms/{}/backup", "format"),
     ("vm clone", "post /v1/vms/{}/clone", ""),
+    ("vm copies keep", "post /v1/vms/{}/copies/keep", ""),
     ("vm create", "post /v1/vms", "default_ssh_keys restore"),
     ("vm delete", "delete /v1/vms/{}", ""),
     ("vm detach", "post /v1/vms/{}/detach", ""),

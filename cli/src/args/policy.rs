@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use super::value::{bytes_per_s, duration};
+use super::value::{bytes_per_s, duration, milliseconds};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -16,7 +16,8 @@ pub enum Verb {
 
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
-    .args(["lease_ttl", "margin", "autostart_wait", "migrations_per_node", "migration_bandwidth"])))]
+    .args(["lease_ttl", "margin", "autostart_wait", "migrations_per_node", "migration_bandwidth", "replace_copy_after",
+        "verify_copies_every", "resync_bandwidth", "trusted_link"])))]
 pub struct Set {
     /// How long a node can run failover VMs without contact with the cluster. A shorter lease gives faster failover,
     /// but shorter network outages then also stop failover VMs.
@@ -37,6 +38,28 @@ pub struct Set {
     /// The bytes per second that a migration sends at most, for example `50M`, or `unlimited`.
     #[arg(long, value_name = "SIZE", value_parser = bandwidth)]
     pub migration_bandwidth: Option<u64>,
+    /// How long a copy of a replicated VM can be unavailable before another node gets a new one, or `never`.
+    #[arg(long, value_name = "DURATION", value_parser = period_ms)]
+    pub replace_copy_after: Option<u64>,
+    /// How often Holm compares the copies of each replicated VM, or `never`.
+    #[arg(long, value_name = "DURATION", value_parser = period_ms)]
+    pub verify_copies_every: Option<u64>,
+    /// The bytes per second that each resynchronisation or verification of copies uses at most, for example `50M`.
+    #[arg(long, value_name = "SIZE", value_parser = bytes_per_s)]
+    pub resync_bandwidth: Option<u64>,
+    /// The subnet of a dedicated link that carries the replication of disks in plain text, for example `10.9.0.0/24`, or
+    /// `none`.
+    #[arg(long, value_name = "CIDR")]
+    pub trusted_link: Option<String>,
+}
+
+/// A duration, or 0 for never.
+fn period_ms(text: &str) -> Result<u64, String> {
+    if text == "never" {
+        return Ok(0);
+    }
+    let positive = |ms| if ms == 0 { Err("the duration must not be zero".to_owned()) } else { Ok(ms) };
+    milliseconds(text).and_then(positive).map_err(|why| format!("{why}. Use `never` to switch this off"))
 }
 
 /// A rate, or 0 for no limit.

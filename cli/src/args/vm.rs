@@ -91,10 +91,15 @@ pub enum Verb {
     /// The command uses the cluster state and the policy from the time of the decision. It cannot repeat a decision
     /// that is older than the node's latest snapshot.
     Replay(Target),
-    /// Change a VM's tags, description, protection, availability, restarts and networks.
+    /// Change a VM's tags, description, protection, availability, copies, restarts and networks.
     ///
     /// Settings that you do not specify keep their values.
     Set(Box<Set>),
+    /// Show, compare or choose the copies of a VM that has two.
+    ///
+    /// To add or remove a copy, use `holm vm set --copies`.
+    #[command(subcommand)]
+    Copies(super::vm_copies::Verb),
     /// Change a VM's memory, vCPUs or root disk.
     ///
     /// Holm applies the change while the guest runs, if the guest allows it. Otherwise the change is pending until the

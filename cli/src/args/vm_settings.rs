@@ -37,9 +37,13 @@ pub struct Networks {
 #[command(next_help_heading = "Availability and restarts")]
 #[group(id = "keep")]
 pub struct Recovery {
-    /// Whether the VM restarts on another node if its node fails [default: pinned].
+    /// Whether the VM restarts on another node if its node fails [default: pinned, or failover with --copies 2].
     #[arg(long, value_enum)]
     pub availability: Option<Availability>,
+    /// The number of nodes that store the VM's root disk and local volumes, 1 or 2. With 2, the VM restarts on the other node
+    /// with its data if its node fails. This needs DRBD on both nodes [default: 1].
+    #[arg(long, value_name = "N")]
+    pub copies: Option<u32>,
     /// Whether the VM can lose its root disk when it moves to another node [default: refuse].
     #[arg(long, value_enum, value_name = "WHAT")]
     pub disk_loss: Option<DiskLoss>,
@@ -56,7 +60,7 @@ pub struct Recovery {
 
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
-    .args(["availability", "disk_loss", "restart_policy", "start_order", "start_delay", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
+    .args(["availability", "copies", "disk_loss", "restart_policy", "start_order", "start_delay", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
         "tags", "untag", "description", "protected", "unprotect"])))]
 pub struct Set {
     /// The name or id of the VM.

@@ -6,6 +6,7 @@ mod evaluate;
 mod failover;
 mod install;
 mod recovery;
+mod replication;
 mod restores;
 mod snapshots;
 

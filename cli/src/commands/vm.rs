@@ -3,6 +3,7 @@
 mod attach;
 mod backup;
 mod console;
+mod copies;
 mod copy;
 mod create;
 mod delete;
@@ -61,7 +62,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Tunnel(typed) => Box::pin(tunnel::run(cx, &typed)).await,
         Verb::Explain(typed) => explain::run(cx, &typed).await,
         Verb::Replay(typed) => replay::run(cx, &typed).await,
-        Verb::Set(typed) => set::run(cx, &typed).await,
+        Verb::Set(typed) => Box::pin(set::run(cx, &typed)).await,
+        Verb::Copies(verb) => Box::pin(copies::run(cx, &verb)).await,
         Verb::Resize(typed) => Box::pin(resize::run(cx, &typed)).await,
         Verb::Evacuate(typed) => Box::pin(evacuate::run(cx, &typed)).await,
         Verb::Migrate(typed) => Box::pin(migrate::run(cx, &typed)).await,

@@ -28,6 +28,7 @@ mod project;
 mod quota;
 mod rebalance;
 mod reboot;
+pub mod replication;
 mod scheduler;
 pub mod snapshot;
 pub mod usage;

@@ -22,6 +22,7 @@ mod program;
 mod proxied_streams;
 mod proxy;
 mod published_ports;
+mod replication;
 mod resize;
 mod rolling_reboot;
 mod s3;

@@ -276,12 +276,20 @@ impl Cluster {
     /// # Errors
     /// When `holmd` cannot make it.
     pub fn test_guest(&self, variant: &str) -> Result<Vec<u8>> {
-        let file = self.scratch.path().join(format!("{variant}.elf"));
-        let status =
-            Command::new(binary::holmd()?).args(["test-guest", "--variant", variant]).arg(&file).status()?;
-        if !status.success() {
-            bail!("holmd test-guest --variant {variant} failed ({status})");
-        }
-        Ok(std::fs::read(&file)?)
+        test_guest(self.scratch.path(), variant)
     }
+}
+
+/// The bytes of an image file with a built-in test guest. The file is made in `dir`.
+///
+/// # Errors
+/// If `holmd` cannot make it.
+pub fn test_guest(dir: &Path, variant: &str) -> Result<Vec<u8>> {
+    let file = dir.join(format!("{variant}.elf"));
+    let status =
+        Command::new(binary::holmd()?).args(["test-guest", "--variant", variant]).arg(&file).status()?;
+    if !status.success() {
+        bail!("holmd test-guest --variant {variant} failed ({status})");
+    }
+    Ok(std::fs::read(&file)?)
 }

@@ -69,7 +69,7 @@ pub(crate) async fn connect(address: &Endpoint) -> io::Result<SendRequest<Full<B
 
 /// Connects from a namespace, on a thread of its own: a connection stays in the namespace in which it was made,
 /// whichever thread uses it, and threads of the pool stay in this one.
-async fn connect_from(namespace: &'static Path, address: SocketAddr) -> io::Result<TcpStream> {
+pub(crate) async fn connect_from(namespace: &'static Path, address: SocketAddr) -> io::Result<TcpStream> {
     let (made, stream) = oneshot::channel();
     std::thread::spawn(move || {
         let connect = || -> io::Result<_> {

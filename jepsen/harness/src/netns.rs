@@ -23,6 +23,8 @@ const SUBNET: [u8; 3] = [10, 177, 0];
 /// Time limit for a datagram on an idle bridge.
 const ARRIVES: Duration = Duration::from_millis(300);
 const TABLE: &str = "holmfault";
+/// The device that connects an emulated host.
+pub(crate) const TAP: &str = "tap0";
 
 /// The namespaces of one cluster; removed when dropped.
 #[derive(Debug)]
@@ -82,6 +84,31 @@ impl Network {
         Ok(network)
     }
 
+    /// Passes a node's address on to an emulated host behind the device [`TAP`]. The namespace then routes for that host,
+    /// so [`drop_at`](Self::drop_at) also applies to it.
+    ///
+    /// # Errors
+    /// If the kernel has no tap devices.
+    pub fn add_tap(&self, node: usize) -> Result<()> {
+        let ([a, b, c], address) = (self.subnet, self.address(node));
+        let script = format!(
+            "ip address flush dev eth0; ip address add 169.254.0.{number}/32 dev eth0
+             ip tuntap add {TAP} mode tap vnet_hdr; ip link set {TAP} up
+             ip route add {a}.{b}.{c}.0/24 dev eth0; ip route add {address} dev {TAP}
+             cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 1 >conf/all/proxy_arp
+             echo 0 >neigh/eth0/proxy_delay; echo 0 >neigh/{TAP}/proxy_delay",
+            number = node + 1
+        );
+        call(self.command(node, "sh").args(["-ec", &script])).map(drop)
+    }
+
+    /// Prepares `program` for a start in a node's namespace.
+    pub fn command(&self, node: usize, program: &str) -> Command {
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--net={}", self.path(node).display())).args(["--", program]);
+        command
+    }
+
     /// Name of a node's namespace, or of the clients'.
     pub fn namespace(&self, node: usize) -> String {
         if node == self.clients() { format!("{}-c", self.id) } else { format!("{}-n{}", self.id, node + 1) }
@@ -118,7 +145,7 @@ impl Network {
     pub fn drop_at(&self, to: usize, from: &[usize], percent: u8) -> Result<()> {
         let mut rules = format!(
             "table inet {TABLE} {{}}\ndelete table inet {TABLE}\ntable inet {TABLE} {{\n\
-             chain input {{ type filter hook input priority 0; policy accept;\n"
+             chain arriving {{ type filter hook prerouting priority 0; policy accept;\n"
         );
         for from in from {
             let address = self.address(*from);
@@ -137,7 +164,7 @@ impl Network {
     pub fn close_port(&self, node: usize, port: u16) -> Result<()> {
         let rules = format!(
             "table inet {TABLE} {{}}\ndelete table inet {TABLE}\ntable inet {TABLE} {{\n\
-             chain input {{ type filter hook input priority 0; policy accept;\n\
+             chain arriving {{ type filter hook prerouting priority 0; policy accept;\n\
              tcp dport {port} drop\n}}\n}}\n"
         );
         self.nft(node, &rules)
@@ -177,9 +204,9 @@ impl Network {
     }
 
     fn nft(&self, node: usize, rules: &str) -> Result<()> {
-        let mut child = Command::new("nsenter")
-            .arg(format!("--net={}", self.path(node).display()))
-            .args(["--", "nft", "-f", "-"])
+        let mut child = self
+            .command(node, "nft")
+            .args(["-f", "-"])
             .stdin(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()?;

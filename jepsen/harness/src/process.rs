@@ -1,7 +1,9 @@
 //! Processes as the kernel lists them: identified by pid and start time, found by the folder they work in.
 
 use std::fs;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -106,6 +108,12 @@ impl Drop for StoppedProcess {
             let _ = kill(Pid::from_raw(self.0.pid), Signal::SIGCONT);
         }
     }
+}
+
+/// Makes the kernel kill the command's process when the thread that starts it ends, for example because the harness is killed.
+pub(crate) fn end_with_this_thread(command: &mut Command) -> &mut Command {
+    // SAFETY: the closure makes one system call, and does not allocate.
+    unsafe { command.pre_exec(|| Ok(nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?)) }
 }
 
 fn is_stopped(pid: i32) -> bool {

@@ -38,8 +38,13 @@ pub fn skipped(test: &str) -> bool {
 
 /// Path of the VMM.
 pub fn vmm_program() -> Option<PathBuf> {
+    find_program(VMM)
+}
+
+/// The path of a program in `PATH`.
+pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|dir| dir.join(VMM)).find(|file| file.is_file())
+    std::env::split_paths(&path).map(|dir| dir.join(name)).find(|file| file.is_file())
 }
 
 /// A `PATH` that finds `script` in place of the VMM; the script is written to `dir`.

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use holm_api::vm::{Availability, OnNoHost};
+use holm_api::vm::OnNoHost;
 use holm_api::{Code, CreateFlavor, CreateVm, Deleted, Flavor, Image, List, Vm, VmStatus};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -149,7 +149,6 @@ pub fn tiny_vm(name: &str, image: &str) -> CreateVm {
         flavor: TINY.to_owned(),
         image: image.to_owned(),
         on_no_host: OnNoHost::Queue,
-        availability: Availability::Pinned,
         ..CreateVm::default()
     }
 }

@@ -11,21 +11,21 @@ const NAME: &str = "runs-once";
 /// Checks the stints of all VMs.
 pub fn check(stints: &[Stint]) -> Verdict {
     // The current and the previous process of each VM. Older ones are not kept, because pids are reused.
-    let mut latest = BTreeMap::<_, (&Stint, Option<u32>)>::new();
+    let mut latest = BTreeMap::<_, (&Stint, Option<(&str, u32)>)>::new();
     let mut violations = BTreeSet::new();
     for stint in stints {
         let (current, previous) = latest.entry(stint.vm).or_insert((stint, None));
-        if current.pid == stint.pid {
+        if current.process() == stint.process() {
             continue;
         }
-        let has_returned = matches!(stint.start, Start::Resumed { .. }) && *previous == Some(stint.pid);
+        let has_returned = matches!(stint.start, Start::Resumed { .. }) && *previous == Some(stint.process());
         if stint.start == Start::Interleaved || has_returned {
             violations.insert(format!(
                 "{} continued in process {} on {} after process {} on {} had run it",
                 stint.vm, stint.pid, stint.node, current.pid, current.node
             ));
         }
-        (*previous, *current) = (Some(current.pid), stint);
+        (*previous, *current) = (Some(current.process()), stint);
     }
     match latest.len() {
         0 => Verdict::unknown(NAME, "no guest has reported"),
@@ -48,6 +48,12 @@ mod tests {
             check(&[stint(1, booted(0), 5), stint(1, resumed(5), 7), stint(2, resumed(7), 9)]).is_valid()
         );
         assert!(!check(&[]).is_valid());
+    }
+
+    #[test]
+    fn equal_pids_on_two_hosts_are_two_processes() {
+        let on_other_host = Stint { pid: 1, ..stint(2, booted(5), 7) };
+        assert!(!check(&[stint(1, booted(0), 5), on_other_host, stint(1, Start::Interleaved, 6)]).is_valid());
     }
 
     #[test]

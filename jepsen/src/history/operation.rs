@@ -132,6 +132,10 @@ pub enum FaultKind {
     PauseAgain,
     /// SIGSTOP of daemon, shims and VMMs of one host, and SIGCONT later.
     PauseHost,
+    /// The two nodes with a VM's copies lose each other, but reach all other nodes.
+    PartitionCopies,
+    /// Every access to the disk with one node's VMs fails, until the host has restarted.
+    DiskFailed,
 }
 
 /// A fault, from its beginning until it was healed.

@@ -20,6 +20,13 @@ pub struct Stint {
     pub synced: Option<u64>,
 }
 
+impl Stint {
+    /// Identifies the process. Emulated hosts number their processes independently.
+    pub fn process(&self) -> (&str, u32) {
+        (&self.node, self.pid)
+    }
+}
+
 /// How a stint began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Start {
@@ -47,6 +54,8 @@ pub struct Disk {
 struct Line {
     event: Event,
     pid: u32,
+    #[serde(default)]
+    host: String,
     disk: PathBuf,
     number: u64,
     #[serde(flatten)]
@@ -86,9 +95,13 @@ impl Witness {
         Ok(Self { folder: folder.to_owned(), reader, partial: String::new(), stints: Vec::new() })
     }
 
+    pub fn path(&self) -> PathBuf {
+        self.folder.join(Self::FILE)
+    }
+
     /// The kernel command line of a guest that reports to this file.
     pub fn command_line(&self) -> String {
-        let file = self.folder.join(Self::FILE);
+        let file = self.path();
         format!("stand-in.witness={} stand-in.rate=40 stand-in.memory_kib=1024", file.display())
     }
 
@@ -106,9 +119,12 @@ impl Witness {
     }
 
     fn add(&mut self, line: &Line) -> Option<()> {
-        let mut parts = line.disk.strip_prefix(&self.folder).ok()?.iter().filter_map(|part| part.to_str());
-        let node = parts.next()?.to_owned();
-        let vm = parts.find_map(|part| Uuid::parse_str(part).ok())?;
+        // A node either has a subdirectory in the cluster's directory, or an emulated host with its name.
+        let node = match line.disk.strip_prefix(&self.folder) {
+            Ok(below) => below.iter().next()?.to_str()?.to_owned(),
+            Err(_) => line.host.clone(),
+        };
+        let vm = line.disk.iter().find_map(|part| Uuid::parse_str(part.to_str()?).ok())?;
         let (start, synced) = match line.event {
             Event::Pause => return Some(()),
             Event::Boot => (Start::Booted(line.contents), None),
@@ -116,7 +132,7 @@ impl Witness {
             Event::Write => (Start::Interleaved, Some(line.number)),
         };
         match self.stints.iter_mut().rfind(|stint| stint.vm == vm) {
-            Some(last) if synced.is_some() && last.pid == line.pid => last.synced = synced,
+            Some(last) if synced.is_some() && last.process() == (&*node, line.pid) => last.synced = synced,
             _ => self.stints.push(Stint { vm, node, pid: line.pid, start, synced }),
         }
         Some(())

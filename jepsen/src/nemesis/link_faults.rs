@@ -52,6 +52,8 @@ pub fn cut(kind: FaultKind, nodes: usize, victim: usize, rng: &mut StdRng) -> Op
         | FaultKind::ClockJump
         | FaultKind::PartitionClients
         | FaultKind::PauseAgain
+        | FaultKind::PartitionCopies
+        | FaultKind::DiskFailed
         | FaultKind::PauseHost => None,
     }
 }

@@ -11,6 +11,7 @@ pub fn of(checker: &str) -> &'static str {
         "claims" => "What a node counts as used is the sum over the VMs it holds, and no more than it has.",
         "disturbed" => "Enough migrations succeeded, and enough faults hit one while it was running.",
         "epochs" => "Every process of a VM runs where the cluster placed it, at the epoch of that placement.",
+        "equal-copies" => "In the end, both copies of a disk are equal and have every flushed block.",
         "events" => {
             "Every node's stream gave the same events in the same order, without a gap or a repetition."
         }
@@ -45,6 +46,9 @@ pub fn of(checker: &str) -> &'static str {
         }
         "replicas" => "All nodes have the same state at the same log index.",
         "runs-once" => "A guest never continues after another process has begun to run its VM.",
+        "self-repair" => {
+            "A VM with two copies runs despite one fault, and is protected again without an operator."
+        }
         "serializable" => "Transactions are as if made one after another, in an order that agrees with time.",
         "settled" => "In the end every VM is ACTIVE, or in ERROR with a reason, and nothing is under way.",
         "no-vm-errors" => "Faults of network, power and daemons leave no VM in ERROR.",

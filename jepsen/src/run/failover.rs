@@ -89,7 +89,7 @@ async fn prepare(running: &TestContext) -> Result<()> {
     client.create_tiny_flavor().await?;
     let of = |kind: Availability, count: usize| {
         (0..count).map(move |number| CreateVm {
-            availability: kind,
+            availability: Some(kind),
             restart_policy: RestartPolicy::Always,
             ..tiny_vm(&format!("{}-{number}", kind.as_str()), IMAGE)
         })
@@ -104,7 +104,7 @@ async fn prepare(running: &TestContext) -> Result<()> {
             let path = format!("/v1/vms/{}", vm.name);
             let record: Vm = crate::harness::Client::new(endpoint).get(&path).await?;
             let runs = record.status == VmStatus::Active && record.task_state.is_none();
-            Ok((runs && record.availability_in_force == Some(vm.availability)).then_some(()))
+            Ok((runs && record.availability_in_force == vm.availability).then_some(()))
         })
         .await?;
     }

@@ -2,6 +2,8 @@
 
 use clap::ValueEnum;
 
+use crate::harness::{cluster, uml};
+
 /// All tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Test {
@@ -27,6 +29,8 @@ pub enum Test {
     Wiped,
     /// Migrate VMs, and aim faults at each step. Uses its own faults, and a stand-in for the VMM and its guest.
     Migration,
+    /// Inject faults into the hosts of a VM with two copies on DRBD. Requires User-Mode Linux. One node is a witness.
+    Copies,
 }
 
 impl Test {
@@ -37,17 +41,31 @@ impl Test {
 
     /// Whether the test always needs nodes with networks and disks of their own.
     pub fn is_isolated(self) -> bool {
-        matches!(self, Self::CatchUp | Self::Wiped | Self::LaggingHost | Self::GivenBack | Self::Migration)
+        matches!(
+            self,
+            Self::CatchUp
+                | Self::Wiped
+                | Self::LaggingHost
+                | Self::GivenBack
+                | Self::Migration
+                | Self::Copies
+        )
     }
 
     /// Whether the test always runs real shims with `stand-in-vmm`, whichever hypervisor is requested.
     pub fn uses_stand_in(self) -> bool {
-        self == Self::Migration
+        matches!(self, Self::Migration | Self::Copies)
+    }
+
+    /// Why the test's nodes cannot get networks and disks of their own here, if they cannot.
+    pub fn isolation_missing(self) -> Option<String> {
+        if self == Self::Copies { uml::missing() } else { cluster::isolation_missing() }
     }
 
     /// Number of faults by which the project's guarantee is measured.
     pub fn specified_rounds(self) -> u64 {
         match self {
+            Self::Copies => 200,
             Self::VmLifecycle | Self::Migration => 30,
             Self::StaleRead => 20,
             Self::Register | Self::Append | Self::Limits | Self::Failover => 10,

@@ -53,6 +53,7 @@ pub async fn prepare(cluster: &Cluster, cmdline: &str) -> Result<()> {
         autostart_wait_ms: Some(AUTOSTART_WAIT_MS),
         migrations_per_node: Some(2),
         migration_bandwidth_bytes_per_s: Some(BYTES_PER_S),
+        ..PatchClusterPolicy::default()
     };
     client.call::<ClusterPolicy>(Request::patch("/v1/policy", &policy)).await?;
     for daemon in &cluster.daemons {
@@ -72,7 +73,7 @@ pub async fn prepare(cluster: &Cluster, cmdline: &str) -> Result<()> {
             let vm = CreateVm {
                 flavor: FLAVOR.to_owned(),
                 cmdline: Some(cmdline.to_owned()),
-                availability,
+                availability: Some(availability),
                 disk_loss: if availability == Availability::Failover {
                     DiskLoss::Recreate
                 } else {

@@ -209,7 +209,7 @@ async fn cluster() -> Result<Cluster> {
     client.call::<ClusterPolicy>(Call::patch("/v1/policy", &policy)).await?;
     client.create_tiny_flavor().await?;
     client.import_kernel("guest", cluster.test_guest("banner")?).await?;
-    let vm = CreateVm { availability: Availability::Failover, ..tiny_vm("a", "guest") };
+    let vm = CreateVm { availability: Some(Availability::Failover), ..tiny_vm("a", "guest") };
     client.call::<Vm>(Call::post("/v1/vms", &vm)).await?;
     Ok(cluster)
 }

@@ -31,6 +31,10 @@ const POLICY: PatchClusterPolicy = PatchClusterPolicy {
     autostart_wait_ms: Some(20_000),
     migrations_per_node: None,
     migration_bandwidth_bytes_per_s: None,
+    replace_copy_after_ms: None,
+    verify_copies_every_ms: None,
+    resync_bandwidth_bytes_per_s: None,
+    trusted_link: None,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,7 +116,7 @@ async fn place(cluster: &mut Cluster) -> Result<BTreeMap<Uuid, (Availability, St
     for availability in [Availability::Pinned, Availability::Failover] {
         for n in 0..VMS {
             let name = format!("{}-{n}", availability.as_str());
-            let vm = CreateVm { availability, ..tiny_vm(&name, "guest") };
+            let vm = CreateVm { availability: Some(availability), ..tiny_vm(&name, "guest") };
             client.call::<Vm>(Call::post("/v1/vms", &vm)).await?;
             names.push(name);
         }

@@ -255,7 +255,7 @@ async fn place(cluster: &Cluster, at: usize) -> Result<[Process; 2]> {
     }
     let mut vmms = Vec::new();
     for (name, availability) in [("stays", Availability::Pinned), ("moves", Availability::Failover)] {
-        let vm = CreateVm { availability, ..tiny_vm(name, "guest") };
+        let vm = CreateVm { availability: Some(availability), ..tiny_vm(name, "guest") };
         client.call::<Vm>(Call::post("/v1/vms", &vm)).await?;
         let vm = client.wait_status(name, VmStatus::Active, LIMIT).await?;
         assert_eq!(vm.availability_in_force, Some(availability));

@@ -12,6 +12,11 @@ use crate::time::Timestamp;
 pub struct PatchVm {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub availability: Option<Availability>,
+    /// 2 adds a copy of the VM's disks on another node, and makes the VM a failover VM. 1 deletes that copy, and makes the VM
+    /// pinned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, maximum = 2)]
+    pub copies: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk_loss: Option<DiskLoss>,
     #[serde(skip_serializing_if = "Option::is_none")]

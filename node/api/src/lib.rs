@@ -37,6 +37,7 @@ pub mod query;
 pub mod quota;
 pub mod rebalance;
 pub mod reboot;
+pub mod replication;
 pub mod resize;
 pub mod restore;
 pub mod scheduler;
@@ -106,6 +107,7 @@ pub use query::{
 pub use quota::{LendQuota, Quota, QuotaClass, SetQuota};
 pub use rebalance::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, UnmovableVms};
 pub use reboot::{RebootCluster, RebootClusterQuery, RebootNode, RebootStep, RebootSummary, RollingReboot};
+pub use replication::{DiskCopy, KeepCopy, NodeReplication, Replication, ReplicationPolicy, Verification};
 pub use resize::{PendingHardware, ResizeVm};
 pub use restore::{BeginRestore, Origin, Predecessor, Restore, RestoreVolume};
 pub use scheduler::{NPlusOne, SchedulerPolicy, SetSchedulerPolicy};
@@ -120,4 +122,4 @@ pub use vm::{CreateVm, CreatedVms, RebootVm, RefusedVm, StopVm, Vm, VmStatus};
 pub use volume::{
     CreateVolume, DeleteVolumeQuery, ResizeVolume, Volume, VolumeAttachment, VolumeKind, VolumeLock,
 };
-pub use what_if::{Move, NPlusOneVerdict, NodeLoss, StayReason, WhatIf};
+pub use what_if::{LostCopy, Move, NPlusOneVerdict, NodeLoss, StayReason, WhatIf};

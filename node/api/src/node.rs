@@ -88,6 +88,9 @@ pub struct Node {
     /// it reboots.
     #[serde(default)]
     pub maintenance: Option<Maintenance>,
+    /// Whether the node can hold copies of replicated VMs. Omitted for a witness, and until the node has reported it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<crate::NodeReplication>,
     /// VMs that exist on the host but that this cluster never placed there. Holm does not change them.
     #[serde(default)]
     pub orphans: Vec<Orphan>,

@@ -16,7 +16,8 @@ use crate::time::Timestamp;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Operation {
     pub id: Uuid,
-    /// `restore`, `snapshot`, `snapshot-restore`, `clone`, `rebuild`, `image` or `migration`. Later releases add more kinds.
+    /// `restore`, `snapshot`, `snapshot-restore`, `clone`, `rebuild`, `image`, `migration`, `resync` or `verify`. Later
+    /// releases add more kinds.
     pub kind: String,
     pub description: String,
     pub project: String,

@@ -1,4 +1,4 @@
-//! The cluster's policy for leases, fencing and migrations, and announced network work.
+//! The cluster's policy for leases, fencing, migrations and replicated disks, and announced network work.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -29,6 +29,9 @@ pub struct ClusterPolicy {
     /// The bandwidth of a migration whose request gives none. Null if it is unlimited.
     #[serde(default)]
     pub migration_bandwidth_bytes_per_s: Option<u64>,
+    /// The settings for replicated disks. Omitted if the node runs an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<crate::ReplicationPolicy>,
     /// Revision of the policy's last change. It is 0 for the default.
     pub revision: u64,
 }
@@ -57,6 +60,17 @@ pub struct PatchClusterPolicy {
     /// 0 removes the limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migration_bandwidth_bytes_per_s: Option<u64>,
+    /// 0 means that Holm never replaces a copy whose node is still a member of the cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replace_copy_after_ms: Option<u64>,
+    /// 0 switches the scheduled verification off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verify_copies_every_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resync_bandwidth_bytes_per_s: Option<u64>,
+    /// A subnet such as `10.9.0.0/24`, or `none`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trusted_link: Option<String>,
 }
 
 /// Body of `PUT /v1/freeze`.

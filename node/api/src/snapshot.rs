@@ -18,6 +18,9 @@ pub struct Snapshot {
     pub vm: String,
     pub vm_id: Uuid,
     pub node: String,
+    /// For a replicated VM, the names of the nodes that hold the complete snapshot. Omitted for other VMs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<Vec<String>>,
     /// `creating`, `ready` or `deleting`.
     pub state: String,
     pub disks: Vec<SnapshotDisk>,

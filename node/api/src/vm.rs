@@ -55,8 +55,14 @@ pub struct CreateVm {
     pub cell: Option<String>,
     #[serde(default)]
     pub on_no_host: OnNoHost,
-    #[serde(default)]
-    pub availability: Availability,
+    /// The default is `pinned`, or `failover` for a VM with two copies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub availability: Option<Availability>,
+    /// Number of nodes that store the root disk and the local volumes. The default is 1. With 2, the VM fails over with its
+    /// data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, maximum = 2)]
+    pub copies: Option<u32>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub disk_loss: DiskLoss,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -287,6 +293,12 @@ pub struct Vm {
     /// the node's lease. Null while the VM is unplaced.
     #[serde(default)]
     pub availability_in_force: Option<Availability>,
+    /// The requested number of copies of the VM's disks. Omitted for the VMs of cells in a list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<u32>,
+    /// The state of the copies. Omitted for a VM that has only one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<Box<crate::Replication>>,
     #[serde(default)]
     pub disk_loss: DiskLoss,
     #[serde(default)]

@@ -32,6 +32,9 @@ pub struct Volume {
     /// Whether that node is up.
     #[serde(default)]
     pub node_up: Option<bool>,
+    /// The copies of a local volume that is attached to a replicated VM. Omitted for other volumes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<crate::DiskCopy>,
     /// Path of a shared volume's storage, the same on every node. Empty for a local volume.
     pub path: String,
     pub read_only: bool,

@@ -32,12 +32,26 @@ pub struct WhatIf {
     /// Suggested steps to resolve the refusals of the other nodes.
     #[serde(default)]
     pub advice: Vec<Advice>,
+    /// The copies of replicated VMs that the lost nodes hold, including those of VMs on other nodes. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_copies: Vec<LostCopy>,
     /// Number of `vms` that would find a node.
     pub fits: u64,
     /// Number of `vms` that would not find a node.
     pub stranded: u64,
     /// Revision of the state on which the response is based.
     pub revision: u64,
+}
+
+/// A copy of a replicated VM's disks that would be lost with its node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LostCopy {
+    pub vm: String,
+    pub vm_id: Uuid,
+    /// Name of the node that holds the copy.
+    pub node: String,
+    /// Whether no current copy would remain on another node.
+    pub is_last: bool,
 }
 
 /// Planned move of one VM.

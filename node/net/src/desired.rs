@@ -26,6 +26,18 @@ pub struct DesiredState {
     /// The id of this node.
     #[serde(default)]
     pub node: u64,
+    /// The traffic from other nodes that the copies of disks on this node need.
+    #[serde(default)]
+    pub replication: BTreeSet<Inbound>,
+}
+
+/// Packets that another node sends to a port of this host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Inbound {
+    pub from: IpAddr,
+    pub to: IpAddr,
+    pub protocol: Protocol,
+    pub port: u16,
 }
 
 /// A port on which a daemon listens.

@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 use holm_model::limits::MESSAGE_MAX;
+use holm_model::mirror::{FIRST_PORT, SLOTS};
 
-use crate::desired::{DesiredState, Protocol};
+use crate::desired::{DesiredState, Inbound, Protocol};
 use crate::devices::Kind as DeviceKind;
 use crate::host::{Host, HostPlan};
 use crate::nft::Nftables;
@@ -35,6 +36,8 @@ enum Traffic {
     Bridged { bridge: String },
     /// VXLAN from other nodes.
     Tunnel { interface: String },
+    /// DRBD from other nodes, or the WireGuard packets that carry it.
+    Replication { interface: String, protocol: Protocol, ports: (u16, u16) },
 }
 
 impl Traffic {
@@ -43,6 +46,7 @@ impl Traffic {
             Self::Routed | Self::Dns | Self::Relayed => "the traffic of VMs",
             Self::Bridged { .. } => "the traffic of VMs on the LAN",
             Self::Tunnel { .. } => "UDP port 4789, which connects VMs on different nodes",
+            Self::Replication { .. } => "the replication of disks",
         }
     }
 }
@@ -157,6 +161,16 @@ fn samples(host: &Host, wanted: &DesiredState, now: &HostPlan) -> Vec<(Traffic, 
             let traffic = Traffic::Tunnel { interface: uplink.1.clone() };
             samples.push((traffic, incoming(uplink.clone(), node, Some(host.address), TUNNEL_PORT)));
         }
+    }
+    for inbound in wanted.replication.iter().filter(|inbound| !inbound.to.is_loopback()) {
+        let input = now.observed.interface_with(inbound.to).and_then(|interface| named(&interface.name));
+        let Some(input) = input else { continue };
+        let Inbound { from, to, protocol, port } = *inbound;
+        // The advice opens the ports of later VMs too.
+        let ports =
+            if protocol == Protocol::Tcp { (FIRST_PORT, FIRST_PORT + SLOTS - 1) } else { (port, port) };
+        let traffic = Traffic::Replication { interface: input.1.clone(), protocol, ports };
+        samples.push((traffic, Packet { protocol, ..incoming(input, from, Some(to), port) }));
     }
     for bridge in
         now.lans.values().filter(|_| settings::filters_bridges()).filter_map(|lan| named(&lan.bridge))

@@ -124,8 +124,10 @@ impl Host {
             (false, false) => (BTreeSet::new(), routing_for_us.clone()),
         };
         // Listing them takes the kernel tens of milliseconds, for which a starting VM would wait.
-        let listeners =
+        let mut listeners =
             if wanted.publishes() { Listeners::look(&wanted.gateways()) } else { Listeners::default() };
+        // DRBD listens only while it waits for its peer, but needs its port at any time.
+        listeners.outside.extend(wanted.replication.iter().map(|inbound| (inbound.protocol, inbound.port)));
         let circumstances = HostFacts {
             listeners: listeners.clone(),
             routing_for_us: routing_for_us.clone(),
@@ -212,20 +214,24 @@ impl Host {
     }
 
     fn replace(&self, families: &[Family], tables: &[Table]) -> io::Result<()> {
-        let name = self.scope.table();
-        let found = Nftables::tables(&name)?;
-        let mut messages = Vec::new();
-        for &family in families {
-            let there = found.iter().find(|found| found.family == family);
-            match tables.iter().find(|table| table.family == family) {
-                Some(table) if there.is_some_and(|there| there.is(table)) => {}
-                Some(table) => messages.extend(table.replace()),
-                None if there.is_some() => messages.extend(Table::remove(family, &name)),
-                None => {}
-            }
-        }
-        if messages.is_empty() { Ok(()) } else { Nftables::transact(&messages) }
+        replace_named(&self.scope.table(), families, tables)
     }
+}
+
+/// Makes the tables called `name` in these families equal to `tables`, in one transaction.
+pub(crate) fn replace_named(name: &str, families: &[Family], tables: &[Table]) -> io::Result<()> {
+    let found = Nftables::tables(name)?;
+    let mut messages = Vec::new();
+    for &family in families {
+        let there = found.iter().find(|found| found.family == family);
+        match tables.iter().find(|table| table.family == family) {
+            Some(table) if there.is_some_and(|there| there.is(table)) => {}
+            Some(table) => messages.extend(table.replace()),
+            None if there.is_some() => messages.extend(Table::remove(family, name)),
+            None => {}
+        }
+    }
+    if messages.is_empty() { Ok(()) } else { Nftables::transact(&messages) }
 }
 
 /// Interfaces through which the host reaches others, but which do not route the answers for guests.

@@ -16,6 +16,7 @@ pub mod lan;
 pub mod leases;
 mod listeners;
 pub mod managers;
+pub mod mesh;
 pub mod names;
 pub mod netlink;
 mod networks;

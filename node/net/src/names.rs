@@ -12,6 +12,9 @@ use sha2::{Digest, Sha256};
 /// `"holm*"`.
 pub const BRIDGES: &str = "holm";
 
+/// Common prefix of the WireGuard interfaces of all daemons.
+pub const MESHES: &str = "hmesh-";
+
 const DIGITS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 
 /// One daemon of this host: three letters or digits that follow from its run directory.
@@ -77,6 +80,22 @@ impl Scope {
     /// The daemon's tables in nftables, one of each family.
     pub fn table(self) -> String {
         format!("holm_{self}")
+    }
+
+    /// The WireGuard interface. The networks of guests leave it alone, so [`owns`](Self::owns) does not include it.
+    pub fn mesh(self) -> String {
+        format!("{MESHES}{self}")
+    }
+
+    /// The table that guards the WireGuard interface.
+    pub fn mesh_table(self) -> String {
+        format!("{}_mesh", self.table())
+    }
+
+    /// The scope as a number, for objects that have no name.
+    pub fn number(self) -> u32 {
+        let [a, b, c] = self.0;
+        u32::from_be_bytes([0, a, b, c])
     }
 
     /// Whether this daemon made the interface and may remove it.

@@ -152,7 +152,7 @@ fn set_bridge_port(netlink: &mut Netlink, number: u32, settings: Vec<InfoBridgeP
     set(netlink, number, LinkAttribute::LinkInfo(vec![LinkInfo::PortKind(InfoPortKind::Bridge), port]))
 }
 
-fn make(
+pub(crate) fn make(
     netlink: &mut Netlink,
     name: &str,
     kind: InfoKind,

@@ -4,12 +4,14 @@
 
 mod frames;
 mod matching;
+mod mesh;
 mod packets;
 mod relays;
 mod tunnels;
 
 use std::collections::BTreeSet;
 
+pub(crate) use self::mesh::table as mesh_table;
 pub use self::tunnels::Tunnels;
 use crate::desired::DesiredState;
 use crate::listeners::Listeners;

@@ -12,6 +12,7 @@ use holm_vmm::hypervisor::{Error, Reconfigured};
 
 use super::executor::Executor;
 use super::hardware_attempt::Attempt;
+use super::mirror::gate::{self, Use};
 use super::plan::{Guest, HardwareTarget, satisfies};
 use super::{guest_hardware, volumes};
 use crate::error_chain::chain;
@@ -22,6 +23,8 @@ const PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// A busy VMM or a storage that is not ready counts as a failure only in this attempt and later ones.
 const PATIENT_ATTEMPTS: u32 = 3;
+/// How long an attempt waits until DRBD has the new disks and sizes.
+const MIRROR_PATIENCE: Duration = Duration::from_secs(20);
 /// The first cluster version in which hardware can change.
 const FIRST_VERSION: u32 = 6;
 
@@ -115,6 +118,9 @@ impl Executor {
         }
         volumes::record_detachment(&self.app, record).await?;
         volumes::prepare(&self.app, &self.images, state, record).await?;
+        if record.keeps_disks() && target.guest != Guest::Off {
+            gate::enter(&self.app, record.id, Use::Change, MIRROR_PATIENCE).await.map_err(Error::NotYet)?;
+        }
         let Reconfigured { has, obstacle } =
             hypervisor.reconfigure(record.id, guest_hardware::wanted(state, record)?).await?;
         Ok(match obstacle {

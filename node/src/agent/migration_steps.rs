@@ -10,12 +10,15 @@ use holm_vmm::hypervisor::Error;
 
 use super::executor::{Executor, Failure, RetryState};
 use super::migration::Names;
+use super::mirror::gate::{self, Use};
 use super::plan::Migrating;
 use crate::error_chain::chain;
 use crate::propose::propose;
 
 /// A receiver that cannot be resumed for this long is ended, so that the VM boots from its disks.
 const RESUME_LIMIT: Duration = Duration::from_secs(60);
+/// How long one attempt to resume waits for the copies of a replicated VM.
+const MIRROR_PATIENCE: Duration = Duration::from_secs(20);
 
 impl Executor {
     /// Call this before a start. A start before the end of a migration must be reported when a quorum is reachable. The mark
@@ -49,7 +52,11 @@ impl Executor {
         let since =
             retry.resuming.filter(|(of, _)| *of == epoch).map_or_else(Instant::now, |(_, since)| since);
         retry.resuming = Some((epoch, since));
-        match self.app.hypervisor.resume_incoming(vm, epoch, keep_paused).await {
+        let resumed = match gate::enter(&self.app, vm, Use::Run, MIRROR_PATIENCE).await {
+            Ok(_turn) => self.app.hypervisor.resume_incoming(vm, epoch, keep_paused).await,
+            Err(reason) => Err(Error::NotYet(reason)),
+        };
+        match resumed {
             Ok(pause) => {
                 retry.migration_pause = pause;
                 tracing::info!(%vm, %epoch, ?pause, "resumed a guest that has migrated to this node");

@@ -11,6 +11,7 @@ use holm_net::desired::{self, DesiredState, Kind, Lan, PublishedElsewhere, Relay
 use holm_net::perform::TUNNEL_PORT;
 
 use super::network_trails::trails;
+use super::replication_link;
 
 /// Networks with ports on `me`, and the routes to their ports on other nodes. `addresses` looks up the addresses of a
 /// node from the text in its record, the preferred one first.
@@ -51,14 +52,16 @@ pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<
         Some(PublishedElsewhere { protocol: protocol(*published), node_port: *node_port, node })
     });
     let published_elsewhere = elsewhere.collect();
-    let services =
+    let mut services: Vec<Service> =
         state.nodes.values().flat_map(|node| services(node, node.id == me, &mut address)).collect();
+    services.extend(replication_link::services(state, me, &mut address));
     DesiredState {
         networks: networks.into_values().collect(),
         published_elsewhere,
         services,
         members,
         node: me.0,
+        replication: replication_link::inbound(state, me, &mut address),
     }
 }
 

@@ -14,6 +14,7 @@ use holm_model::reply::Done;
 use holm_model::resources::PCPU;
 use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot};
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
+use holm_vmm::drbd::Drbd;
 use holm_vmm::host;
 use tokio_util::sync::CancellationToken;
 
@@ -24,6 +25,7 @@ use super::load;
 use super::migration_facts::{self, MigrationProbe};
 use super::orphans::Orphans;
 use super::recovery_survey::RecoverySurvey;
+use super::replication_facts;
 use crate::app::Shared;
 use crate::clock;
 use crate::config::{InventoryConfig, RebootConfig};
@@ -62,13 +64,15 @@ pub struct NodeSettings {
 }
 
 /// Reports the node whenever it changes, until cancelled.
-pub async fn run(app: Shared, here: NodeSettings, found: Arc<Orphans>, stop: CancellationToken) {
+pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans>, stop: CancellationToken) {
     let mut last: Option<NodeReport> = None;
     let mut reported_at: Option<Instant> = None;
     let mut probe = HostProbe::new(here.places.clone());
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
     let migration = MigrationProbe::new(&app).await;
-    let mut inputs = app.raft.watch_part(migration_facts::has_same_inputs);
+    let mut inputs = app.raft.watch_part(|before, now| {
+        migration_facts::has_same_inputs(before, now) && replication_facts::has_same_inputs(before, now)
+    });
     loop {
         inputs.mark_unchanged();
         let Some(orphans) = survey.orphans(&app).await else {
@@ -80,7 +84,8 @@ pub async fn run(app: Shared, here: NodeSettings, found: Arc<Orphans>, stop: Can
         let facts = app.hypervisor.facts().await;
         let report =
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
-        let report = NodeReport { migration: migration.facts(&app).await, ..report };
+        let replication = replication_facts::facts(&app, &drbd).await;
+        let report = NodeReport { migration: migration.facts(&app).await, replication, ..report };
         // A node that gets no lease may have missed that another host reports as this node: its own report reveals it.
         let refused = app.lease.live().is_none() && reported_at.is_none_or(|at| at.elapsed() >= REPEAT_AFTER);
         let pause = if known(&app, &here, &report) && !refused {
@@ -215,6 +220,7 @@ async fn next_report(
         },
         orphans,
         migration: None,
+        replication: None,
     };
     report.clip();
     report

@@ -113,6 +113,7 @@ pub fn record(node: NodeId) -> Vm {
         created_at: Timestamp(0),
         updated_at: Timestamp(0),
         revision: Revision(10),
+        mirror: None,
     }
 }
 

@@ -12,6 +12,7 @@ use holm_vmm::hypervisor::{Boot, Error, NewRootDisk, Nic};
 use holm_vmm::lease::Lease;
 
 use super::executor::{Executor, Failure, RetryState, wanted};
+use super::mirror::gate::{self, Use};
 use super::plan::{Report, needs_lease};
 use super::start_spec::{self, Boots};
 use super::{guest_hardware, images};
@@ -22,6 +23,8 @@ use crate::propose::PROPOSE_TIMEOUT;
 
 /// How long a start waits for the replica to apply the entries that a just renewed lease requires.
 const CATCH_UP: Duration = Duration::from_secs(2);
+/// How long a start waits for the copies of a replicated VM before it reports the reason.
+const MIRROR_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Permission to begin a run, with the state that gives it: everything that the run gets comes from that state.
 struct Permission {
@@ -53,6 +56,9 @@ impl Executor {
         let may_wait = |vm: &Vm, retry: &mut RetryState| {
             retry.may_wait(run, vm.status == VmStatus::Build, Instant::now())
         };
+        if record.mirror.is_some() {
+            self.until_copies_allow_start(record, epoch, retry).await?;
+        }
         let booted = match self.boots(&published.state, record, epoch).await {
             Ok(boots) => match self.start_with_networks(vm, epoch, run, boots).await {
                 Err(Error::NotYet(why)) if may_wait(record, retry) => {
@@ -81,6 +87,28 @@ impl Executor {
         } else {
             self.report_state(vm, epoch, run, ObservedState::Failed { reason }).await
         }
+    }
+
+    /// Waits until DRBD is ready for the guest. A new VM whose first copy cannot be made is given back after a while.
+    async fn until_copies_allow_start(
+        &self,
+        record: &Vm,
+        epoch: Epoch,
+        retry: &mut RetryState,
+    ) -> Result<(), Failure> {
+        let (vm, run) = (record.id, record.power.run);
+        while let Err(why) = gate::enter(&self.app, vm, Use::Run, MIRROR_PATIENCE).await {
+            let mirror = self.app.raft.state().state.vms.get(&vm).and_then(|now| now.mirror.clone());
+            let is_stuck = mirror.is_some_and(|it| !it.is_established && !it.problems.is_empty());
+            if is_stuck && !retry.may_wait(run, record.status == VmStatus::Build, Instant::now()) {
+                self.give_up(vm, epoch, run, &why, retry).await?;
+                return Err(Error::BuildFailed(why).into());
+            }
+            self.report_waiting(vm, epoch, run, retry, &why).await;
+            // An error of DRBD itself ends the wait at once.
+            tokio::time::sleep(MIRROR_PATIENCE / 20).await;
+        }
+        Ok(())
     }
 
     /// Reports a waiting VM, but seldom: each report changes the record, and the worker looks again at once.
@@ -150,6 +178,7 @@ impl Executor {
         nics: Vec<Nic>,
     ) -> Result<(), Error> {
         let _permit = self.starts.acquire().await.expect("the semaphore is never closed");
+        let _turn = gate::enter(&self.app, vm, Use::Run, MIRROR_PATIENCE).await.map_err(Error::Unknown)?;
         // Images and other starts took their time, so ask for permission now: from here to the exec nothing waits any
         // more.
         let Some(Permission { published, lease }) = self.permission(vm, epoch, run).await? else {
@@ -157,6 +186,9 @@ impl Executor {
         };
         let state = &published.state;
         let Some(record) = wanted(state, vm, epoch, run) else { return Ok(()) };
+        if record.mirror.is_some() && !record.keeps_disks() {
+            return Err(Error::Unknown("the VM got a second copy while it was being started".to_owned()));
+        }
         if record.spec.size.vcpus == 1 && nics.iter().any(|nic| nic.is_multi_queue) {
             return Err(Error::Unknown("the VM was resized while its network was prepared".to_owned()));
         }

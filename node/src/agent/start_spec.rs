@@ -54,7 +54,7 @@ pub fn build(
         cluster: Some(app.raft.identity().cluster),
         start_order: record.spec.policies.start_order,
         again: app.is_allowed_again(vm, run),
-        is_replicated: false,
+        is_replicated: record.mirror.is_some(),
     })
 }
 

@@ -90,10 +90,14 @@ fn without_record(
     files.into_iter().map(|id| storage.volume_path(id)).collect()
 }
 
-/// Whether the volume is stored on this node, or is being copied to it.
 fn is_needed(state: &State, me: NodeId, disk: DiskId) -> bool {
+    is_stored_or_arriving(state, me, disk) || state.mirror_with(disk).is_some_and(|(_, it)| it.has_member(me))
+}
+
+/// Whether the volume is recorded on this node, or is being copied to it by a migration.
+pub(super) fn is_stored_or_arriving(state: &State, me: NodeId, disk: DiskId) -> bool {
     state.disks.get(&disk).is_some_and(|disk| disk.nodes.contains(&me))
-        || state.incoming(me).any(|vm| vm.spec.volumes.contains(&VolumeId(disk.0)))
+        || state.incoming(me).any(|vm| vm.mirror.is_none() && vm.spec.volumes.contains(&VolumeId(disk.0)))
 }
 
 /// Deletes the volumes that a migration of `vm` has left on this node. Call it before the VM's directory is removed,

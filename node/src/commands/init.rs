@@ -79,6 +79,8 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
             "\nThe backup does not contain images. Import the same files under the same names with `holm image import`."
         }
     };
+    let replicated: Vec<_> = state.mirrors().map(|(vm, _)| crate::ops::vm_name(&state, vm.id)).collect();
+    let in_doubt = super::recover::copies_in_doubt(&replicated);
     holm_raft::restore_cluster(first, state, &taken_at.to_string())?;
     finish(node, &|next| {
         format!(
@@ -88,7 +90,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
          `holmd recover --follow {peer_addr}` on it. It then returns with its VMs.\n  If it is permanently off, run \
          `holm node remove NODE --confirm-node-off`. Then `holm vm start VM` rebuilds each VM from its image.\n  If it \
          was stolen, remove it. Then run `holm access rotate` to revoke its keys.\nNo VM starts on another node until \
-         all previous nodes have returned or were removed. `holm check` lists the remaining steps.",
+         all previous nodes have returned or were removed. `holm check` lists the remaining steps.{in_doubt}",
             config.name,
             next,
             before.join(", ")

@@ -13,6 +13,7 @@ use holm_raft::generation::verdict::Verdict;
 use holm_raft::generation::{Superseded, plan};
 use holm_raft::identity::{Generation, Identity};
 
+pub(super) use self::advice::copies_in_doubt;
 use self::advice::{CommandLine, advice, names, next_steps, node_table};
 use super::output::print;
 use crate::cli::Recover;
@@ -91,11 +92,13 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
     let plan = Plan::open(found.own.generation, *is_complete, off);
     plan.write(data_dir)?;
     print(&format!(
-        "Node `{}` is starting generation {} of the cluster. VMs keep running.",
-        found.own.name, plan.generation.number
+        "Node `{}` is starting generation {} of the cluster. {} keep running.",
+        found.own.name,
+        plan.generation.number,
+        if found.own.replicated_vms.is_empty() { "VMs" } else { "Pinned VMs" }
     ));
     finish(data_dir, addr, plan.generation).await?;
-    print(&next_steps(&found, missing));
+    print(&next_steps(&found, missing, *is_complete));
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! The route by which the source of a migration connects to its destination. It is not part of the public API.
+//! The routes by which a node sends a migrating VM, or a snapshot of a replicated VM. They are not part of the public API.
 
 use std::time::Duration;
 
@@ -6,9 +6,10 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use holm_api::{Code, header};
-use holm_model::{Epoch, NodeId, VmId};
+use holm_model::{Epoch, NodeId, SnapshotId, VmId};
 use hyper_util::rt::TokioIo;
 
+use crate::agent::mirror_snapshots;
 use crate::app::transfers::{Channel, IncomingLink};
 use crate::app::{App, Shared};
 use crate::http::server::caller::Credential;
@@ -21,7 +22,16 @@ use crate::peer::bulk::PROTOCOL;
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(POST, "/v1/from-nodes/{node}/incoming/{vm}/{epoch}/{channel}", connect, Reader, Cluster)]
+    vec![
+        route!(POST, "/v1/from-nodes/{node}/incoming/{vm}/{epoch}/{channel}", connect, Reader, Cluster),
+        route!(
+            POST,
+            "/v1/from-nodes/{node}/copies/{vm}/snapshots/{snapshot}",
+            accept_snapshot,
+            Reader,
+            Cluster
+        ),
+    ]
 }
 
 async fn connect(
@@ -46,6 +56,35 @@ async fn connect(
                 channel,
                 link: Box::new(TokioIo::new(connection)),
             });
+        }
+    });
+    Ok(upgrade::switch_to(PROTOCOL))
+}
+
+async fn accept_snapshot(
+    State(app): State<Shared>,
+    path: std::result::Result<Path<(NodeId, VmId, SnapshotId)>, PathRejection>,
+    mut request: Request,
+) -> Result<Response> {
+    let caller = calling_node(&request)?;
+    let Path((node, vm, snapshot)) =
+        path.map_err(|rejection| Failure::new(Code::NotFound, rejection.body_text()))?;
+    upgrade::require(request.headers(), PROTOCOL, "holm vm snapshot create")?;
+    let me = app.raft.node_id();
+    let sender = mirror_snapshots::sender_of(&app.raft.state().state, me, vm, snapshot);
+    let sender = sender.filter(|_| node == me && app.caught_up()).ok_or_else(|| {
+        Failure::new(Code::WrongState, format!("node {me} does not expect snapshot {snapshot} of VM {vm}"))
+    })?;
+    if caller.is_some_and(|caller| caller != sender) {
+        return Err(Failure::new(
+            Code::Forbidden,
+            format!("only node {sender} can send snapshots of VM {vm}"),
+        ));
+    }
+    let upgraded = hyper::upgrade::on(&mut request);
+    tokio::spawn(async move {
+        if let Ok(connection) = upgraded.await {
+            Box::pin(mirror_snapshots::receive(app, vm, snapshot, Box::new(TokioIo::new(connection)))).await;
         }
     });
     Ok(upgrade::switch_to(PROTOCOL))

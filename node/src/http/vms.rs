@@ -5,6 +5,7 @@ mod attachments;
 pub mod backup;
 pub mod console;
 pub mod convert;
+mod copies;
 mod copy;
 pub mod create;
 pub mod disk;
@@ -26,6 +27,7 @@ pub fn routes() -> Vec<Route> {
     [
         create::routes(),
         copy::routes(),
+        copies::routes(),
         records::routes(),
         actions::routes(),
         migrate::routes(),

@@ -6,6 +6,7 @@ use holm_model::command::{self, RaiseVersion};
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::{Command, limits};
 
+use super::replication::policy;
 use super::{Accepted, Basis, Caller, Failure, Intent, Result, Snapshot, perform, run_blocking};
 use crate::app::App;
 
@@ -19,25 +20,29 @@ pub async fn upgrade(app: &App, intent: &Intent) -> Result<Accepted> {
     .await
 }
 
-/// Changes the policy for leases, fencing and migrations.
+/// Changes the policy for leases, fencing, migrations and replicated disks.
 pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     if *body == PatchClusterPolicy::default() {
         return Err(Failure::new(Code::MissingField, "the request does not change any setting")
             .field("lease_ttl_ms")
             .hint(
-                "specify `lease_ttl_ms`, `margin_ms`, `autostart_wait_ms`, `migrations_per_node` or \
-                 `migration_bandwidth_bytes_per_s`",
+                "specify `lease_ttl_ms`, `margin_ms`, `autostart_wait_ms`, `migrations_per_node`, \
+                 `migration_bandwidth_bytes_per_s`, `replace_copy_after_ms`, `verify_copies_every_ms`, \
+                 `resync_bandwidth_bytes_per_s` or `trusted_link`",
             ));
     }
-    perform(&app.raft, intent, Basis::Local, |_| {
+    // The command replaces all settings for replicated disks, so it must not apply to another policy than the merged one.
+    let is_merged = policy::is_changed_by(body);
+    perform(&app.raft, intent, if is_merged { Basis::Fresh } else { Basis::Local }, |state| {
         Ok(Command::SetClusterPolicy(command::SetClusterPolicy {
             lease_ttl_ms: body.lease_ttl_ms,
             margin_ms: body.margin_ms,
             autostart_wait_ms: body.autostart_wait_ms,
             migrations_per_node: body.migrations_per_node,
             migration_rate_bytes_per_s: body.migration_bandwidth_bytes_per_s,
-            expected: intent.expected,
+            replication: is_merged.then(|| policy::merged(state.policy.replication, body)).transpose()?,
+            expected: intent.expected.or(is_merged.then_some(state.policy.revision)),
         }))
     })
     .await

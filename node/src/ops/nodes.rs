@@ -13,6 +13,7 @@ use holm_model::{Command, State as Model, command, limits, node};
 
 use super::placement::convert::to_taint;
 use super::recovery::await_own_report;
+use super::replication::removal_warnings;
 use super::{Accepted, Basis, Failure, Intent, Result, perform};
 use crate::app::App;
 
@@ -89,7 +90,7 @@ fn refuse_duplicates<'a>(
     }
 }
 
-/// Removes a node permanently. Also returns a warning if the node still votes.
+/// Removes a node permanently. Also returns warnings about the copies that it held, and if it still votes.
 pub async fn remove(
     app: &App,
     intent: &Intent,
@@ -99,6 +100,9 @@ pub async fn remove(
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     await_own_report(app).await;
+    let before = app.raft.state();
+    let dropped = find(&before.state, name).map(|node| removal_warnings(&before.state, node.id));
+    let mut warnings = dropped.unwrap_or_default();
     let outcome = perform(&app.raft, intent, Basis::of(Kind::Node, name), |state| {
         Ok(Command::RemoveNode(command::RemoveNode { node: find(state, name)?.id, confirm_node_off }))
     })
@@ -106,9 +110,8 @@ pub async fn remove(
     // People switch the machine off when they read the response, also the response to a repeated request.
     let is_gone = outcome.as_ref().err().is_none_or(|failure| failure.code == Code::NotFound);
     if is_gone && !app.raft.await_removals(LEAVING).await {
-        return outcome
-            .map(|accepted| (accepted, vec![STILL_VOTES.to_owned()]))
-            .map_err(|failure| failure.hint(STILL_VOTES));
+        warnings.push(STILL_VOTES.to_owned());
+        return outcome.map(|accepted| (accepted, warnings)).map_err(|failure| failure.hint(STILL_VOTES));
     }
-    outcome.map(|accepted| (accepted, Vec::new()))
+    outcome.map(|accepted| (accepted, warnings))
 }

@@ -2,6 +2,7 @@
 
 mod jobs;
 mod migrations;
+mod mirrors;
 mod render;
 mod work;
 

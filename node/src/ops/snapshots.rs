@@ -155,6 +155,7 @@ pub fn shown(state: &State, snapshot: &Snapshot) -> api::Snapshot {
         vm: state.vms[&snapshot.vm].name.clone(),
         vm_id: snapshot.vm.0,
         node: node_name(state, snapshot.node),
+        copies: super::replication::status::snapshot_holders(state, snapshot),
         state: snapshot.state.as_str().to_owned(),
         disks: disks.collect(),
         shared_volumes: snapshot.shared_volumes.clone(),

@@ -1,5 +1,5 @@
-//! Connections that carry the disks and the memory of a migration. They share the network with Raft, so they must not fill its
-//! queues: see `window`. They are encrypted unless the cluster is open.
+//! Connections that carry migrations and the snapshots of replicated VMs. They share the network with Raft, so they must not
+//! fill its queues: see `window`. They are encrypted unless the cluster is open.
 
 mod paced;
 mod window;

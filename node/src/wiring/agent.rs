@@ -14,9 +14,11 @@ use super::tasks::{essential, essential_until_done};
 use crate::agent::host_facts::Cpu;
 use crate::agent::host_parts::DedicatedParts;
 use crate::agent::images::{self, Images};
+use crate::agent::mirror_snapshots;
 use crate::agent::node_report::{self, NodeSettings};
 use crate::agent::orphans::Orphans;
 use crate::agent::reboot;
+use crate::agent::replication_link;
 use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses, usage, vms};
 use crate::agent::{jobs, migration, snapshot_schedule, volumes};
 use crate::app::Shared;
@@ -69,7 +71,9 @@ pub fn start(
     let orphans = Arc::new(Orphans::default());
     adopt::log_missing_protection();
     essential_until_done(tasks, "catching up", vms::catch_up(app.clone(), stop.clone()));
-    essential(tasks, stop, "node report", node_report::run(app.clone(), here, orphans.clone(), stop.clone()));
+    let drbd = app.mirrors.drbd.clone();
+    let report = node_report::run(app.clone(), here, drbd, orphans.clone(), stop.clone());
+    essential(tasks, stop, "node report", report);
     essential(tasks, stop, "load", load::run(app.clone(), stop.clone()));
     essential(
         tasks,
@@ -98,6 +102,9 @@ pub fn start(
         managers: holm_net::managers::Managers::default(),
     });
     essential(tasks, stop, "networks", network::run(app.clone(), networks, stop.clone()));
+    let (scope, peer_port) = (holm_net::Scope::of(&config.run_dir), config.peer.listen.port());
+    let links = replication_link::run(app.clone(), scope, peer_port, stop.clone());
+    essential(tasks, stop, "replication links", links);
     app.usage.start_history(data_dir);
     let reader = holm_vmm::usage::Reader::new(vm_dir(data_dir), boot_id);
     tasks.spawn(usage::run(app.clone(), reader, stop.clone()));
@@ -105,8 +112,15 @@ pub fn start(
     essential(tasks, stop, "images", images::run(images.clone(), stop.clone()));
     essential(tasks, stop, "deleted images", image_deletions::run(app.clone(), stop.clone()));
     essential(tasks, stop, "jobs", jobs::run(app.clone(), images.clone(), stop.clone()));
+    essential(
+        tasks,
+        stop,
+        "copies of disks",
+        crate::agent::mirror::run(app.clone(), images.clone(), stop.clone()),
+    );
     essential(tasks, stop, "incoming VMs", migration::incoming::run(app.clone(), stop.clone()));
     essential(tasks, stop, "snapshot schedules", snapshot_schedule::run(app.clone(), stop.clone()));
+    essential(tasks, stop, "copies of snapshots", mirror_snapshots::run(app.clone(), stop.clone()));
     essential(tasks, stop, "volumes", volumes::run(app.clone(), orphans.clone(), stop.clone()));
     essential(tasks, stop, "VMs", vms::run(app.clone(), images, orphans, boot_id, stop.clone()));
     Ok(())

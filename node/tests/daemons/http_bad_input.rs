@@ -3,6 +3,7 @@
 mod keep;
 mod migration;
 mod placement;
+mod replication;
 mod volumes;
 
 use bytes::Bytes;
@@ -340,6 +341,7 @@ async fn bad_input_is_refused_by_name_and_changes_nothing() {
         placement::cases(),
         keep::cases(),
         migration::cases(),
+        replication::cases(),
         volumes::cases(),
     ];
     let mut wrong = Vec::new();

@@ -57,6 +57,8 @@ async fn guest_moves_live_and_back_in_a_closed_cluster() {
     // Not even root can send a VM in the name of a node.
     let path = format!("/v1/from-nodes/1/incoming/{}/1/disks", uuid::Uuid::nil());
     site.api().send(Method::POST, &path, &[], "".into()).await.expect(403);
+    let path = format!("/v1/from-nodes/1/copies/{0}/snapshots/{0}", uuid::Uuid::nil());
+    site.api().send(Method::POST, &path, &[], "".into()).await.expect(403);
 }
 
 #[tokio::test]

@@ -31,6 +31,7 @@ mod job;
 mod local_volume;
 mod member;
 mod migration;
+mod mirror;
 mod moving;
 mod network;
 mod node;
@@ -263,6 +264,11 @@ impl Cx<'_> {
             Command::CancelReboot(c) => self.cancel_reboot(c),
             Command::AdvanceReboot(c) => self.advance_reboot(c),
             Command::ReportReboot(c) => self.report_reboot(c),
+            Command::ChangeMirror(c) => self.change_mirror(c),
+            Command::ReportMirror(c) => self.report_mirror(c),
+            Command::PlaceCopy(c) => self.place_copy(c),
+            Command::VerifyCopies(c) => self.verify_copies(c),
+            Command::KeepCopy(c) => self.keep_copy(c),
             Command::CloneVm(c) => self.clone_vm(c),
             Command::CreateVmImage(c) => self.create_vm_image(c),
             Command::VmImageStored(c) => self.vm_image_stored(c),

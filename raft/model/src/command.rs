@@ -13,6 +13,7 @@ mod group;
 mod image;
 mod member;
 mod migration;
+mod mirror;
 mod network;
 mod node;
 mod operation;
@@ -49,6 +50,9 @@ pub use self::group::{CreateGroup, DeleteGroup, UpdateGroup};
 pub use self::image::{CreateImage, ReportImage};
 pub use self::member::{AddMember, Admission, RecordVoters};
 pub use self::migration::{BeginMigration, FailMigration, FinishMigration, HandOver, ReserveMigration};
+pub use self::mirror::{
+    ChangeMirror, CopyChoice, KeepCopy, MirrorChange, MirrorReport, PlaceCopy, ReportMirror, VerifyCopies,
+};
 pub use self::network::{
     CreateKeypair, CreateNetwork, DeleteKeypair, DeleteNetwork, NewGuest, NewPort, SetVmPorts,
 };
@@ -269,6 +273,11 @@ pub enum Command {
     CancelReboot(CancelReboot),
     AdvanceReboot(AdvanceReboot),
     ReportReboot(ReportReboot),
+    ChangeMirror(ChangeMirror),
+    ReportMirror(ReportMirror),
+    PlaceCopy(PlaceCopy),
+    VerifyCopies(VerifyCopies),
+    KeepCopy(KeepCopy),
 }
 
 impl Command {
@@ -389,6 +398,11 @@ impl Command {
             Self::CancelReboot(_) => "CancelReboot",
             Self::AdvanceReboot(_) => "AdvanceReboot",
             Self::ReportReboot(_) => "ReportReboot",
+            Self::ChangeMirror(_) => "ChangeMirror",
+            Self::ReportMirror(_) => "ReportMirror",
+            Self::PlaceCopy(_) => "PlaceCopy",
+            Self::VerifyCopies(_) => "VerifyCopies",
+            Self::KeepCopy(_) => "KeepCopy",
             Self::CloneVm(_) => "CloneVm",
             Self::CreateVmImage(_) => "CreateVmImage",
             Self::VmImageStored(_) => "VmImageStored",

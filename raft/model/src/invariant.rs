@@ -3,6 +3,7 @@
 mod copies;
 mod disks;
 mod migrations;
+mod mirrors;
 mod operations;
 mod rolling_reboot;
 mod snapshots;
@@ -82,6 +83,7 @@ pub fn check(state: &State) -> Result<(), String> {
     copies::check(state)?;
     disks::check(state)?;
     migrations::check(state)?;
+    mirrors::check(state)?;
     operations::check(state)?;
     rolling_reboot::check(state)?;
     snapshots::check(state)?;

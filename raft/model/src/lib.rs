@@ -32,4 +32,5 @@ pub use values::reply::{Kind, Outcome, Reason, Reply};
 pub use values::resources::{Inventory, ResourceClass, Resources};
 pub use values::{codes, decimal, id, legacy, limits, message, reply, resources, secret, shared, version};
 pub use {records::disk_snapshot, rules::snapshot_schedule};
+pub use {records::mirror, rules::replication};
 pub use {records::rolling_reboot, rules::rebootable};

@@ -16,6 +16,7 @@ pub mod guest;
 pub mod host_devices;
 pub mod image;
 pub mod migration_facts;
+pub mod mirror;
 pub mod network;
 pub mod node;
 mod node_claims;

@@ -8,6 +8,7 @@ pub mod migration;
 pub mod names;
 pub mod quota;
 pub mod rebootable;
+pub mod replication;
 pub mod required_node;
 pub mod resize;
 pub mod snapshot_schedule;

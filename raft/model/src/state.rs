@@ -15,6 +15,7 @@ mod group_hosts;
 pub(crate) mod host_names;
 mod lookup;
 mod migrations;
+mod mirrors;
 pub mod node_summary;
 pub mod nodes;
 mod operations;

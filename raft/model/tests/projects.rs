@@ -248,6 +248,7 @@ fn two_vms_judged_on_the_same_state_are_not_both_admitted() {
             any_node: false,
             expected: None,
             metadata: None,
+            is_replicated: None,
         })
     };
     assert!(matches!(cluster.refused("default", set(Some(seen))), Reason::Unadmitted { .. }));

@@ -141,6 +141,7 @@ fn failover_needs_a_lock_that_the_storage_enforces() {
             any_node: false,
             expected: None,
             metadata: None,
+            is_replicated: None,
         })
     };
     let refusal = tell(&mut state, later(2, Availability::Failover)).unwrap_err();

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::future::join_all;
+use holm_model::names::qualified_name;
 use holm_model::{ClusterId, NodeId, Revision, Timestamp};
 use holm_trust::Trust;
 use openraft::Instant as _;
@@ -43,6 +44,9 @@ pub struct Survey {
     pub members: Vec<Member>,
     /// The voters; two sets while they change.
     pub voters: Vec<BTreeSet<NodeId>>,
+    /// The names of the VMs whose disks have copies.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replicated_vms: Vec<String>,
 }
 
 /// A node as another one knows it.
@@ -86,6 +90,7 @@ impl Core {
             }),
             members: state.nodes.values().map(member).collect(),
             voters: configs.iter().map(|voters| voters.iter().copied().map(node_id).collect()).collect(),
+            replicated_vms: state.mirrors().map(|(vm, _)| qualified_name(&vm.project, &vm.name)).collect(),
         }
     }
 

@@ -7,11 +7,13 @@ mod actions;
 mod cells;
 mod cluster;
 mod copies;
+mod copy_placement;
 mod destinations;
 mod disks;
 mod fields;
 mod filters;
 mod migrations;
+mod mirrors;
 mod networks;
 mod nodes;
 mod operations;
@@ -42,11 +44,13 @@ const TEMPLATES: Templates = Templates {
         cells::TEXTS,
         cluster::TEXTS,
         copies::TEXTS,
+        copy_placement::TEXTS,
         destinations::TEXTS,
         disks::TEXTS,
         fields::TEXTS,
         filters::TEXTS,
         migrations::TEXTS,
+        mirrors::TEXTS,
         networks::TEXTS,
         nodes::TEXTS,
         operations::TEXTS,

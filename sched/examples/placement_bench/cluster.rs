@@ -292,6 +292,7 @@ fn report() -> NodeReport {
         orphans: Default::default(),
         migration: None,
         offer: Default::default(),
+        replication: None,
     }
 }
 

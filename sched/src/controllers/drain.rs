@@ -98,7 +98,7 @@ fn next_with_migration(
             Step::Migrating { .. } => is_migrating = true,
             Step::Stops(_) => to_stop.push(left(DrainAction::Stops)),
             Step::Stopping => to_stop.push(left(DrainAction::Stopping)),
-            Step::Waits | Step::Stays(_) | Step::Blocked(_) => {}
+            Step::Waits | Step::AwaitsCopy(_) | Step::Stays(_) | Step::Blocked(_) => {}
         }
     }
     let vms: Vec<VmId> =

@@ -13,6 +13,7 @@ use crate::controllers::controller::{Controller, Facts};
 use crate::controllers::node_health::doubtful;
 use crate::controllers::overdue;
 use crate::decide::migration::choose;
+use crate::decide::other_copy;
 
 /// Reserves destinations, and fails migrations.
 #[derive(Clone, Copy, Debug)]
@@ -80,7 +81,8 @@ fn failure(state: &State, facts: &Facts, vm: &Vm, migration: &Record) -> Option<
     (vm.task_state == Some(TaskState::PoweringOff) && is_late).then(codes::migration_stop_overdue)
 }
 
-/// The node to reserve now. None while the source or every suitable node is busy or silent.
+/// The node to reserve now. None while the source or every suitable node is busy or silent, and while the other copy
+/// of a replicated VM catches up.
 ///
 /// # Errors
 /// Why no node is suitable.
@@ -88,6 +90,9 @@ fn destination(state: &State, facts: &Facts, vm: &Vm, migration: &Record) -> Res
     let mut unready: BTreeSet<NodeId> = doubtful(facts);
     let is_source_up = state.nodes.get(&migration.from).is_some_and(|node| node.up);
     if !is_source_up || unready.contains(&migration.from) || !state.has_migration_slot(migration.from) {
+        return Ok(None);
+    }
+    if other_copy::awaited(state, vm).is_some() {
         return Ok(None);
     }
     let outlook =

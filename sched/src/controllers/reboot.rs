@@ -1,6 +1,7 @@
 //! Takes the nodes of a [rolling reboot](holm_model::rolling_reboot) through their steps. Each step either completes, waits for
 //! something until its time limit, or fails the run.
 
+mod copies;
 mod returning;
 mod verdict;
 
@@ -16,6 +17,7 @@ use crate::controllers::controller::{Controller, Facts};
 use crate::controllers::node_health::UP_BELOW_MS;
 use crate::decide::drain_outlook::may_run;
 use crate::decide::migrating_drain::{Status, status};
+use crate::decide::other_copy;
 use crate::decide::reboot::{obstacles_of, running_blockers};
 
 /// The time limit of the steps that need only messages between the nodes.
@@ -75,10 +77,7 @@ impl Step<'_> {
             RebootStep::Requested => self.requested(),
             RebootStep::Rebooting => self.rebooting(),
             RebootStep::Recovering => self.recovering(),
-            RebootStep::Returning if self.options.return_vms => {
-                returning::verdict(self.state, self.turn, self.node, self.options.max_pause_ms)
-            }
-            RebootStep::Returning => Ok(RebootDecision::Next),
+            RebootStep::Returning => self.returning(),
         }
     }
 
@@ -113,6 +112,9 @@ impl Step<'_> {
             Some(Status::Blocked(blockers)) => fail_at_first(running_blockers(node, &blockers))?,
             Some(Status::Done) => {}
             Some(Status::Working) => {
+                if let Some(reason) = state.vms_on(node.id).find_map(|vm| other_copy::awaited(state, vm)) {
+                    return Err(Delay::Waiting(reason));
+                }
                 let arriving =
                     state.migrations().into_iter().filter(|(_, migration)| migration.from == node.id);
                 let names = arriving.map(|(operation, _)| &operation.target.name);
@@ -126,6 +128,7 @@ impl Step<'_> {
         {
             return Err(Delay::Waiting(codes::reboot_vm_remains(&vm.name, &node.name)));
         }
+        copies::await_dispensable(state, node)?;
         // A leader in maintenance hands its leadership over by itself.
         check_now(state, node).map_err(Delay::Waiting)?;
         self.await_voters()?;
@@ -182,6 +185,14 @@ impl Step<'_> {
             Some(_) => Err(Delay::Settling),
             None => Ok(RebootDecision::Settle { is_healthy: true }),
         }
+    }
+
+    fn returning(&self) -> Verdict {
+        copies::await_current(self.state, self.node)?;
+        if !self.options.return_vms {
+            return Ok(RebootDecision::Next);
+        }
+        returning::verdict(self.state, self.turn, self.node, self.options.max_pause_ms)
     }
 
     /// The state's own checks count the recorded voters, so those must be the ones that Raft uses.

@@ -4,6 +4,7 @@
 //! N+1 must hold after a command that adds failover VMs. A command that only takes room must not take the place of a
 //! failover VM that had one: it is not refused for room that was missing before.
 
+use holm_model::feasible::has_status;
 use holm_model::policy::NPlusOne;
 use holm_model::resize::grows;
 use holm_model::vm::{Availability, Vm, VmStatus, WantPower};
@@ -34,11 +35,26 @@ pub fn objections(
 ) -> Result<Vec<String>, Reason> {
     let unlimited = State { quotas: Default::default(), ..state.clone() };
     let after = judge.judge_after(&unlimited, at, actor, command)?;
-    let verdict = match after.verdict.holds() || brings_failover(state, command) {
-        true => after.verdict,
-        false => after.verdict.beyond(&judge.judge(state)),
-    };
+    let mut verdict = after.verdict;
+    if !verdict.holds() && !brings_failover(state, command) {
+        verdict = verdict.beyond(&judge.judge(state));
+    } else if !verdict.holds() {
+        verdict.waiting.retain(|vm| !lacks_second_node(state, *vm));
+        verdict.losses.retain(|loss| !loss.stuck.iter().all(|vm| lacks_second_node(state, *vm)));
+    }
     Ok(verdict.sentences(&after.state))
+}
+
+/// Whether `vm` is replicated and on, and has no available node to fail over to. Refusing other VMs would not help it.
+fn lacks_second_node(state: &State, vm: VmId) -> bool {
+    let Some(vm) = state.vms.get(&vm).filter(|vm| vm.power.want == WantPower::On) else { return false };
+    let owner = vm.claim.as_ref().map(|claim| claim.node);
+    let is_available = |node| Some(node) != owner && state.nodes.get(&node).is_some_and(has_status);
+    // A copy whose node the controller is about to choose is judged for that node.
+    vm.mirror.as_ref().is_some_and(|mirror| {
+        let is_decided = mirror.members().count() == 2 || mirror.refusal.is_some();
+        is_decided && !mirror.members().any(|member| is_available(member.node))
+    })
 }
 
 /// Whether the command adds or enlarges failover VMs. A VM that is off does not count.
@@ -55,8 +71,9 @@ pub fn brings_failover(state: &State, command: &Command) -> bool {
         }
         Command::SetVmPolicies(change) => {
             let vm = state.vms.get(&change.vm);
-            change.availability == Some(Availability::Failover)
-                && vm.is_some_and(|vm| vm.spec.availability != Availability::Failover)
+            let arms = change.availability == Some(Availability::Failover)
+                && vm.is_some_and(|vm| vm.spec.availability != Availability::Failover);
+            arms || change.is_replicated == Some(true) && vm.is_some_and(|vm| !vm.spec.policies.is_replicated)
         }
         Command::ResizeVm(resize) => {
             let counts =

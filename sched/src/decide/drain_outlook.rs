@@ -9,11 +9,11 @@ use holm_model::node::{Drain as Request, DrainPinned, Node};
 use holm_model::vm::{Availability, HostReason, ObservedState, Vm, VmStatus, WantPower};
 use holm_model::{GroupId, NodeId, State, VmId};
 
-use crate::decide::migrating_drain;
 use crate::decide::queue::run;
 use crate::decide::reasons::{REASONS_MAX, Reasons};
 use crate::decide::select::Batch;
 use crate::decide::shape::ChosenHost;
+use crate::decide::{migrating_drain, other_copy};
 use crate::rules::policy::Policy;
 
 /// A VM that still runs, or may run, on a node that is being drained.
@@ -31,6 +31,8 @@ pub enum DrainAction {
     Leaving,
     /// The VM leaves when those before it have; `to` has room for it now.
     Moves { to: NodeId },
+    /// The VM is replicated, and moves when its copy on `to` is current.
+    AwaitsCopy { to: NodeId },
     /// The VM fits on no other host.
     Stuck,
     /// The VM is being shut down.
@@ -81,12 +83,18 @@ impl<'a> DrainOutlook<'a> {
                 }
                 None => next(&mut batch, vm, request),
             };
+            let next = match other_copy::node(state, vm) {
+                Some(to) if next == DrainAction::Stuck && other_copy::awaited(state, vm).is_some() => {
+                    DrainAction::AwaitsCopy { to: to.id }
+                }
+                _ => next,
+            };
             RemainingVm { vm, node, next }
         });
         Self { left: left.collect(), state, batch }
     }
 
-    /// Why hosts refuse a VM that is stuck, with the messages of some hosts.
+    /// Why hosts refuse a VM that is stuck or waits for its copy, with the messages of some hosts.
     pub fn reasons(&self, left: &RemainingVm<'a>) -> Reasons {
         self.reasons_of(left, REASONS_MAX)
     }

@@ -1,11 +1,16 @@
 //! Copies of the state in which VMs are elsewhere, for predictions. Only the parts that decisions read are right in
 //! them: claims, where VMs are, which VMs wait. No command is applied to them, and they never leave this crate.
 
+use std::collections::BTreeMap;
+
 use holm_model::feasible::{claim_of, devices_for, needs_of};
 use holm_model::host_devices::HeldDevices;
+use holm_model::mirror::record::{CopyState, Record};
+use holm_model::mirror::{Mirror, NO_NODE};
 use holm_model::node::Node;
+use holm_model::replication::copy_gib;
 use holm_model::vm::{Availability, Claim, Vm, VmStatus, WantPower};
-use holm_model::{DiskId, Epoch, NodeId, ResourceClass, Resources, State, VmId};
+use holm_model::{DiskId, Epoch, NodeId, ResourceClass, Resources, State, Timestamp, VmId};
 
 /// Changes the nodes that exist.
 pub fn change(state: &mut State, nodes: &[NodeId], how: impl Fn(&mut Node)) {
@@ -29,6 +34,7 @@ pub fn displace(state: &mut State, vm: &Vm) {
     state.building.remove(&(claim.node, vm.id));
     let mut displaced = Vm { claim: None, destination: None, status: VmStatus::Build, ..vm.clone() };
     displaced.forget_failed_builds();
+    follow_claim(&mut displaced);
     state.vms.insert(vm.id, displaced);
 }
 
@@ -92,6 +98,10 @@ pub fn place(state: &mut State, vm: VmId, node: NodeId) {
     }
     let (epoch, availability) = (Epoch(state.revision), vm.spec.availability);
     vm.claim = Some(Claim { node, epoch, resources, parts, availability });
+    if vm.spec.policies.is_replicated && vm.mirror.is_none() {
+        vm.mirror = Some(Box::new(first_mirror(state, node)));
+    }
+    follow_claim(&mut vm);
     vm.reserved = None;
     vm.batch = None;
     state.waiting.remove(&vm.id);
@@ -100,12 +110,52 @@ pub fn place(state: &mut State, vm: VmId, node: NodeId) {
     state.vms.insert(vm.id, vm);
 }
 
-/// Moves the claim of a VM to `to`, together with the space of its snapshots and local volumes.
+/// Puts the dropped copy of a VM on `node`. The space of the copy that it replaces stays allocated.
+pub fn place_copy(state: &mut State, id: VmId, node: NodeId) {
+    let Some(mut vm) = state.vms.get(&id).cloned() else { return };
+    if let Some(mut record) = state.nodes.get(&node).cloned() {
+        record.allocated.add(&Resources::disk(copy_gib(state, &vm)));
+        state.nodes.insert(node, record);
+    }
+    let members = vm.mirror.iter_mut().flat_map(|mirror| &mut mirror.record.members);
+    members.filter(|member| member.state == CopyState::Dropped).for_each(|member| member.node = node);
+    state.vms.insert(id, vm);
+}
+
+/// The mirror of a VM that has just been placed on `node`.
+fn first_mirror(state: &State, node: NodeId) -> Mirror {
+    Mirror {
+        began: state.revision,
+        slot: 0,
+        record: Record::new(state.revision.0, node, NO_NODE),
+        disks: Vec::new(),
+        is_established: false,
+        is_offline: false,
+        needs_repair: false,
+        operation: None,
+        verification: None,
+        checked_at: Timestamp::default(),
+        behind_since: BTreeMap::new(),
+        problems: BTreeMap::new(),
+        refusal: None,
+        snapshots: BTreeMap::new(),
+        charged: BTreeMap::new(),
+    }
+}
+
+fn follow_claim(vm: &mut Vm) {
+    if let Some(mirror) = &mut vm.mirror {
+        (mirror.record.owner, mirror.record.destination) = (vm.claim.as_ref().map(|claim| claim.node), None);
+    }
+}
+
+/// Moves the claim of a VM to `to`, together with the space of its snapshots and local volumes. A replicated VM has that
+/// space on both nodes already.
 pub fn migrate(state: &mut State, id: VmId, to: NodeId) {
     end_reservation(state, id);
     let Some(mut vm) = state.vms.get(&id).cloned() else { return };
     let Some(claim) = vm.claim.take() else { return };
-    let stored = Resources::from_iter([(ResourceClass::DiskGb, state.stored_gib_of(&vm))]);
+    let stored = Resources::disk(if vm.mirror.is_some() { 0 } else { state.stored_gib_of(&vm) });
     let has_stored = stored.get(&ResourceClass::DiskGb) > 0;
     if let Some(mut source) = state.nodes.get_mut(&claim.node) {
         source.end_claim(&claim.resources, &claim.parts);
@@ -128,6 +178,7 @@ pub fn migrate(state: &mut State, id: VmId, to: NodeId) {
     state.vms_by_node.entry(to).or_default().insert(id);
     vm.spec.node = vm.spec.node.map(|_| to);
     vm.claim = Some(Claim { node: to, parts, ..claim });
+    follow_claim(&mut vm);
     state.vms.insert(id, vm);
 }
 

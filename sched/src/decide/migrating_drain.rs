@@ -22,6 +22,7 @@ pub use self::hindrance::{Blocker, Hindrance, HindranceKind};
 use crate::decide::drain_outlook::may_run;
 use crate::decide::hypothetical_state::{complete_migrations, migrate};
 use crate::decide::migration::{fixed_node, outlook};
+use crate::decide::other_copy;
 
 /// The state of a drain that migrates.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +56,8 @@ pub enum Step {
     },
     /// The VM is being deleted or moved, or must first finish a job, a start or a stop.
     Waits,
+    /// The VM is replicated, and migrates when its other copy is current.
+    AwaitsCopy(Message),
     /// The VM cannot migrate, and is shut down after the other VMs have left.
     Stops(Hindrance),
     /// The VM cannot migrate, and is being shut down.
@@ -184,6 +187,9 @@ impl Planner<'_> {
         }
         if self.is_busy(vm) {
             return Step::Waits;
+        }
+        if let Some(reason) = other_copy::awaited(self.state, vm) {
+            return Step::AwaitsCopy(reason);
         }
         match self.destination(vm) {
             Ok((to, is_live)) => {

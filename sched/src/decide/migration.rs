@@ -16,7 +16,7 @@ use holm_model::{Message, NodeId, Reason, State, codes};
 
 pub use self::obstacles::{Obstacle, ObstacleKind};
 use crate::decide::hold_back::GuardedState;
-use crate::decide::queue;
+use crate::decide::{other_copy, queue};
 use crate::rules::policy::Policy;
 
 /// Most nodes whose refusals a summary names.
@@ -33,13 +33,14 @@ pub struct Outlook {
     pub cold_destination: Option<NodeId>,
     /// Why the VM cannot migrate in this way now, whatever the destination is.
     pub source_refusal: Option<Message>,
-    /// The other nodes that cannot take the VM even in a cold migration, by id. Only the named node, if there is one.
+    /// The other nodes that cannot take the VM even in a cold migration, by id. Only the named node, if there is
+    /// one, or else the node with the other copy of a replicated VM.
     pub refusals: Vec<HostReason>,
     /// The obstacles to a live migration: those of the VM, and those of the nodes that are not in `refusals`. Empty unless
     /// `is_live`. A migration is possible despite the obstacles of other nodes than `destination`.
     pub obstacles: Vec<Obstacle>,
     /// Whether the source finds changed blocks with reflinks. Without them, a live migration rereads the disks while the
-    /// guest is paused. None if the node has not reported it.
+    /// guest is paused. None if the node has not reported it, and for a replicated VM, whose disks are not copied.
     pub source_can_reflink: Option<bool>,
 }
 
@@ -79,7 +80,7 @@ pub fn outlook(state: &State, vm: &Vm, request: &MigrationRequest) -> Outlook {
 pub(crate) fn source_refusal(state: &State, vm: &Vm, cold: bool) -> Option<Message> {
     match actions::check(state, VmAction::Migrate, vm) {
         Err(Reason::WrongState { message }) => Some(message),
-        _ => check_source(state, vm, cold).err(),
+        _ => check_source(state, vm, cold).err().or_else(|| other_copy::missing(state, vm)),
     }
 }
 
@@ -101,7 +102,9 @@ pub(crate) fn choose(
     let Some(source) = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node)) else {
         return outlook;
     };
-    outlook.source_can_reflink = source.migration_facts().map(|facts| facts.can_reflink);
+    let facts = source.migration_facts().filter(|_| vm.mirror.is_none());
+    outlook.source_can_reflink = facts.map(|facts| facts.can_reflink);
+    let only = request.node.or_else(|| other_copy::node(state, vm).map(|node| node.id));
 
     let (policy, unbound) = (Policy::of(&state.scheduler), unbound(vm));
     // VMs that wait for a node get their capacity first.
@@ -112,7 +115,7 @@ pub(crate) fn choose(
     outlook.obstacles.extend(of_vm.clone());
     for node in state.nodes.values() {
         let filtered = filtered.next_if(|refusal| refusal.node == node.id);
-        if node.id == source.id || request.node.is_some_and(|named| named != node.id) {
+        if node.id == source.id || only.is_some_and(|only| only != node.id) {
             continue;
         }
         let refused =
@@ -133,8 +136,9 @@ pub(crate) fn choose(
         }
     }
 
-    // A drain must empty its node, so N+1 does not hold it back.
-    let is_guarded = state.scheduler.n_plus_one == NPlusOne::Refuse && request.cause != MigrationCause::Drain;
+    // A drain must empty its node, and a VM must leave a failed disk, so N+1 holds neither back.
+    let is_required = matches!(request.cause, MigrationCause::Drain | MigrationCause::DiskFailure);
+    let is_guarded = state.scheduler.n_plus_one == NPlusOne::Refuse && !is_required;
     let mut best_without = |unwanted: &BTreeSet<NodeId>| loop {
         let offered =
             |node: NodeId| fitting.contains(&node) && !unwanted.contains(&node) && !withheld.contains(&node);

@@ -6,6 +6,9 @@
 //! free room proves that its failover VMs all find a host (`n_plus_one/proof.rs`); otherwise they are placed on the
 //! other nodes in the order of the queue, by the same filters and weighers as after a real loss. A VM that is off stays
 //! with its node, whose room it takes, until it is started.
+//!
+//! A replicated VM needs capacity on the node with its other copy. The state of that copy does not count, because a
+//! resynchronisation ends by itself.
 
 mod demands;
 mod proof;
@@ -21,6 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use self::demands::Demands;
 use self::proof::Proof;
+use crate::decide::copies::place_missing;
 use crate::decide::hypothetical_state::fulfil;
 use crate::decide::relocate::{Relocation, displace_all, moves_by_itself, without_nodes};
 use crate::decide::settle::settle;
@@ -124,11 +128,12 @@ impl NPlusOneChecker {
         }
         let mut settled = state.clone();
         fulfil(&mut settled, &self.demands.unfulfilled);
-        settle(&mut settled);
+        place_missing(&mut settled, &self.demands.without_second_node);
+        let policy = Policy::of(&settled.scheduler).ignoring_copy_state();
+        settle(&mut settled, &policy);
         self.demands.follow(&settled);
         let waits = |id: &&VmId| settled.vms.get(*id).is_some_and(moves_by_itself);
         let waiting: Vec<VmId> = settled.waiting.iter().filter(waits).copied().collect();
-        let policy = Policy::of(&settled.scheduler);
         let proof = Proof::of(&settled, &policy, &self.demands);
         let may_strand = settled.nodes.keys().filter(|node| !fits(&proof, **node));
         NPlusOne {

@@ -14,6 +14,7 @@ use holm_model::vm::{OnNoHost, Vm, WantPower};
 use holm_model::{NodeId, ResourceClass, State, VmId};
 use serde::{Deserialize, Serialize};
 
+use crate::decide::other_copy;
 use crate::decide::shape::draw;
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
@@ -148,13 +149,17 @@ impl<'h, 'a> EvictionCache<'h, 'a> {
 
 /// `host` without the VMs that leave it and the VMs that `vm` may have evicted; `None` if there are no VMs to evict.
 fn emptied_for<'a>(state: &State, host: &Host<'a>, vm: &Vm) -> Option<Host<'a>> {
-    let goes = |other: &&Vm| is_leaving(other) || may_evict(vm, other).is_ok();
-    let is_victim = |other: &Vm| !is_leaving(other) && may_evict(vm, other).is_ok();
-    state.vms_on(host.id()).any(is_victim).then(|| {
+    let goes = |other: &&Vm| is_leaving(other) || is_victim(state, vm, other);
+    state.vms_on(host.id()).any(|other| is_victim(state, vm, other)).then(|| {
         let mut emptied = host.clone();
         state.vms_on(host.id()).filter(goes).for_each(|other| emptied.without(other));
         emptied
     })
+}
+
+/// Whether `other` may be evicted for `vm`.
+fn is_victim(state: &State, vm: &Vm, other: &Vm) -> bool {
+    !is_leaving(other) && may_evict(vm, other).is_ok() && other_copy::allows_leaving(state, other)
 }
 
 /// Whether the VM frees its host without an eviction.
@@ -181,8 +186,7 @@ fn on_host(
     emptied: &Host<'_>,
     passes: impl Fn(&Host<'_>) -> bool,
 ) -> Option<(Rank, Eviction)> {
-    let is_victim = |other: &&Vm| !is_leaving(other) && may_evict(vm, other).is_ok();
-    let mut victims: Vec<&Vm> = state.vms_on(host.id()).filter(is_victim).collect();
+    let mut victims: Vec<&Vm> = state.vms_on(host.id()).filter(|other| is_victim(state, vm, other)).collect();
     let mut emptied = emptied.clone();
     let off = |victim: &Vm| victim.power.want == WantPower::Off;
     victims.sort_by_key(|victim| {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use holm_model::command::BatchFit;
 use holm_model::feasible::{no_batch_fits, no_node_fits};
+use holm_model::replication::waiting_reason;
 use holm_model::version::rules_of;
 use holm_model::vm::{HostReason, Vm};
 use holm_model::{Message, State, legacy};
@@ -51,7 +52,9 @@ impl Reasons {
             (a.node, &a.by) == (b.node, &b.by)
                 && (has_sentences || a.message.equals_except_numbers(&b.message))
         };
-        let summary = || legacy::stored(self.message(), rules);
+        // Apply prefers the cause for which a replicated VM waits.
+        let cause = || waiting_reason(state, vm).filter(|_| self.batch.is_none());
+        let summary = || legacy::stored(cause().unwrap_or_else(|| self.message()), rules);
         self.refusals.len() != vm.refusals.len()
             || !self.refusals.iter().zip(&vm.refusals).all(is_same)
             || vm.fault.as_ref().is_none_or(|fault| fault.message != summary())

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use holm_model::command::BatchFit;
 use holm_model::group::GroupPolicy;
 use holm_model::vm::{HostReason, Vm};
-use holm_model::{NodeId, State, Timestamp, VmId};
+use holm_model::{NodeId, Resources, State, Timestamp, VmId};
 
 use crate::decide::preempt::{self, Eviction};
 use crate::decide::reasons::{REASONS_MAX, Reasons};
@@ -131,7 +131,8 @@ impl<'a> Batch<'a> {
                 self.take_back(before, all);
                 return Err(reasons);
             };
-            before.push((at, self.hosts[at].clone()));
+            let changed = [Some(at), self.second_copy(at).map(|(second, _)| second)];
+            before.extend(changed.into_iter().flatten().map(|at| (at, self.hosts[at].clone())));
             self.claim(at, vm);
             chosen.push(choice);
         }
@@ -265,12 +266,27 @@ impl<'a> Batch<'a> {
 
     /// The request of `vm` to the hosts of this batch.
     pub fn request(&self, vm: &'a Vm) -> Request<'a> {
-        let request = Request::new(self.state, &self.placed, vm);
+        let request = Request::among(self.state, &self.placed, vm, self.policy, &self.hosts);
         if self.is_migrating { request.migrating(self.state) } else { request }
+    }
+
+    /// A host for the second copy of a new replicated VM that runs on `first`, and the space of that copy. The VM's shape is
+    /// the first.
+    fn second_copy(&self, first: usize) -> Option<(usize, Resources)> {
+        let second_nodes = self.shapes[0].request.copies.as_ref()?.second_nodes.as_ref()?;
+        let node = second_nodes.other_than(self.hosts[first].id())?;
+        Some((self.hosts.binary_search_by_key(&node, Host::id).ok()?, second_nodes.space.clone()))
     }
 
     /// Claims `host` for `vm`, whose shape is the first.
     fn claim(&mut self, host: usize, vm: &Vm) {
+        // The node of the second copy is chosen later, but the rest of the batch must leave space for it.
+        if let Some((second, space)) = self.second_copy(host) {
+            self.hosts[second].store(&space);
+            if self.offered.binary_search(&second).is_ok() {
+                self.changes.push(second);
+            }
+        }
         let node = self.hosts[host].id();
         self.hosts[host].claim(&self.shapes[0].request.claim);
         self.hosts[host].take_parts(vm);

@@ -24,8 +24,8 @@ pub struct Forecast {
 /// Foresees the hosts of `vms`, which wait in `state`.
 pub fn forecast(state: &State, vms: &[VmId]) -> Forecast {
     let mut settled = state.clone();
-    let placed = settle(&mut settled);
     let policy = Policy::of(&settled.scheduler);
+    let placed = settle(&mut settled, &policy);
     // No waiting VM fits any more: this run gives the reasons, with every reservation in force.
     let queue::Run { batch, unplaced, short, .. } = queue::run(&settled, &policy, &BTreeSet::new());
     let records = vms.iter().filter_map(|id| settled.vms.get(id));

@@ -7,6 +7,7 @@
 //! lost nodes stay until an operator moves them; the prediction for them holds for that moment. VMs that are being
 //! deleted go nowhere; the ones that a fence frees are gone with it, and hold no group to the lost node.
 
+mod copies;
 mod hindrance;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,11 +18,13 @@ use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, HostReason, Vm, VmStatus};
 use holm_model::{NodeId, State, Timestamp, VmId};
 use serde::{Deserialize, Serialize};
 
+pub use self::copies::LostCopy;
+use self::copies::{lost_copies, without_copy};
 pub use self::hindrance::{Voters, hindrances_of_any_loss};
 use self::hindrance::{without_fence, without_majority};
 use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm, may_run};
 use crate::decide::hypothetical_state::{change, displace, migrate, place};
-use crate::decide::migrating_drain::{self, Step};
+use crate::decide::migrating_drain::{self, Hindrance, Step};
 use crate::decide::reasons::{REASONS_MAX, Reasons};
 use crate::decide::relocate::{Relocation, displace_all, moves_by_itself, without_nodes};
 use crate::questions::advice::{Advice, AdviceCollector};
@@ -47,6 +50,9 @@ pub struct WhatIf {
     /// sentence each.
     #[serde(default)]
     pub hindrances: Vec<String>,
+    /// The copies of replicated VMs that the lost nodes hold, wherever those VMs run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_copies: Vec<LostCopy>,
 }
 
 /// Most VMs of `stuck` that get advice, and refusals with messages: a step that helps one VM usually helps the VMs like
@@ -116,8 +122,9 @@ pub fn what_if(state: &State, lose: &[NodeId], drain: &[NodeId], voters: &Voters
     let mut foreseen = Simulation::without(state, lose, drain);
     foreseen.hinder(state, lose, drain, voters);
     let lost: BTreeSet<NodeId> = lose.iter().copied().collect();
-    let displaced = || lost.iter().flat_map(|node| state.vms_on(*node));
-    let (free, held): (Vec<&Vm>, Vec<&Vm>) = displaced().partition(|vm| foreseen.moves_by_itself(vm));
+    let displaced = foreseen.strand_without_copy(state, &lost);
+    let (free, held): (Vec<&Vm>, Vec<&Vm>) =
+        displaced.into_iter().partition(|vm| foreseen.moves_by_itself(vm));
     let waiting = state.waiting.iter().filter_map(|id| state.vms.get(id));
     if foreseen.is_undecided {
         foreseen.still_wait(waiting.collect());
@@ -127,7 +134,7 @@ pub fn what_if(state: &State, lose: &[NodeId], drain: &[NodeId], voters: &Voters
     foreseen.empty(state, drain);
     foreseen.go_on(held);
     let advice = foreseen.advice.told(state);
-    WhatIf { advice, ..foreseen.answer }
+    WhatIf { advice, lost_copies: lost_copies(state, &lost), ..foreseen.answer }
 }
 
 /// A copy of the state that is changed step by step, and the answer so far.
@@ -179,7 +186,23 @@ impl Simulation {
 
     fn moves_by_itself(&self, vm: &Vm) -> bool {
         let held = vm.claim.as_ref().is_some_and(|claim| self.held.contains(&claim.node));
-        moves_by_itself(vm) && !held
+        let fails_over = if vm.mirror.is_some() { self.after.fails_over(vm) } else { moves_by_itself(vm) };
+        fails_over && !held
+    }
+
+    /// Strands the replicated VMs of `lost` that have no current copy elsewhere, and returns the other VMs of these nodes.
+    fn strand_without_copy<'s>(&mut self, state: &'s State, lost: &BTreeSet<NodeId>) -> Vec<&'s Vm> {
+        let mut others = Vec::new();
+        for (vm, from) in lost.iter().flat_map(|node| state.vms_on(*node).map(move |vm| (vm, *node))) {
+            match without_copy(state, vm).filter(|_| vm.status != VmStatus::Deleting) {
+                Some(reasons) => {
+                    let by_itself = self.moves_by_itself(vm);
+                    self.answer.strand(vm, from, by_itself, reasons);
+                }
+                None => others.push(vm),
+            }
+        }
+        others
     }
 
     /// Lets VMs wait on, since no majority can give them a host.
@@ -235,7 +258,7 @@ impl Simulation {
                     self.answer.moves.push(Move { vm, name, from, to, by_itself });
                     continue;
                 }
-                DrainAction::Stuck => {
+                DrainAction::Stuck | DrainAction::AwaitsCopy { .. } => {
                     if self.answer.stuck.len() < ADVISED_MAX {
                         self.advice.add_batch(&outlook.batch, left.vm, &self.nodes);
                     }
@@ -274,9 +297,8 @@ impl Simulation {
                         self.answer.moves.push(Move { vm, name, from, to, by_itself });
                         continue;
                     }
-                    Step::Blocked(hindrance) => {
-                        let refusal =
-                            HostReason { node: from, by: "Migration".to_owned(), message: hindrance.reason };
+                    Step::Blocked(Hindrance { reason, .. }) | Step::AwaitsCopy(reason) => {
+                        let refusal = HostReason { node: from, by: "Migration".to_owned(), message: reason };
                         let reasons = Reasons { refusals: vec![refusal], ..Reasons::default() };
                         self.answer.strand(departure.vm, from, by_itself, reasons);
                         continue;

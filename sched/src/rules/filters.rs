@@ -16,6 +16,7 @@ mod isolated_hosts;
 mod node_selector;
 mod num_instances;
 mod pci_devices;
+mod replication;
 mod requested_node;
 mod reserved;
 mod same_host;
@@ -42,6 +43,7 @@ pub use self::isolated_hosts::IsolatedHosts;
 pub use self::node_selector::NodeSelector;
 pub use self::num_instances::NumInstances;
 pub use self::pci_devices::PciDevices;
+pub use self::replication::Replication;
 pub use self::requested_node::RequestedNode;
 pub use self::reserved::Reserved;
 pub use self::same_host::SameHost;
@@ -55,7 +57,7 @@ use crate::rules::filter::Filter;
 pub fn by_name(name: &str, policy: &SchedulerPolicy) -> Option<Box<dyn Filter>> {
     Some(match name {
         "ComputeStatus" => Box::new(ComputeStatus),
-        "RequestedNode" => Box::new(RequestedNode),
+        "RequestedNode" => Box::new(RequestedNode::default()),
         "Excluded" => Box::new(Excluded),
         "AvailabilityZone" => Box::new(AvailabilityZone),
         "NodeSelector" => Box::new(NodeSelector),

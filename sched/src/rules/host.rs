@@ -178,6 +178,11 @@ impl<'a> Host<'a> {
         }
     }
 
+    /// Adds the disk space of a copy whose VM runs on another host.
+    pub fn store(&mut self, space: &Resources) {
+        self.change_claimed(|claimed| claimed.add(space));
+    }
+
     /// The VM that was placed here takes the parts it asks for.
     pub fn take_parts(&mut self, vm: &Vm) {
         if let Ok(parts) = feasible::devices_for(self.node, self.parts(), vm)

@@ -46,11 +46,27 @@ impl Policy {
             key: multiplier_key(weigher.name()),
             weigher,
         };
+        let mut filters: Vec<Box<dyn Filter>> = policy.filters.iter().map(filter).chain(always()).collect();
+        // A node without a copy is refused for that reason, and not for its capacity.
+        let status = filters.iter().position(|filter| filter.name() == filters::ComputeStatus.name());
+        filters.insert(status.map_or(0, |at| at + 1), Box::new(filters::Replication::default()));
         Self {
-            filters: policy.filters.iter().map(filter).chain(always()).collect(),
+            filters,
             weighers: weighers::all().into_iter().map(weighing).collect(),
             reserve_after_ms: u64::from(policy.reserve_after_s) * 1000,
         }
+    }
+
+    /// The same policy, in which every copy of a replicated VM counts as current.
+    pub(crate) fn ignoring_copy_state(mut self) -> Self {
+        for filter in &mut self.filters {
+            if filter.name() == filters::Replication::NAME {
+                *filter = Box::new(filters::Replication { ignores_copy_state: true });
+            } else if filter.name() == filters::RequestedNode::default().name() {
+                *filter = Box::new(filters::RequestedNode { ignores_copy_state: true });
+            }
+        }
+        self
     }
 
     /// Multiplier of a weigher on hosts without an override, in thousandths.

@@ -1,15 +1,18 @@
 //! The order in which waiting VMs are placed: greater priority first, then the older VM (a clock that is set moves all
 //! their ages alike), then the lesser id. The VMs of an atomic batch have one turn, when the first of them is due.
+//! Replicated VMs that are off come last.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use holm_model::vm::Vm;
+use holm_model::vm::{Vm, WantPower};
 use holm_model::{Timestamp, VmId};
 
 /// The place of a VM in the queue; the least is the first.
-pub fn rank(vm: &Vm) -> (Reverse<i32>, Timestamp, VmId) {
-    (Reverse(vm.spec.scheduling.priority), vm.created_at, vm.id)
+pub fn rank(vm: &Vm) -> (bool, Reverse<i32>, Timestamp, VmId) {
+    // A replicated VM that is off also fails over, but N+1 keeps no capacity for it.
+    let is_idle = vm.mirror.is_some() && vm.power.want == WantPower::Off;
+    (is_idle, Reverse(vm.spec.scheduling.priority), vm.created_at, vm.id)
 }
 
 /// Brings `vms` into the order of the queue.

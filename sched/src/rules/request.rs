@@ -14,14 +14,16 @@ use holm_model::required_node::{RequiredNode, required_node};
 use holm_model::vm::Vm;
 use holm_model::{NodeId, ProjectId, Resources, State, VmId};
 
-use crate::rules::host::ClaimSummary;
+use crate::rules::host::{ClaimSummary, Host};
+use crate::rules::policy::Policy;
+use crate::rules::standby::SecondNodes;
 
 /// Hosts given to VMs earlier in the same batch; `None` for VMs that are to leave theirs.
 pub type BatchPlacements = BTreeMap<VmId, Option<NodeId>>;
 
 /// The data that filters and weighers have of a VM. They may read the VM's `project`, `spec` and `excluded`,
 /// nothing else of its record: VMs equal in these share their verdicts within a batch (see
-/// [`Request::same_shape`]).
+/// [`Request::same_shape`]). Replicated VMs share no verdicts.
 #[derive(Clone, Debug)]
 pub struct Request<'a> {
     pub vm: &'a Vm,
@@ -43,6 +45,16 @@ pub struct Request<'a> {
     pub same_host: Vec<NamedVm<'a>>,
     /// The VMs of `different_host`, each with its host if it has one.
     pub different_host: Vec<NamedVm<'a>>,
+    /// `None` unless the VM is replicated.
+    pub(crate) copies: Option<Copies<'a>>,
+}
+
+/// The data for the rules about the copies of a VM's disks.
+#[derive(Clone, Debug)]
+pub(crate) struct Copies<'a> {
+    pub state: &'a State,
+    /// Present until the first placement has created the VM's mirror.
+    pub second_nodes: Option<SecondNodes>,
 }
 
 /// Bytes that some hosts hold.
@@ -135,6 +147,35 @@ impl<'a> Group<'a> {
 impl<'a> Request<'a> {
     /// The request of `vm` in `state`, with the VMs of the batch on the hosts in `placed`.
     pub fn new(state: &'a State, placed: &BatchPlacements, vm: &'a Vm) -> Self {
+        let request = Self::without_second_nodes(state, placed, vm);
+        if !request.needs_second_node() {
+            return request;
+        }
+        request.with_second_nodes(state, &Policy::of(&state.scheduler), &Host::all(state))
+    }
+
+    /// [`Request::new`] for a batch, whose `hosts` include its claims so far.
+    pub(crate) fn among(
+        state: &'a State,
+        placed: &BatchPlacements,
+        vm: &'a Vm,
+        policy: &Policy,
+        hosts: &[Host<'_>],
+    ) -> Self {
+        let request = Self::without_second_nodes(state, placed, vm);
+        if request.needs_second_node() { request.with_second_nodes(state, policy, hosts) } else { request }
+    }
+
+    fn needs_second_node(&self) -> bool {
+        self.copies.is_some() && self.vm.mirror.is_none()
+    }
+
+    fn with_second_nodes(self, state: &'a State, policy: &Policy, hosts: &[Host<'_>]) -> Self {
+        let second_nodes = Some(SecondNodes::find(state, policy, hosts, &self));
+        Self { copies: Some(Copies { state, second_nodes }), ..self }
+    }
+
+    fn without_second_nodes(state: &'a State, placed: &BatchPlacements, vm: &'a Vm) -> Self {
         let mates = |ids: &'a std::collections::BTreeSet<VmId>| {
             let mate = |id| NamedVm {
                 name: state.vms.get(id).map(|mate| mate.name.as_str()),
@@ -161,6 +202,7 @@ impl<'a> Request<'a> {
             group: Group::of(state, placed, vm),
             same_host: mates(&spec.scheduling.same_host),
             different_host: mates(&spec.scheduling.different_host),
+            copies: has_copies(vm).then_some(Copies { state, second_nodes: None }),
         }
     }
 
@@ -190,12 +232,18 @@ impl<'a> Request<'a> {
 
 /// Whether every filter and weigher answers the same for both, as far as hosts go.
 pub fn same_shape(one: &Vm, other: &Vm) -> bool {
-    one.spec.image == other.spec.image
+    !has_copies(one)
+        && !has_copies(other)
+        && one.spec.image == other.spec.image
         && one.spec.size == other.spec.size
         && one.spec == other.spec
         && one.excluded == other.excluded
         && one.recovery.tried_before == other.recovery.tried_before
         && one.project == other.project
+}
+
+fn has_copies(vm: &Vm) -> bool {
+    vm.spec.policies.is_replicated || vm.mirror.is_some()
 }
 
 fn node_of(state: &State, placed: &BatchPlacements, vm: &VmId) -> Option<NodeId> {

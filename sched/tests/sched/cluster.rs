@@ -380,5 +380,6 @@ fn report(size: HostSize) -> NodeReport {
         orphans: Default::default(),
         migration: None,
         offer: Default::default(),
+        replication: None,
     }
 }

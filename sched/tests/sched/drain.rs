@@ -265,6 +265,7 @@ fn a_group_stays_if_one_member_cannot_leave_and_the_reason_names_it() {
         any_node: false,
         expected: None,
         metadata: None,
+        is_replicated: None,
     };
     cluster.done(Command::SetVmPolicies(pinned));
     cluster.drain(1, DrainPinned::Keep);

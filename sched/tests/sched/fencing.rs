@@ -209,6 +209,7 @@ fn availability_is_in_force_when_the_node_says_so_and_not_longer() {
             any_node: false,
             expected: None,
             metadata: None,
+            is_replicated: None,
         })
     };
     cluster.done(set(Availability::Failover));
@@ -361,6 +362,7 @@ fn a_vm_that_is_leaving_its_node_cannot_take_back_its_consent_to_disk_loss() {
         any_node: false,
         expected: None,
         metadata: None,
+        is_replicated: None,
     };
     match cluster.apply(Command::SetVmPolicies(refuse)) {
         Reply::Rejected(reason) => assert!(reason.worded().contains("disk_loss"), "{reason:?}"),

@@ -7,6 +7,7 @@ mod batches;
 mod candidates;
 mod cells;
 mod cluster;
+mod copies;
 mod drain;
 mod explain;
 mod fencing;

@@ -106,6 +106,7 @@ pub fn to_failover(vm: VmId) -> Command {
         admitted: None,
         expected: None,
         metadata: None,
+        is_replicated: None,
     })
 }
 

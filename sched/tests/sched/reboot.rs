@@ -1,5 +1,6 @@
 //! Rolling reboots: the order of the steps, the guards of the quorum, and the state in which a problem leaves the node.
 
+mod copies;
 mod settling;
 
 use holm_model::command::{

@@ -1,6 +1,8 @@
 //! A run and its lease: the run begins under a lease, is bound to one or freed while it goes on, and ends
 //! with it. At the end of the lease the VMM is killed first, and the rest comes after.
 
+use std::time::Instant;
+
 use super::KILL_MARK;
 use super::run::Run;
 use super::setup::{self, note};
@@ -13,6 +15,7 @@ impl Run {
         if self.lease.has_ended() {
             self.step(Input::LeaseEnded);
             note("killed Cloud Hypervisor because the lease expired");
+            self.step_down_at = self.replicated_vm.map(|_| Instant::now());
         }
     }
 

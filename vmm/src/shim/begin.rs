@@ -97,7 +97,7 @@ impl Run {
             dir,
             run_dir,
             record,
-            _lock: lock,
+            lock,
             phase,
             vmm,
             lease,
@@ -121,6 +121,8 @@ impl Run {
             slow_pause_at: None,
             has_asked_for_device: false,
             migration,
+            replicated_vm: spec.start.is_replicated.then_some(spec.start.vm),
+            step_down_at: None,
             lock_memory_at: needed.is_none().then(|| now + LOCK_MEMORY_DELAY),
         })
     }

@@ -6,6 +6,7 @@ use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use holm_model::VmId;
 use nix::sys::signalfd::SignalFd;
 
 use super::console::Console;
@@ -49,7 +50,7 @@ pub struct Run {
     pub(super) run_dir: PathBuf,
     pub(super) record: ShimRecord,
     /// The VM's lock, which the VMM holds too.
-    pub(super) _lock: SharedLock,
+    pub(super) lock: SharedLock,
     pub(super) phase: Phase,
     pub(super) vmm: Vmm,
     pub(super) lease: LeaseGuard,
@@ -80,6 +81,10 @@ pub struct Run {
     /// Whether the guest was asked to release a device since it last booted.
     pub(super) has_asked_for_device: bool,
     pub(super) migration: Migration,
+    /// The VM, if its disks are replicated.
+    pub(super) replicated_vm: Option<VmId>,
+    /// When the replicated disks are demoted, because the lease has ended.
+    pub(super) step_down_at: Option<Instant>,
 }
 
 impl Run {
@@ -128,6 +133,7 @@ impl Run {
             self.press_at,
             self.kill_at,
             self.lost_at,
+            self.step_down_at,
             self.lock_memory_at,
             self.pause.deadline(),
             self.slow_pause_at,
@@ -194,6 +200,9 @@ impl Run {
         }
         self.continue_pause(now);
         self.end_abandoned_receiver(now);
+        if self.step_down_at.is_some_and(|at| now >= at) {
+            self.step_down();
+        }
         if self.lock_memory_at.is_some_and(|at| now >= at) {
             self.lock_memory_at = None;
             setup::lock_memory();
@@ -444,6 +453,8 @@ impl Run {
     fn finish(&mut self) {
         self.console.drain(&mut self.log_writer);
         self.lease.disarm();
+        // An earlier attempt may have failed because the VMM still had the devices open.
+        self.step_down();
         if let Phase::Ended(cause) = &self.phase {
             let exit = exit_of(&self.record, cause.clone());
             self.log_writer.end(exit.clone());

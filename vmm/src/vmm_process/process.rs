@@ -96,6 +96,11 @@ impl Vmm {
         let _ = send_signal(self.pidfd.as_fd(), signal);
     }
 
+    /// Sends SIGKILL. After a success, the guest runs no more.
+    pub fn kill(&self) -> io::Result<()> {
+        send_signal(self.pidfd.as_fd(), libc::SIGKILL)
+    }
+
     /// The VMM's exit status, once it has exited.
     pub fn try_wait(&mut self) -> io::Result<Option<std::process::ExitStatus>> {
         self.child.try_wait()

@@ -9,6 +9,7 @@ use holm_model::vm::{GuestProfile, StopMode};
 use holm_model::{DiskId, VmId};
 use holm_vmm::Hypervisor;
 use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, StartSpec, WantedHardware};
+use holm_vmm::lease::{Lease, LeaseFile, LeaseId};
 use holm_vmm::test_guest::Variant;
 use nix::sys::stat::{Mode, SFlag, mknod};
 
@@ -85,6 +86,26 @@ async fn replicated_run_waits_for_its_devices_and_creates_no_disk_file() {
     assert!(rig.driver.storage().volumes().expect("list").is_empty());
     rig.driver.stop(vm, StopMode::Force).await.expect("stopped");
     rig.assert_no_leak(vm);
+}
+
+#[tokio::test]
+async fn shim_steps_down_only_for_a_replicated_run() {
+    let Some(rig) = stand_in("step down") else { return };
+    let file = LeaseFile::open_or_create(&rig.path().join("lease")).expect("lease file");
+    file.grant(LeaseId(1), u64::MAX / 2).expect("granted");
+    let lease = Some(Lease { file: file.path().to_owned(), id: LeaseId(1) });
+    let specs = [false, true].map(|is_replicated| StartSpec { is_replicated, lease: lease.clone(), ..rig.spec(Variant::Banner) });
+    for spec in &specs {
+        rig.driver.start(spec.clone()).await.expect("started");
+    }
+    file.end();
+    for spec in specs {
+        let state = rig.until(spec.vm, |state| matches!(state, InstanceState::Ended(_))).await;
+        assert_eq!(state, InstanceState::Ended(ExitCause::LeaseEnded));
+        rig.assert_no_leak(spec.vm);
+        let log = std::fs::read_to_string(rig.vm_dir(spec.vm).join("shim.log")).expect("shim.log");
+        assert_eq!(log.contains("demoted the replicated disks"), spec.is_replicated, "{log}");
+    }
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::{AccessMode, AccessRole, AccessStatus, Code, CreateAccessToken, SetAccess, WhoAmI};
+use holm_api::{AccessMode, AccessRole, AccessStatus, Code, CreateAccessToken, ListQuery, Node, SetAccess, WhoAmI};
 use hyper::Method;
 use tokio::time::sleep;
 
@@ -16,7 +16,7 @@ use crate::commands::login::{context_name, store, warn_if_overridden};
 use crate::contexts::{self, Contexts};
 use crate::error::Error;
 use crate::login::Secret;
-use crate::output::{note, text};
+use crate::output::{note, text, warn};
 use crate::progress::Progress;
 
 const PAUSE: Duration = Duration::from_millis(500);
@@ -30,6 +30,7 @@ pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
         "VMs keep running. When the cluster is closed, nodes and clients use TLS, and every user except \
          root on a node needs a token.",
     );
+    warn(&replication_warnings(cx).await);
     if status.mode == AccessMode::Open {
         status = set(&cx.client, AccessMode::Switching).await?;
     }
@@ -50,6 +51,21 @@ pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
         warn_if_overridden();
     }
     Ok(())
+}
+
+/// Names the nodes whose copies need WireGuard in a closed cluster, and that do not have it.
+async fn replication_warnings(cx: &Context) -> Vec<String> {
+    let nodes: Vec<Node> = cx.client.list("/v1/nodes", &ListQuery::default()).await.unwrap_or_default();
+    let warning = |node: &Node| {
+        let facts = node.replication.as_ref().filter(|of| !of.vms.is_empty() && of.trusted_address.is_none())?;
+        Some(format!(
+            "in a closed cluster, {} cannot replicate {} until it can use WireGuard: {}",
+            node.name,
+            text::count(facts.vms.len(), "VM"),
+            facts.no_wireguard.as_ref()?
+        ))
+    };
+    nodes.iter().filter_map(warning).collect()
 }
 
 async fn set(client: &Client, mode: AccessMode) -> Result<AccessStatus, Error> {

@@ -34,6 +34,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     findings.extend(limits(observed));
     findings.extend(failover::all(observed));
     findings.extend(recovery::all(observed));
+    findings.extend(super::replication::all(&observed.vms, &observed.nodes, observed.policy.as_ref()));
     findings.extend(vms(observed));
     findings.extend(super::restores::unfinished(observed));
     findings.extend(super::snapshots::failing_schedules(observed));

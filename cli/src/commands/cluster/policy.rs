@@ -8,7 +8,8 @@ use hyper::Method;
 use crate::args::policy::{Set, Verb};
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::record::policy::{in_words, migration_limits};
+use crate::output::record::policy::{in_words, migration_limits, replication_settings};
+use crate::output::record::replication::transport_in_words;
 
 const TARGET: &str = "/v1/policy";
 
@@ -26,6 +27,10 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         autostart_wait_ms: typed.autostart_wait.map(|time| ms("--autostart-wait", time)).transpose()?,
         migrations_per_node: typed.migrations_per_node,
         migration_bandwidth_bytes_per_s: typed.migration_bandwidth,
+        replace_copy_after_ms: typed.replace_copy_after,
+        verify_copies_every_ms: typed.verify_copies_every,
+        resync_bandwidth_bytes_per_s: typed.resync_bandwidth,
+        trusted_link: typed.trusted_link.clone(),
     };
     let policy: ClusterPolicy =
         cx.client.write(Method::PATCH, TARGET, &body, "holm cluster policy show").await?;
@@ -41,6 +46,15 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
             "the policy was changed to {}. It does not affect migrations that are already copying",
             migration_limits(&policy)
         ));
+    }
+    let has_number = typed.replace_copy_after.or(typed.verify_copies_every).or(typed.resync_bandwidth).is_some();
+    if let Some(replication) = &policy.replication {
+        if has_number || typed.trusted_link.is_some() {
+            sentences.push(format!("the policy was changed to {}", replication_settings(replication)));
+        }
+        if typed.trusted_link.is_some() {
+            sentences.push(format!("replication now uses {}", transport_in_words(&replication.transport)));
+        }
     }
     cx.output.done(&policy, &sentences.join("\n"))
 }

@@ -1,5 +1,6 @@
 //! `holm node remove`
 
+use holm_api::replication::state;
 use holm_api::volume::status;
 use holm_api::{Deleted, Node, ProjectListQuery, RemoveNodeQuery, Vm, VmListQuery, Volume};
 use hyper::Method;
@@ -22,7 +23,9 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), &look).await?;
     warn(&deleted.warnings);
     addresses::refresh(cx).await;
-    let lost: Vec<_> = vms.iter().map(|vm| name_among_all(&vm.project, &vm.name)).collect();
+    // The cluster's warnings describe the replicated VMs and their volumes.
+    let lost = vms.iter().filter(|vm| !has_copy_elsewhere(vm));
+    let lost: Vec<_> = lost.map(|vm| name_among_all(&vm.project, &vm.name)).collect();
     let lost = match lost.as_slice() {
         [] => String::new(),
         names => format!(
@@ -41,11 +44,16 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     cx.output.done(&deleted, &format!("node {} removed{lost}{lost_volumes}", typed.node))
 }
 
+fn has_copy_elsewhere(vm: &Vm) -> bool {
+    let established = vm.replication.iter().filter(|of| of.state != state::RESTART_NEEDED);
+    established.flat_map(|of| &of.copies).any(|copy| !copy.is_primary)
+}
+
 /// The names of the local volumes on a node that is given by name or id.
 async fn volumes_on(cx: &Context, node: &str) -> Result<Vec<String>, Error> {
     let query = ProjectListQuery { all_projects: true, ..ProjectListQuery::default() };
     let mut volumes: Vec<Volume> = cx.client.list("/v1/volumes", &query).await?;
-    volumes.retain(|volume| volume.node.is_some() && volume.status != status::DELETING);
+    volumes.retain(|volume| volume.node.is_some() && volume.status != status::DELETING && volume.copies.len() < 2);
     if !volumes.is_empty() {
         let node: Node = cx.client.get(&path::of("nodes", node, "")?).await?;
         volumes.retain(|volume| volume.node.as_ref() == Some(&node.name));

@@ -48,7 +48,12 @@ pub async fn run(cx: &Context, typed: &Replace) -> Result<(), Error> {
     let old: Node = cx.client.get(&path::of("nodes", &typed.node, "")?).await?;
     let query = VmListQuery { node: Some(old.name.clone()), all_projects: true, ..VmListQuery::default() };
     let vms: Vec<Vm> = cx.client.list("/v1/vms", &query).await?;
-    let lost_vms: Vec<String> = vms.iter().map(|vm| name_among_all(&vm.project, &vm.name)).collect();
+    let has_current_copy_elsewhere = |vm: &Vm| {
+        let mut copies = vm.replication.iter().flat_map(|replication| &replication.copies);
+        copies.any(|copy| copy.node != old.name && copy.state == holm_api::replication::copy_state::CURRENT)
+    };
+    let lost = vms.iter().filter(|vm| !has_current_copy_elsewhere(vm));
+    let lost_vms: Vec<String> = lost.map(|vm| name_among_all(&vm.project, &vm.name)).collect();
     check(&old, &lost_vms, typed.confirm_node_off)?;
     let access: AccessStatus = cx.client.get("/v1/access").await?;
     let (command, token) = if access.fingerprint.is_some() {

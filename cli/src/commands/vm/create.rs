@@ -9,12 +9,13 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 
 use super::wait::{self, Goal};
-use super::{networks, set, user_data};
+use super::{copies, networks, set, user_data};
 use crate::args::vm_create::{Create, OnNoHost as Typed};
 use crate::client::path;
 use crate::commands::{Context, image, ssh_keys};
 use crate::error::Error;
 use crate::output::record::migration::simulated_mark;
+use crate::output::record::replication::copy_nodes;
 use crate::output::record::vm::place;
 use crate::output::text;
 
@@ -44,8 +45,15 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let Some(limit) = limit else {
         return cx.output.done(&vm, &format!("VM {} accepted ({})", vm.name, vm.status));
     };
-    let vm = wait::until(cx, vm, goal, limit).await?;
+    let vm = Box::pin(until_ready(cx, vm, goal, limit)).await?;
     cx.output.done(&vm, &sentence(&vm, start.elapsed()))
+}
+
+/// Waits for `goal`, and then for the second copy of a replicated VM.
+async fn until_ready(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Vm, Error> {
+    let start = Instant::now();
+    let vm = wait::until(cx, vm, goal, limit).await?;
+    copies::wait::until_protected(cx, vm, limit.saturating_sub(start.elapsed())).await
 }
 
 /// Sends the request. A node of the first release refuses a field that the user did not ask for, before it has done
@@ -96,7 +104,8 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
             Typed::Queue => OnNoHost::Queue,
             Typed::Fail => OnNoHost::Fail,
         },
-        availability: keep.availability.unwrap_or_default(),
+        availability: keep.availability,
+        copies: keep.copies,
         disk_loss: keep.disk_loss.unwrap_or_default(),
         restart_policy: keep.restart_policy.unwrap_or_default(),
         start_order: keep.start_order.unwrap_or_default(),
@@ -130,7 +139,9 @@ fn sentence(vm: &Vm, took: Duration) -> String {
         true => format!(", with {}", text::sizes(of.vcpus, of.memory_mib, of.disk_gib)),
         false => String::new(),
     };
-    format!("VM {} is {} on {node}{note} after {}{sizes}", vm.name, vm.status, text::short(took))
+    let copies = vm.replication.as_ref().map(|of| format!(". It is protected by copies on {}", copy_nodes(of)));
+    let copies = copies.unwrap_or_default();
+    format!("VM {} is {} on {node}{note} after {}{sizes}{copies}", vm.name, vm.status, text::short(took))
 }
 
 /// Waits for the created VMs one after another; a VM that fails does not hide the others.
@@ -150,7 +161,7 @@ async fn many(
             continue;
         };
         let target = path::of("vms", &vm.id.to_string(), "")?;
-        match wait::until(cx, vm, goal, left).await {
+        match Box::pin(until_ready(cx, vm, goal, left)).await {
             Ok(vm) => ended.push(vm),
             Err(error @ (Error::Failed { .. } | Error::OutcomeUnknown { .. })) => {
                 // The command no longer waits; the other VMs are shown as they were accepted.

@@ -1,5 +1,6 @@
 //! `holm vm set`: changes a VM's networks, tags, description and protection, and how it is kept running.
 
+use holm_api::replication::COPIES;
 use holm_api::vm::{Availability, DiskLoss, PatchVm, RestartPolicy, Vm};
 use hyper::Method;
 
@@ -10,6 +11,7 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output;
+use crate::output::record::replication::{deleted_copies, with_one_copy, with_two_copies};
 use crate::output::record::vm::start_order;
 
 pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
@@ -36,10 +38,20 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
         closed_ports = changed.vm.closed_ports;
     }
     let look = format!("holm vm show {}", typed.vm);
-    let vm: Vm = cx.client.write(Method::PATCH, &path::of("vms", &typed.vm, "")?, &body, &look).await?;
+    let target = path::of("vms", &typed.vm, "")?;
+    // The response no longer shows the copy that the request deletes.
+    let before: Option<Vm> = match body.copies {
+        Some(1) => Some(cx.client.get(&target).await?),
+        _ => None,
+    };
+    let vm: Vm = cx.client.write(Method::PATCH, &target, &body, &look).await?;
     let vm = Vm { closed_ports, ..vm };
     output::warn(&vm.warnings);
-    cx.output.done(&vm, &sentence(&vm))
+    match (before.filter(|before| before.copies > Some(1)), body.copies) {
+        (Some(before), _) => cx.output.done_with_losses(&vm, &with_one_copy(&vm), &deleted_copies(&before, &vm)),
+        (None, Some(COPIES)) => cx.output.done(&vm, &with_two_copies(&vm)),
+        (None, _) => cx.output.done(&vm, &sentence(&vm)),
+    }
 }
 
 /// The typed options as the API takes them; a creation takes the same.
@@ -49,6 +61,7 @@ pub fn request(keep: &Recovery) -> Result<PatchVm, Error> {
             typed::Availability::Pinned => Availability::Pinned,
             typed::Availability::Failover => Availability::Failover,
         }),
+        copies: keep.copies,
         disk_loss: keep.disk_loss.map(|disk_loss| match disk_loss {
             typed::DiskLoss::Refuse => DiskLoss::Refuse,
             typed::DiskLoss::Recreate => DiskLoss::Recreate,

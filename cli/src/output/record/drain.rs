@@ -41,8 +41,9 @@ impl Record for DrainProgress {
             }
             text += &format!("\n{}", left.render());
         }
-        let stuck = self.left.iter().filter(|left| left.next == DrainAction::Stuck);
-        let reasons: Vec<_> = stuck.map(|left| (left.name.clone(), hosts(&left.refusals))).collect();
+        let refused =
+            self.left.iter().filter(|left| left.next == DrainAction::Stuck || !left.refusals.is_empty());
+        let reasons: Vec<_> = refused.map(|left| (left.name.clone(), hosts(&left.refusals))).collect();
         if !reasons.is_empty() {
             text += &format!("\n{}", table::fields(&reasons));
         }

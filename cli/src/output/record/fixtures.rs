@@ -108,6 +108,8 @@ pub fn building() -> Vm {
         on_no_host: OnNoHost::Queue,
         availability: Availability::Pinned,
         availability_in_force: None,
+        copies: None,
+        replication: None,
         disk_loss: DiskLoss::Refuse,
         restart_policy: RestartPolicy::Never,
         start_order: 0,
@@ -270,6 +272,7 @@ pub fn node(n: u64, name: &str) -> Node {
         fence: None,
         drain: None,
         maintenance: None,
+        replication: None,
         orphans: vec![],
         incoming: vec![],
         conditions: BTreeMap::new(),
@@ -468,6 +471,30 @@ pub fn laggard() -> UpgradeBlocker {
     UpgradeBlocker { node: "n3".into(), message: "n3 runs an older release: upgrade it".into() }
 }
 
+/// The VM of [`active`] with copies on n1 and n2, in the given states.
+pub fn replicated(state: &str, reason: Option<&str>, second_copy: &str) -> Vm {
+    let copy = |node: &str, state: &str| holm_api::DiskCopy {
+        node: node.into(),
+        node_up: true,
+        state: state.into(),
+        is_primary: node == "n1",
+        problem: None,
+        behind_since: (state != "current").then(|| at("11:55:00")),
+    };
+    let replication = holm_api::Replication {
+        survives_failure: reason.is_none(),
+        state: state.into(),
+        reason: reason.map(Into::into),
+        transport: "wireguard".into(),
+        copies: vec![copy("n1", "current"), copy("n2", second_copy)],
+        refusal: None,
+        port: Some(17_000),
+        operation: None,
+        verification: None,
+    };
+    Vm { availability: Availability::Failover, copies: Some(2), replication: Some(Box::new(replication)), ..active() }
+}
+
 pub fn cluster_policy() -> ClusterPolicy {
     let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {
@@ -479,6 +506,7 @@ pub fn cluster_policy() -> ClusterPolicy {
         failover_possible: true,
         migrations_per_node: Some(BoundedValue { value: 1, least: 1, most: 16 }),
         migration_bandwidth_bytes_per_s: Some(50 << 20),
+        replication: None,
         revision: 0,
     }
 }

@@ -51,7 +51,8 @@ pub fn detail(
 pub fn hindrances(drain: &DrainProgress) -> Vec<String> {
     let paragraph = |vm: &RemainingVm| {
         let migration = vm.migration.as_ref()?;
-        let first = format!("{} does not migrate: {}", vm.name, migration.reason.as_ref()?);
+        let yet = if vm.next == DrainAction::Moves { " yet" } else { "" };
+        let first = format!("{} does not migrate{yet}: {}", vm.name, migration.reason.as_ref()?);
         Some(migration.choices.iter().fold(first, |text, choice| format!("{text}\n  {choice}")))
     };
     drain.left.iter().filter_map(paragraph).collect()
@@ -86,6 +87,7 @@ pub fn next(vm: &RemainingVm) -> String {
     match vm.next {
         DrainAction::Leaving => format!("migrating {mode}{to}"),
         DrainAction::Moves if migration.live.is_some() => format!("waiting to migrate {mode}{to}"),
+        DrainAction::Moves if migration.reason.is_some() => "waiting for its other copy to catch up".into(),
         DrainAction::Moves => "waiting, because the VM is busy".into(),
         DrainAction::Stuck => "blocks the drain".into(),
         DrainAction::Stopping => "shutting down".into(),

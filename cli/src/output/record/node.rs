@@ -57,6 +57,8 @@ impl Record for Node {
             optional("Witness", self.witness.then_some("yes (votes, but runs no VMs)")),
             field("VMs", self.vms),
             field("Incoming VMs", self.incoming.join(", ")),
+            optional("Copies of", self.replication.as_ref().map(|of| of.vms.join(", "))),
+            optional("Replication", self.replication.as_ref().map(super::replication::of_node)),
             field("Zone", &self.availability_zone),
             field("Aggregates", self.aggregates.join(", ")),
             field("Labels", pairs(&self.labels)),

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use holm_api::{BoundedValue, ClusterPolicy, Freeze};
+use holm_api::{BoundedValue, ClusterPolicy, Freeze, ReplicationPolicy};
 
+use super::replication::transport_in_words;
 use super::{Record, field, optional};
 use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
@@ -57,6 +58,9 @@ impl Record for ClusterPolicy {
                 means.into(),
             ]);
         }
+        for row in self.replication.iter().flat_map(replication_rows) {
+            numbers.row(row.into());
+        }
         let fencing = match self.failover_possible {
             true => {
                 format!(
@@ -67,7 +71,11 @@ impl Record for ClusterPolicy {
             }
             false => "not possible, because fencing needs at least three nodes".into(),
         };
-        let fields = table::fields(&[field("Fencing", fencing), field("Revision", self.revision)]);
+        let fields = table::fields(&[
+            field("Fencing", fencing),
+            optional("Replication", self.replication.as_ref().map(|of| transport_in_words(&of.transport))),
+            field("Revision", self.revision),
+        ]);
         format!("{}\n{fields}", numbers.render())
     }
 }
@@ -82,6 +90,39 @@ pub fn in_words(policy: &ClusterPolicy) -> String {
 pub fn migration_limits(policy: &ClusterPolicy) -> String {
     let per_node = policy.migrations_per_node.map_or(0, |per_node| per_node.value);
     format!("migrations-per-node {per_node}, migration-bandwidth {}", bandwidth(policy))
+}
+
+/// The settings for replicated disks in one line.
+pub fn replication_settings(policy: &ReplicationPolicy) -> String {
+    replication_rows(policy).map(|[name, value, ..]| format!("{name} {value}")).join(", ")
+}
+
+fn replication_rows(policy: &ReplicationPolicy) -> [[String; 4]; 4] {
+    let period = |name: &str, of: BoundedValue, means: &str| {
+        let value = if of.value == 0 { "never".to_owned() } else { span(of.value) };
+        [name.into(), value, format!("{} to {}, or never", span(of.least), span(of.most)), means.into()]
+    };
+    let rate = policy.resync_bandwidth_bytes_per_s;
+    [
+        period(
+            "replace-copy-after",
+            policy.replace_copy_after_ms,
+            "a copy that is unavailable for this long is replaced on another node",
+        ),
+        period("verify-copies-every", policy.verify_copies_every_ms, "the copies of a VM are compared this often"),
+        [
+            "resync-bandwidth".into(),
+            text::rate(rate.value),
+            format!("{} to {}", text::rate(rate.least), text::rate(rate.most)),
+            "each resynchronisation or verification runs at most this fast".into(),
+        ],
+        [
+            "trusted-link".into(),
+            policy.trusted_link.clone().unwrap_or_else(|| "none".to_owned()),
+            "a subnet or none".into(),
+            "replication uses this subnet, without encryption".into(),
+        ],
+    ]
 }
 
 fn bandwidth(policy: &ClusterPolicy) -> String {

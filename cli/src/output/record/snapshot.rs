@@ -40,6 +40,7 @@ impl Record for Snapshot {
             project(&self.project),
             field("VM", &self.vm),
             field("Node", &self.node),
+            optional("Copies", self.copies.as_deref().map(holders)),
             field("State", &self.state),
             field("Disks", self.disks.iter().map(disk).collect::<Vec<_>>().join("\n")),
             field("Not included", shared.join("\n")),
@@ -50,6 +51,15 @@ impl Record for Snapshot {
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
             field("Revision", self.revision),
         ])
+    }
+}
+
+/// The nodes that hold a snapshot of a replicated VM.
+fn holders(nodes: &[String]) -> String {
+    match nodes {
+        [] => "no node holds the complete snapshot".to_owned(),
+        [node] => format!("only on {node}, so the snapshot would be lost with that node"),
+        nodes => nodes.join(", "),
     }
 }
 

@@ -5,6 +5,7 @@ mod migration;
 mod node;
 mod placement;
 mod planning;
+mod replication;
 mod resources;
 mod vm;
 

@@ -70,7 +70,11 @@ impl Record for Vm {
             optional("In this step", in_step(self, now)),
             field("Power", format!("should be {power} (run {})", self.run)),
             field("Availability", availability(self)),
-            optional("Disk loss", Some(self.disk_loss.as_str()).filter(|_| self.flavor.disk_gib > 0)),
+            optional("Copies", self.replication.as_deref().map(super::replication::summary)),
+            optional(
+                "Disk loss",
+                Some(self.disk_loss.as_str()).filter(|_| self.flavor.disk_gib > 0 && self.replication.is_none()),
+            ),
             field("Restarts", restarts(self, now)),
             optional("Start order", start_order(self)),
             optional("Leaving", leaving(self, now)),
@@ -157,6 +161,7 @@ impl Record for Vm {
         lines.extend(records.iter().filter_map(|vm| {
             Some(format!("VM {} is migrating {}", vm.name, migration::running(vm.migration.as_ref()?)))
         }));
+        lines.extend(records.iter().filter_map(super::replication::notice));
         lines
     }
 }

@@ -42,6 +42,7 @@ impl Record for Volume {
             optional("Problem", self.problem.as_ref()),
             field("Size", size(self)),
             field("Node", node(self)),
+            field("Copies", super::replication::brief(&self.copies)),
             field("Path", &self.path),
             field("Access", access(self)),
             field("Lock", lock(self)),

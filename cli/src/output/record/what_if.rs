@@ -41,6 +41,14 @@ impl Record for WhatIf {
             }
             text += &format!("\n{}", waiting.render());
         }
+        if !self.lost_copies.is_empty() {
+            let mut copies = Table::new(&["LOSES A COPY", "ON", "REMAINING"]);
+            for lost in &self.lost_copies {
+                let remaining = if lost.is_last { "no current copy" } else { "one current copy" };
+                copies.row(vec![lost.vm.clone(), lost.node.clone(), remaining.into()]);
+            }
+            text += &format!("\n{}", copies.render());
+        }
         for moved in self.vms.iter().filter(|moved| moved.to.is_none() && moved.stays.is_none()) {
             let refused = moved.refused.iter().map(|(by, hosts)| format!("{hosts} × {by}"));
             let refused = refused.collect::<Vec<_>>().join(", ");
@@ -68,6 +76,9 @@ fn how(asked: &WhatIf, moved: &Move) -> &'static str {
             "keeps running until another node has capacity"
         }
         None if asked.drain.contains(&moved.from) => "moved by the drain",
+        None if asked.lost_copies.iter().any(|lost| lost.vm_id == moved.vm_id && lost.is_last) => {
+            "waits for a current copy of its disks"
+        }
         None => "fails over",
     }
 }

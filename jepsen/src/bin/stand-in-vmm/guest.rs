@@ -1,22 +1,21 @@
-//! The guest: its memory, its numbered blocks, and its reports to the witness.
+//! The guest: its memory, its disks, and its reports to the witness.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
 use std::io::Write;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::OpenOptionsExt;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use nix::libc::O_DIRECT;
 use nix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::blocks::Layout;
 use crate::options::Options;
 
 pub const PAGE_BYTES: usize = 4096;
-const MAGIC: &[u8; 8] = b"stand-in";
-/// A prime that scatters consecutive blocks over the disk.
-const SCATTER: u64 = 1_000_003;
 
 /// Everything that migrates with `State`.
 #[derive(Default, Serialize, Deserialize)]
@@ -56,7 +55,9 @@ impl Guest {
     pub fn open(&mut self, config: &Value) -> Result<()> {
         for disk in config["disks"].as_array().into_iter().flatten() {
             let path = disk["path"].as_str().unwrap_or_default().to_owned();
-            let file = OpenOptions::new().read(true).write(disk["readonly"] != true).open(&path);
+            let flags = if disk["direct"] == true { O_DIRECT } else { 0 };
+            let file =
+                OpenOptions::new().read(true).write(disk["readonly"] != true).custom_flags(flags).open(&path);
             let file = file.with_context(|| format!("cannot open {path}"))?;
             if let Some(witness) = self.options.text("witness").filter(|_| disk["id"] == "root") {
                 let witness =
@@ -76,9 +77,7 @@ impl Guest {
     pub fn write(&mut self) -> Result<()> {
         let Some(files) = &self.files else { return Ok(()) };
         self.counter += 1;
-        let block = [*MAGIC, self.counter.to_le_bytes()].concat().repeat(PAGE_BYTES / 16);
-        files.disk.write_all_at(&block, self.offset(self.counter))?;
-        files.disk.sync_data()?;
+        Layout::of(&self.options).write(&files.disk, self.counter)?;
         let page = self.counter as usize % (self.pages.len() / 2);
         self.pages[page] = (self.counter % 3) as u8;
         self.dirty_pages.insert(page);
@@ -94,27 +93,11 @@ impl Guest {
         self.report("resume", time_ns, self.inspect_disk()?)
     }
 
-    fn blocks(&self) -> u64 {
-        self.options.number("blocks", 256)
-    }
-
-    fn offset(&self, number: u64) -> u64 {
-        let pages_apart = (self.options.number("span_mib", 1) * 256 / self.blocks()).max(1);
-        number * SCATTER % self.blocks() * pages_apart * PAGE_BYTES as u64
-    }
-
     /// The highest number on the disk, and how many of the blocks before it are not there.
     fn inspect_disk(&self) -> Result<Value> {
         let Some(files) = &self.files else { return Ok(json!({})) };
-        let mut numbers = BTreeSet::new();
-        for place in 0..self.blocks() {
-            let mut head = [[0; 8]; 2];
-            files.disk.read_exact_at(head.as_flattened_mut(), self.offset(place))?;
-            numbers.extend((head[0] == *MAGIC).then(|| u64::from_le_bytes(head[1])));
-        }
-        let found = numbers.last().copied().unwrap_or(0);
-        let expected = found.saturating_sub(self.blocks()) + 1..=found;
-        Ok(json!({"found": found, "missing": expected.filter(|number| !numbers.contains(number)).count()}))
+        let (found, missing) = Layout::of(&self.options).inspect(&files.disk)?;
+        Ok(json!({"found": found, "missing": missing}))
     }
 
     fn report(&self, event: &str, time_ns: u64, mut line: Value) -> Result<()> {
@@ -122,6 +105,7 @@ impl Guest {
         (line["time_ns"], line["pid"], line["disk"]) =
             (json!(time_ns), json!(std::process::id()), json!(path));
         (line["event"], line["number"]) = (json!(event), json!(self.counter));
+        line["host"] = json!(nix::unistd::gethostname()?.to_string_lossy());
         Ok((&*witness).write_all(format!("{line}\n").as_bytes())?)
     }
 }

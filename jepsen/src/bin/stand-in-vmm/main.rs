@@ -16,12 +16,13 @@
 //! | `rate` | Writes per second | 100 |
 //! | `blocks` | The number of 4 KiB blocks that are overwritten in turn, in scattered order | 256 |
 //! | `span_mib` | The part of the disk over which these blocks are spread | 1 |
+//! | `append` | With `1`, block N is written to page N of the disk and never overwritten. | |
 //! | `memory_kib` | The memory in use. The guest has as many zeros again. A receiver refuses `State` if a page differs. | 256 |
 //! | `busy` | With `1`, the guest changes all its memory in every pass and never converges. | |
 //! | `refuse`, `hang` | A receiver refuses, or never answers, `config` or `state`. Only in the file. | |
 //!
 //! Each block holds its number, counted from 1. The counter is part of the migrated state. The witness gets one JSON
-//! object per line, with `time_ns` (`CLOCK_MONOTONIC`), `pid`, `disk` (the path), `event` and `number`:
+//! object per line, with `time_ns` (`CLOCK_MONOTONIC`), `host`, `pid`, `disk` (the path), `event` and `number`:
 //!
 //! | `event` | `number` | Also |
 //! | --- | --- | --- |
@@ -31,6 +32,7 @@
 //! | `boot` | The counter, which continues from `found` | `found` and `missing` |
 
 mod api;
+mod blocks;
 mod guest;
 mod migration;
 mod options;

@@ -21,6 +21,7 @@ fn record() -> VmBackup {
             memory_mib: Some(2048),
             disk_gib: Some(20),
             image: "debian".into(),
+            availability: Some(holm_api::Availability::Pinned),
             user_data: Some("#cloud-config\n".into()),
             ..CreateVm::default()
         },
@@ -40,6 +41,7 @@ fn record() -> VmBackup {
         description: String::new(),
         tags: Vec::new(),
         protected: false,
+        copies: None,
     }
 }
 
@@ -50,6 +52,14 @@ fn record_of_a_backup_is_stable() {
     assert_eq!(serde_json::from_str::<VmBackup>(&text).expect("it is read again"), record());
     let with_more = text.replacen('{', "{\"of_a_later_release\": 1,", 1);
     assert_eq!(serde_json::from_str::<VmBackup>(&with_more).expect("new fields are skipped"), record());
+}
+
+/// Earlier releases refuse unknown fields inside `vm`.
+#[test]
+fn copies_add_only_one_field_at_the_top_level() {
+    let mut expected = serde_json::to_value(record()).expect("it is JSON");
+    expected["copies"] = 2.into();
+    assert_eq!(serde_json::to_value(VmBackup { copies: Some(2), ..record() }).expect("it is JSON"), expected);
 }
 
 #[test]

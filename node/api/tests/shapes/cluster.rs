@@ -71,6 +71,7 @@ fn node() -> Node {
             left_pinned: vec![],
         }),
         maintenance: Some(Maintenance { since: at(8), reason: Some("new disk".to_owned()) }),
+        replication: None,
         incoming: Vec::new(),
         orphans: vec![Orphan { id: id(9), message: "of another cluster".to_owned() }],
         vms: 1,

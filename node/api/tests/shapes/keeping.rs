@@ -45,6 +45,7 @@ fn shapes_of_drain_and_policy_are_stable() {
         failover_possible: true,
         migrations_per_node: Some(BoundedValue { value: 1, least: 1, most: 16 }),
         migration_bandwidth_bytes_per_s: Some(50 << 20),
+        replication: None,
         revision: 0,
     };
     let freeze = Freeze { since: at(1), until: at(31), reason: None, left_ms: None, over: true, revision: 8 };

@@ -156,6 +156,7 @@ fn shapes_of_placement_records_are_stable() {
         vms: vec![moved],
         waiting: vec![PlannedPlacement { vm: "late".to_owned(), node: None, why: None }],
         advice: vec![],
+        lost_copies: vec![],
         fits: 1,
         stranded: 0,
         revision: 9,

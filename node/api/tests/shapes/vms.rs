@@ -56,6 +56,8 @@ fn vm() -> Vm {
         on_no_host: vm::OnNoHost::Queue,
         availability: Availability::Failover,
         availability_in_force: Some(Availability::Pinned),
+        copies: None,
+        replication: None,
         disk_loss: DiskLoss::Recreate,
         restart_policy: RestartPolicy::OnFailure,
         start_order: -3,

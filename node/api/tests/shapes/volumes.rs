@@ -19,6 +19,7 @@ fn a_volume_shows_where_it_is_how_it_is_guarded_and_who_has_it() {
         size_gib: None,
         node: None,
         node_up: None,
+        copies: Vec::new(),
         serial: "data".into(),
         guest_path: "/dev/disk/by-id/virtio-data".into(),
         vms: vec!["db".into()],

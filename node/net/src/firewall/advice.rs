@@ -43,6 +43,10 @@ fn is_ufw(table: &ForeignTable) -> bool {
     names.iter().any(|name| table.chains.get(*name).is_some_and(|rules| !rules.is_empty()))
 }
 
+fn range((first, last): (u16, u16), separator: char) -> String {
+    if first == last { first.to_string() } else { format!("{first}{separator}{last}") }
+}
+
 fn firewalld(traffic: &Traffic) -> Vec<String> {
     let zone_of = |interface: &str| {
         format!(
@@ -70,6 +74,9 @@ fn firewalld(traffic: &Traffic) -> Vec<String> {
             vec![format!("{zone} --add-interface={bridge}"), format!("{zone} --add-forward")]
         }
         Traffic::Tunnel { interface } => vec![format!("{} --add-port={TUNNEL_PORT}/udp", zone_of(interface))],
+        Traffic::Replication { interface, protocol, ports } => {
+            vec![format!("{} --add-port={}/{}", zone_of(interface), range(*ports, '-'), protocol.name())]
+        }
     };
     options.iter().map(|options| format!("firewall-cmd --permanent {options}")).collect()
 }
@@ -87,6 +94,10 @@ fn ufw(traffic: &Traffic) -> Vec<String> {
         ],
         Traffic::Bridged { bridge } => vec![format!("ufw route allow in on {bridge} out on {bridge}")],
         Traffic::Tunnel { .. } => vec![format!("ufw allow {TUNNEL_PORT}/udp")],
+        Traffic::Replication { interface, protocol, ports } => {
+            let (ports, protocol) = (range(*ports, ':'), protocol.name());
+            vec![format!("ufw allow in on {interface} to any port {ports} proto {protocol}")]
+        }
     }
 }
 
@@ -103,6 +114,9 @@ fn iptables(table: &ForeignTable, (traffic, chain): &BlockedTraffic) -> Vec<Stri
         Traffic::Relayed => vec!["-m conntrack --ctstate DNAT".to_owned()],
         Traffic::Bridged { bridge } => vec![format!("-i {bridge} -o {bridge}")],
         Traffic::Tunnel { .. } => vec![format!("-p udp --dport {TUNNEL_PORT}")],
+        Traffic::Replication { interface, protocol, ports } => {
+            vec![format!("-i {interface} -p {} --dport {}", protocol.name(), range(*ports, ':'))]
+        }
     };
     matches.iter().map(|matches| format!("{program} -I {chain} {matches} -j ACCEPT")).collect()
 }
@@ -114,6 +128,9 @@ fn nft(table: &ForeignTable, (traffic, chain): &BlockedTraffic) -> Vec<String> {
         Traffic::Relayed => vec!["ct status dnat".to_owned()],
         Traffic::Bridged { bridge } => vec![format!("iifname \"{bridge}\" oifname \"{bridge}\"")],
         Traffic::Tunnel { .. } => vec![format!("udp dport {TUNNEL_PORT}")],
+        Traffic::Replication { interface, protocol, ports } => {
+            vec![format!("iifname \"{interface}\" {} dport {}", protocol.name(), range(*ports, '-'))]
+        }
     };
     let ForeignTable { family, name, .. } = table;
     matches

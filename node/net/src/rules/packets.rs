@@ -25,19 +25,19 @@ const GATEWAYS: &str = "gateways";
 const SERVICES: &str = "services";
 const OWN_SERVICES: &str = "own_services";
 
-fn is_ipv4() -> [Expression; 2] {
+pub(super) fn is_ipv4() -> [Expression; 2] {
     [Expression::Meta { key: Meta::Family, to: REGISTER }, compare(&[2])]
 }
 
-fn in_subnet(offset: u8, subnet: Ipv4Net, is_inside: bool) -> [Expression; 3] {
+pub(super) fn in_subnet(offset: u8, subnet: Ipv4Net, is_inside: bool) -> [Expression; 3] {
     let network = subnet.network().octets();
     let mask = Expression::Mask { register: REGISTER, mask: subnet.netmask().octets().to_vec() };
     [load(Header::Network, offset, 4), mask, if is_inside { compare(&network) } else { differ(&network) }]
 }
 
 const LOOPBACK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(127, 0, 0, 0), 8);
-const SOURCE: u8 = 12;
-const DESTINATION: u8 = 16;
+pub(super) const SOURCE: u8 = 12;
+pub(super) const DESTINATION: u8 = 16;
 
 fn is_known() -> [Expression; 3] {
     const ESTABLISHED_OR_RELATED: u32 = 2 | 4;

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
 
-use holm_net::desired::{DesiredState, Port, Protocol, Publish, PublishedElsewhere};
+use holm_net::desired::{DesiredState, Inbound, Port, Protocol, Publish, PublishedElsewhere};
 
 use crate::namespace::{PATIENCE, is_possible};
 use crate::node::{Node, port};
@@ -83,6 +83,27 @@ fn advice_opens_plain_nftables() {
         let found = follow_advice(str::to_owned, CLOSED, "true");
         assert!(found.iter().all(|problem| problem.contains("/etc/nftables.conf")), "{found:#?}");
     }
+}
+
+#[test]
+fn advice_opens_the_ports_of_replication() {
+    if !is_possible("advice_opens_the_ports_of_replication") {
+        return;
+    }
+    let node = Node::new("192.0.2.1");
+    let site = node.site();
+    let inbound =
+        |(protocol, port)| Inbound { from: [192, 0, 2, 100].into(), to: node.host.address, protocol, port };
+    let replication = [(Protocol::Udp, 7461), (Protocol::Tcp, 17_003)].map(inbound).into();
+    let wanted = DesiredState { replication, ..DesiredState::default() };
+    node.namespace.sh(CLOSED);
+    let found = problems(&node, &wanted);
+    let [problem] = &found[..] else { panic!("one problem covers both ports: {found:#?}") };
+    assert!(problem.contains("blocks the replication of disks"), "{problem}");
+    node.namespace.sh(problem.split('`').nth(1).expect("commands"));
+    assert_eq!(problems(&node, &wanted), [""; 0]);
+    let _drbd = node.namespace.run(|| TcpListener::bind("192.0.2.1:17999")).expect("a server");
+    site.run(|| TcpStream::connect_timeout(&"192.0.2.1:17999".parse().unwrap(), PATIENCE)).expect("open");
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod guest;
 mod interrupted;
 mod lan;
 mod managed;
+mod mesh;
 mod migration;
 mod namespace;
 mod node;

@@ -39,6 +39,7 @@ pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
         orphans: Default::default(),
         migration: None,
         offer: Default::default(),
+        replication: None,
     }
 }
 

@@ -99,6 +99,7 @@ impl Sim {
                 any_node: false,
                 expected: None,
                 metadata: None,
+                is_replicated: None,
             }),
             _ => {
                 let on = self.rng.percent(60);

@@ -111,5 +111,6 @@ pub fn report(boot_id: BootId) -> NodeReport {
         orphans: BTreeMap::new(),
         migration: None,
         offer: Default::default(),
+        replication: None,
     }
 }

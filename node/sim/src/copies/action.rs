@@ -27,14 +27,18 @@ pub enum Action {
     Handshake(usize),
     FinishResync(usize),
     Boot(usize),
+    StartDaemon(usize),
     RepairDisk(usize),
     HealLink,
+    EndIsolation,
     /// An operator keeps this complete copy of a disk that waits.
     Force(usize),
 
     PowerCut(usize),
     PowerCutEverywhere,
     RestartDaemon(usize),
+    /// The daemon, the shim and the guest die. DRBD keeps its role and its connection.
+    KillDaemon(usize),
     /// The host has been isolated from the leader for a whole lease.
     ExpireLease(usize),
     LoseProposals(usize),
@@ -52,9 +56,11 @@ pub enum Action {
     FinishResyncUnnoticed(usize),
     /// A secondary runs `down` or a plain `disconnect`.
     Leave(usize),
-    /// The host stops waiting for its peer.
+    /// The host stops waiting for its peer to connect or to step down.
     TimeOut(usize),
     SetRun(bool),
+    /// A change of the disks requires that the owner gives up its peer (rule 37).
+    Isolate,
     Migrate(usize),
     CancelMigration,
     /// The copy on this host is replaced with one on C.
@@ -69,7 +75,7 @@ impl Action {
     pub fn ordinary() -> Vec<Self> {
         use Action::*;
         let on = |n| {
-            let repairs = [Boot(n), RepairDisk(n), Renew(n), Apply(n), Perform(n), Decide(n)];
+            let repairs = [Boot(n), StartDaemon(n), RepairDisk(n), Renew(n), Apply(n), Perform(n), Decide(n)];
             repairs.into_iter().chain([
                 Commit(n, 0),
                 Commit(n, 1),
@@ -81,16 +87,18 @@ impl Action {
         };
         (0..3)
             .flat_map(on)
-            .chain([HealLink, Fence, HandOver, MigrateToCopy, FailMigration, Force(0), Force(1), Force(2)])
+            .chain([HealLink, EndIsolation, Fence, HandOver, MigrateToCopy, FailMigration])
+            .chain((0..3).map(Force))
             .collect()
     }
 
     /// The faults and requests. The exhaustive search limits their number.
     pub fn faults() -> Vec<Self> {
         use Action::*;
-        let per_host: [fn(usize) -> Self; 13] = [
+        let per_host: [fn(usize) -> Self; 14] = [
             PowerCut,
             RestartDaemon,
+            KillDaemon,
             ExpireLease,
             LoseProposals,
             ResetLink,
@@ -103,8 +111,16 @@ impl Action {
             Migrate,
             Replace,
         ];
-        let others =
-            [PowerCutEverywhere, CutLink, SetRun(false), SetRun(true), CancelMigration, Backup, Recover];
+        let others = [
+            PowerCutEverywhere,
+            CutLink,
+            SetRun(false),
+            SetRun(true),
+            Isolate,
+            CancelMigration,
+            Backup,
+            Recover,
+        ];
         per_host.into_iter().flat_map(|action| (0..3).map(action)).chain(others).collect()
     }
 }

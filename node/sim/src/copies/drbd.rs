@@ -54,7 +54,7 @@ impl Drbd {
     /// Two equal, connected copies on the first two hosts. The first is primary.
     pub fn mirrored() -> Self {
         let device = |primary, peer| {
-            let link = Link::Connected(NodeId(peer));
+            let link = Link::Connected(NodeId(peer as u64));
             let status = Status { primary, link, disk: UpToDate, peer_disk: UpToDate, ..Status::DOWN };
             Device {
                 status,
@@ -71,7 +71,7 @@ impl Drbd {
 
     /// The host to which `n` is connected.
     pub fn peer(&self, n: usize) -> Option<usize> {
-        self.status(n).link.peer().filter(|_| self.status(n).connected()).map(|node| node.0.into())
+        self.status(n).link.peer().filter(|_| self.status(n).connected()).map(|node| node.0 as usize)
     }
 
     pub fn complete(&self, n: usize) -> bool {

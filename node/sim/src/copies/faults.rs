@@ -17,7 +17,15 @@ impl World {
                 when(self.unmarked.is_none())?;
                 (0..3).filter_map(|n| self.power_cut(n, rules)).last()?;
             }
-            Action::RestartDaemon(n) => when(self.hosts[n].on).map(|()| self.restart_daemon(n, rules))?,
+            Action::RestartDaemon(n) => {
+                when(self.hosts[n].has_daemon()).map(|()| self.restart_daemon(n, rules))?
+            }
+            Action::KillDaemon(n) => {
+                when(self.hosts[n].has_daemon())?;
+                self.restart_daemon(n, rules);
+                let host = &mut self.hosts[n];
+                (host.unattended, host.leased, host.guest) = (true, false, false);
+            }
             Action::ExpireLease(n) => self.hosts[n].leased = false,
             Action::LoseProposals(n) => self.hosts[n].proposals = [None; 2],
             Action::CutLink => {
@@ -40,11 +48,8 @@ impl World {
             Action::FailDiskUnnoticed(n) => self.fail_disk_unnoticed(n)?,
             Action::FinishResyncUnnoticed(n) => self.drbd.finish_resync(n, false, synchronous)?,
             Action::Leave(n) => self.drbd.leave(n)?,
-            Action::TimeOut(n) => {
-                let status = self.drbd.status(n);
-                when(status.primary && matches!(status.link, Link::Connecting(_)))?;
-                self.hosts[n].peer_overdue = true;
-            }
+            Action::TimeOut(n) => self.time_out(n)?,
+            Action::Isolate => self.isolating = true,
             Action::SetRun(run) => {
                 when(self.record.run != run)?;
                 self.request(Change::SetRun(run), rules)?;
@@ -79,7 +84,21 @@ impl World {
         self.drbd.power_off(n);
         self.restart_daemon(n, rules);
         let host = &mut self.hosts[n];
-        (host.on, host.leased, host.guest) = (false, false, false);
+        (host.on, host.unattended, host.leased, host.guest) = (false, false, false, false);
+        Some(())
+    }
+
+    /// A timeout can end at any moment, even while the peer is about to act.
+    fn time_out(&mut self, n: usize) -> Option<()> {
+        let status = self.drbd.status(n);
+        if status.primary {
+            when(matches!(status.link, Link::Connecting(_)))?;
+            self.hosts[n].peer_overdue = true;
+        } else {
+            let is_owner = self.hosts[n].replica?.owner == Some(node(n));
+            when(is_owner && self.drbd.status(self.drbd.peer(n)?).primary)?;
+            self.hosts[n].peer_keeps_role = true;
+        }
         Some(())
     }
 

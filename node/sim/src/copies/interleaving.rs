@@ -39,7 +39,7 @@ impl Script {
             Rule::GenerationChecked | Rule::SameAttachment => self
                 .begin_rejoin()
                 .then([FinishResync(B)])
-                .until(&[A], proposes(Change::Confirm))
+                .until(&[A], proposes(A, Change::Confirm))
                 .then([FailDisk(B), RepairDisk(B)])
                 .work(&[B])
                 .then([Handshake(A), FinishResyncUnnoticed(B), Write(A), Commit(A, 0), PowerCut(A)])
@@ -53,7 +53,7 @@ impl Script {
                 .then([Decide(C), Perform(C), Decide(C), Perform(C)]),
             Rule::DisconnectBeforeDrop => self
                 .then([ResetLink(A)])
-                .until(&[A], proposes(Change::Drop(node(B))))
+                .until(&[A], proposes(A, Change::Drop(node(B))))
                 .then([Handshake(A), FailDisk(A), Write(A), Commit(A, 0), PowerCutEverywhere]),
             Rule::DropBeforeResume => self
                 .then([CutLink])
@@ -68,6 +68,12 @@ impl Script {
             Rule::DropEndsMigration => {
                 self.then([Migrate(B)]).work(&[B]).then([CutLink]).work(&[A]).then([HandOver])
             }
+            Rule::OwnerNeedsLease => self
+                .depose()
+                .until(&[B], proposes(B, Change::Drop(node(A))))
+                .then([ExpireLease(B), Decide(B), Perform(B), HealLink])
+                .then([Renew(A), Decide(A), Perform(A), Commit(B, 0)])
+                .then([Renew(B), Decide(B), Handshake(A), Perform(B)]),
             Rule::PrimaryAdmits => self
                 .then([FailDiskUnnoticed(A), PowerCut(A)])
                 .until(&[B], |world| world.record.members[A].state == CopyState::Dropped)
@@ -81,7 +87,7 @@ impl Script {
                 .then([ResetLink(A)])
                 .work(&[A, B])
                 .then([TimeOut(A)])
-                .until(&[A], proposes(Change::Drop(node(B))))
+                .until(&[A], proposes(A, Change::Drop(node(B))))
                 .then([RestartDaemon(A), Renew(A), Decide(A), Perform(A)])
                 .then([
                     Handshake(A),
@@ -111,6 +117,18 @@ impl Script {
                 .then([FailDiskUnnoticed(A), PowerCut(A), Boot(A), RepairDisk(A), Fence])
                 .work(&[A])
                 .then([Handshake(A)]),
+            Rule::DestinationIsProven => self
+                .then([
+                    FailDisk(B),
+                    Write(A),
+                    Migrate(B),
+                    PowerCutEverywhere,
+                    Boot(A),
+                    Boot(B),
+                    RepairDisk(B),
+                ])
+                .work(&[A, B])
+                .then([FailDisk(A), Handshake(A), Decide(B), Perform(B)]),
             Rule::CompareFirst => self
                 .then([FailDisk(B), Write(A), PowerCutEverywhere, Boot(A)])
                 .until(&[A], |world| !world.record.both_verified())
@@ -199,7 +217,7 @@ impl Script {
     }
 }
 
-/// Whether A has proposed `change`, and the proposal is still under way.
-fn proposes(change: Change) -> impl Fn(&World) -> bool {
-    move |world| world.hosts[A].proposals[0].is_some_and(|command| command.change == change)
+/// Whether `host` has proposed `change`, and the proposal is still under way.
+fn proposes(host: usize, change: Change) -> impl Fn(&World) -> bool {
+    move |world| world.hosts[host].proposals[0].is_some_and(|command| command.change == change)
 }

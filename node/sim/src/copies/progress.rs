@@ -1,6 +1,7 @@
 //! The checks of progress. Each continues a run with a fair schedule and requires that the VM runs.
 
 use super::action::Action;
+use super::record::CopyState;
 use super::rule::Rules;
 use super::world::{Violation, World, node};
 
@@ -14,17 +15,24 @@ pub enum Ending {
     Heal,
     /// This host is lost as soon as both copies are verified and mirrored. The VM must run without it.
     LoseHost(usize),
+    /// This host permanently loses its daemon and shim, while DRBD keeps running. The VM must run without them.
+    LoseDaemon(usize),
     /// This host's disk fails permanently, and all hosts restart later. The VM must run on the other copy.
     LoseDisk(usize),
     /// The VM is stopped, all hosts lose power, and this one does not return. The VM must start.
     LoseHostAfterStop(usize),
+    /// The owner must give up its peer. The VM must run on the only current copy.
+    Isolate,
 }
 
 impl Ending {
     /// Every ending.
     pub fn all() -> Vec<Self> {
-        let losses = [Self::LoseHost, Self::LoseDisk, Self::LoseHostAfterStop];
-        [Self::Heal].into_iter().chain(losses.into_iter().flat_map(|loss| (0..3).map(loss))).collect()
+        let losses = [Self::LoseHost, Self::LoseDaemon, Self::LoseDisk, Self::LoseHostAfterStop];
+        [Self::Heal, Self::Isolate]
+            .into_iter()
+            .chain(losses.into_iter().flat_map(|loss| (0..3).map(loss)))
+            .collect()
     }
 }
 
@@ -49,12 +57,20 @@ impl Run {
     }
 
     pub fn end(&mut self, ending: Ending) -> Result<(), Violation> {
-        if !matches!(ending, Ending::LoseHost(_)) || !protected(&self.world) {
+        if !matches!(ending, Ending::LoseHost(_) | Ending::LoseDaemon(_)) || !protected(&self.world) {
             self.attempt(Action::SetRun(true))?;
             self.settle(None, protected, Violation::NoRepair)?;
         }
         let absent = match ending {
             Ending::Heal => return Ok(()),
+            Ending::Isolate => {
+                self.attempt(Action::Isolate)?;
+                return self.settle(Some(Action::EndIsolation), isolated, Violation::NoFailover);
+            }
+            Ending::LoseDaemon(n) => {
+                self.attempt(Action::KillDaemon(n))?;
+                Action::StartDaemon(n)
+            }
             Ending::LoseHost(n) => {
                 self.attempt(Action::PowerCut(n))?;
                 Action::Boot(n)
@@ -112,10 +128,19 @@ fn running(world: &World) -> bool {
     (0..3).any(|n| world.serves(n))
 }
 
+/// Whether the VM runs without a connection, and the other copy is dropped.
+fn isolated(world: &World) -> bool {
+    let is_alone = |n: usize| {
+        let peer = world.record.pair(node(n)).map(|(_, peer)| peer.state);
+        peer == Some(CopyState::Dropped) && world.drbd.peer(n).is_none()
+    };
+    (0..3).any(|n| world.serves(n) && is_alone(n))
+}
+
 /// Whether the VM runs, and both the record and DRBD show two equal copies.
 fn protected(world: &World) -> bool {
     let attached =
-        world.record.members.iter().all(|m| m.attachment == world.observe(m.node.0.into()).attachment);
+        world.record.members.iter().all(|m| m.attachment == world.observe(m.node.0 as usize).attachment);
     let mirrored = (0..3).any(|n| world.serves(n) && world.drbd.status(n).mirrored());
     world.record.run && world.record.both_verified() && attached && mirrored
 }

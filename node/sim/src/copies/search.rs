@@ -11,8 +11,13 @@ use super::trace::Counterexample;
 use super::world::World;
 
 /// Events that multiply the states and have no effect until several more faults have happened.
-const LEFT_TO_WALKS: [Action; 4] =
-    [Action::Backup, Action::PowerCut(2), Action::RestartDaemon(2), Action::ExpireLease(2)];
+const LEFT_TO_WALKS: [Action; 5] = [
+    Action::Backup,
+    Action::PowerCut(2),
+    Action::RestartDaemon(2),
+    Action::KillDaemon(2),
+    Action::ExpireLease(2),
+];
 
 /// Visits every state that is reachable with at most `faults` faults and requests, and returns their number.
 /// With `progress`, it also checks that the VM returns to two copies from each of them.

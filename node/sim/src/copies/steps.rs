@@ -24,7 +24,10 @@ impl World {
             next.unmarked = None;
         }
         for n in 0..3 {
-            next.hosts[n].peer_overdue &= matches!(next.drbd.status(n).link, Link::Connecting(_));
+            let status = next.drbd.status(n);
+            next.hosts[n].peer_overdue &= matches!(status.link, Link::Connecting(_));
+            let peer_is_primary = next.drbd.peer(n).is_some_and(|peer| next.drbd.status(peer).primary);
+            next.hosts[n].peer_keeps_role &= peer_is_primary && !status.primary;
         }
         (next != *self).then_some(next)
     }
@@ -34,7 +37,9 @@ impl World {
         let record = &self.record;
         match action {
             Action::Decide(n) => {
-                self.hosts[n].on && self.hosts[n].decided.is_none() && self.intention(n, rules).is_some()
+                self.hosts[n].has_daemon()
+                    && self.hosts[n].decided.is_none()
+                    && self.intention(n, rules).is_some()
             }
             Action::Perform(n) => self.hosts[n].decided.is_some(),
             Action::Commit(n, slot) => self.hosts[n].proposals[slot].is_some(),
@@ -45,10 +50,10 @@ impl World {
             }),
             Action::Renew(n) => {
                 let host = &self.hosts[n];
-                host.on && if host.leased { host.replica.is_none() } else { !host.guest }
+                host.has_daemon() && if host.leased { host.replica.is_none() } else { !host.guest }
             }
             Action::Fence => record.owner.is_some_and(|owner| {
-                let host = &self.hosts[usize::from(owner.0)];
+                let host = &self.hosts[owner.0 as usize];
                 !host.leased && !host.guest
             }),
             Action::Place(n) => record.owner.is_none() && self.hosts[n].leased,
@@ -63,11 +68,13 @@ impl World {
             Action::Handshake(n) => matches!(self.drbd.status(n).link, Link::Connecting(_)),
             Action::FinishResync(n) => self.drbd.status(n).disk == DiskState::Inconsistent,
             Action::Boot(n) => !self.hosts[n].on,
+            Action::StartDaemon(n) => self.hosts[n].unattended,
             Action::RepairDisk(n) => self.hosts[n].storage != Storage::Working,
             Action::HealLink => self.link_cut,
+            Action::EndIsolation => self.isolating,
             Action::Force(_) => {
                 let diverged =
-                    |m: &Member| m.state == CopyState::Unverified && self.drbd.ahead(m.node.0.into());
+                    |m: &Member| m.state == CopyState::Unverified && self.drbd.ahead(m.node.0 as usize);
                 record.in_doubt || record.members.iter().all(diverged)
             }
             _ => true,
@@ -95,18 +102,16 @@ impl World {
             Action::Fence => self.request(Change::EndClaim, rules)?,
             Action::Place(n) => self.request(Change::Place(node(n)), rules)?,
             Action::HandOver => {
-                let source = usize::from(self.record.owner?.0);
+                let source = self.record.owner?.0 as usize;
                 when(
-                    self.hosts[source].guest && self.drbd.status(self.record.destination?.0.into()).primary,
+                    self.hosts[source].guest && self.drbd.status(self.record.destination?.0 as usize).primary,
                 )?;
                 self.request(Change::HandOver, rules)?;
                 self.hosts[source].guest = false;
             }
             Action::MigrateToCopy => {
                 let (own, peer) = self.record.pair(self.record.owner?)?;
-                when(
-                    self.hosts[usize::from(own.node.0)].guest && self.hosts[usize::from(peer.node.0)].leased,
-                )?;
+                when(self.hosts[own.node.0 as usize].guest && self.hosts[peer.node.0 as usize].leased)?;
                 self.request(Change::SetDestination(Some(peer.node)), rules)?;
             }
             Action::FailMigration => {
@@ -120,8 +125,10 @@ impl World {
                 self.drbd.finish_resync(n, true, synchronous)?;
             }
             Action::Boot(n) => self.hosts[n].on = true,
+            Action::StartDaemon(n) => self.hosts[n].unattended = false,
             Action::RepairDisk(n) => self.hosts[n].storage = Storage::Working,
             Action::HealLink => self.link_cut = false,
+            Action::EndIsolation => self.isolating = false,
             Action::Force(n) => self.force(n, rules)?,
             fault => self.inject(fault, rules)?,
         }
@@ -130,7 +137,18 @@ impl World {
 
     /// The step that the agent on `n` would decide now.
     pub fn intention(&self, n: usize, rules: Rules) -> Option<Step> {
-        next_step(self.hosts[n].replica.as_ref(), &self.observe(n), rules)
+        let (record, local) = (self.hosts[n].replica.as_ref(), self.observe(n));
+        let step = next_step(record, &local, rules);
+        let is_owner = local.leased && record.is_some_and(|record| record.owner == Some(local.node));
+        if !(self.isolating && is_owner && local.drbd.primary && local.drbd.disk == DiskState::UpToDate) {
+            return step;
+        }
+        // The agent adds this to the plan, which then drops the peer as after a failure of the link (37).
+        match step {
+            _ if local.drbd.link != Link::StandAlone => Some(Step::Disconnect),
+            Some(Step::Propose(Command { change: Change::Admit(..), .. })) => None,
+            step => step,
+        }
     }
 
     fn decide(&mut self, n: usize, rules: Rules) -> Option<()> {
@@ -200,7 +218,7 @@ impl World {
 
     fn handshake(&mut self, n: usize, synchronous: bool) -> Option<()> {
         let Link::Connecting(peer) = self.drbd.status(n).link else { return None };
-        let peer = usize::from(peer.0);
+        let peer = peer.0 as usize;
         when(n < peer && self.drbd.status(peer).link == Link::Connecting(node(n)))?;
         when(!self.link_cut && self.responds(n) && self.responds(peer))?;
         for (own, other) in [(n, peer), (peer, n)] {

@@ -87,13 +87,13 @@ fn narrate(
 }
 
 fn name(node: NodeId) -> char {
-    char::from(b'A' + node.0)
+    char::from(b'A' + node.0 as u8)
 }
 
 /// Each copy's state in the record and in DRBD.
 fn summary(world: &World) -> String {
     let copies = world.record.members.map(|member| {
-        let n = usize::from(member.node.0);
+        let n = member.node.0 as usize;
         let status = world.drbd.status(n);
         let flags =
             [(status.primary, " primary"), (status.held, " held"), (!world.drbd.complete(n), " INCOMPLETE")];
@@ -143,12 +143,15 @@ fn describe(action: Action, world: &World, rules: Rules) -> String {
         Action::Handshake(n) => on(n, "and its peer perform DRBD's handshake"),
         Action::FinishResync(n) => on(n, "finishes its resynchronisation"),
         Action::Boot(n) => on(n, "boots"),
+        Action::StartDaemon(n) => on(n, "starts its daemon"),
         Action::RepairDisk(n) => on(n, "has working storage again"),
         Action::HealLink => "The replication network heals".into(),
+        Action::EndIsolation => "The owner may have a peer again".into(),
         Action::Force(n) => on(n, "is chosen by an operator"),
         Action::PowerCut(n) => on(n, "loses power"),
         Action::PowerCutEverywhere => "All hosts lose power".into(),
         Action::RestartDaemon(n) => on(n, "restarts its daemon"),
+        Action::KillDaemon(n) => on(n, "loses its daemon, shim and guest"),
         Action::ExpireLease(n) => on(n, "loses its lease"),
         Action::LoseProposals(n) => on(n, "loses its proposals"),
         Action::CutLink => "The replication network fails".into(),
@@ -160,6 +163,7 @@ fn describe(action: Action, world: &World, rules: Rules) -> String {
         Action::Leave(n) => on(n, "disconnects without --force"),
         Action::TimeOut(n) => on(n, "stops waiting for its peer"),
         Action::SetRun(run) => format!("The user {} the VM", if run { "starts" } else { "stops" }),
+        Action::Isolate => "The owner must give up its peer".into(),
         Action::Migrate(n) => on(n, "becomes the destination of a migration"),
         Action::CancelMigration => "The migration is cancelled".into(),
         Action::Replace(n) => on(n, "is replaced with C"),

@@ -30,10 +30,14 @@ pub enum Storage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Host {
     pub on: bool,
+    /// The daemon and the shim are dead, although the host is on.
+    pub unattended: bool,
     pub storage: Storage,
     pub leased: bool,
     pub guest: bool,
     pub peer_overdue: bool,
+    /// The daemon has stopped waiting for its peer to step down.
+    pub peer_keeps_role: bool,
     /// The replica's record. It is `None` until the process has caught up.
     pub replica: Option<Record>,
     /// A step that was decided and is not yet performed.
@@ -53,14 +57,22 @@ pub struct World {
     pub hosts: [Host; 3],
     pub drbd: Drbd,
     pub link_cut: bool,
+    /// The owner must give up its peer.
+    pub isolating: bool,
     /// The host that alone has the latest write, although DRBD's metadata does not show it.
     pub unmarked: Option<usize>,
     pub stale_promoted: bool,
 }
 
+impl Host {
+    pub fn has_daemon(&self) -> bool {
+        self.on && !self.unattended
+    }
+}
+
 /// The id of a host's node.
 pub fn node(n: usize) -> NodeId {
-    NodeId(n as u8)
+    NodeId(n as u64)
 }
 
 impl World {
@@ -80,10 +92,12 @@ impl World {
         };
         let host = Host {
             on: true,
+            unattended: false,
             storage: Storage::Working,
             leased: true,
             guest: false,
             peer_overdue: false,
+            peer_keeps_role: false,
             replica: Some(record),
             decided: None,
             proposals: [None; 2],
@@ -93,7 +107,16 @@ impl World {
         // Tickets are unique across hosts.
         let hosts = [0, 1, 2].map(|n| Host { guest: n == 0, ticket: Ticket(n << 16), ..host });
         let drbd = Drbd::mirrored();
-        Self { record, backup: record, hosts, drbd, link_cut: false, unmarked: None, stale_promoted: false }
+        Self {
+            record,
+            backup: record,
+            hosts,
+            drbd,
+            link_cut: false,
+            isolating: false,
+            unmarked: None,
+            stale_promoted: false,
+        }
     }
 
     /// The observations of the agent on `n`.
@@ -110,6 +133,7 @@ impl World {
             storage_usable: host.storage == Storage::Working,
             attach_refused: self.drbd.0[n].refuses_data,
             peer_overdue: host.peer_overdue,
+            peer_keeps_role: host.peer_keeps_role,
         }
     }
 

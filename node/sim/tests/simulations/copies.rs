@@ -21,7 +21,7 @@ fn every_state_after_one_fault_is_safe_and_repairs_itself() {
 }
 
 #[test]
-fn vm_survives_the_loss_of_any_host_or_disk() {
+fn vm_survives_the_loss_of_any_host_daemon_or_disk() {
     for ending in Ending::all() {
         assert_eq!(Counterexample::replay(Rules::ALL, &[], Some(ending)), None);
     }
@@ -38,7 +38,7 @@ fn every_rule_has_a_counterexample() {
         let expected = match number {
             "26" | "27b" | "29a" | "30c" | "34" => Violation::WriteLost,
             "28d" | "32b" => Violation::NoFailover,
-            "28f" | "29d" | "30b" | "33b" => Violation::NoRepair,
+            "28f" | "28g" | "29d" | "30b" | "33b" => Violation::NoRepair,
             _ => Violation::StaleCopyUsed,
         };
         assert_eq!(found.violation, expected, "{number}");

@@ -148,12 +148,16 @@ impl JobContext {
             claim.filter(|claim| claim.node == self.app.raft.node_id()).ok_or(storage::Error::Moved)?.epoch;
         let (storage, progress) = (self.app.hypervisor.storage(), Arc::<storage::Progress>::default());
         let limit = Duration::from_secs(max_pause_s.into());
+        let readable = self.app.until_disks_are_readable(vm).await.map_err(JobError::Failed)?;
         let captured =
             storage.capture(self.app.hypervisor.as_ref(), vm, epoch, disks, limit, Arc::clone(&progress));
         let captured = tokio::select! {
             captured = captured => captured?,
             never = self.report(&progress) => match never {},
         };
+        if self.app.until_disks_are_readable(vm).await.map_err(JobError::Failed)? != readable {
+            return Err(storage::Error::Changed.into());
+        }
         // A disk whose file was lost would otherwise be copied as a blank volume, or as the VM's unchanged image.
         for disk in captured.disks.iter().filter(|disk| disk.file.is_none()) {
             if self.had_file(vm, disk.id).await {
@@ -168,7 +172,9 @@ impl JobContext {
             return volume.file.confirmed_gib > 0;
         }
         // A simulated VM runs without a root disk, but it has a directory.
-        self.state().vms[&vm].power.run > 0 && self.app.hypervisor.observe(vm).await == Observation::Absent
+        self.state().vms[&vm].keeps_disks()
+            || self.state().vms[&vm].power.run > 0
+                && self.app.hypervisor.observe(vm).await == Observation::Absent
     }
 
     /// Replaces the disks `targets` of the VM, all or none, with copies from `source`. The VM must be off.
@@ -179,7 +185,12 @@ impl JobContext {
             .await?;
         self.commit().await?;
         self.step(Step::StoringDisk);
-        self.storage(move |storage, _| storage.commit(placement, staged)).await
+        let turn = self.app.until_disks_are_offline(placement.vm).await.map_err(JobError::Retry)?;
+        self.storage(move |storage, _| {
+            let _turn = turn;
+            storage.commit(placement, staged)
+        })
+        .await
     }
 
     /// Records `Milestone::Commit`. Call it before a change that cannot be undone.

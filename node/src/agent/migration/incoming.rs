@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::greeting::{self, Request, Response};
 use super::reservation::{self, until_observed};
+use crate::agent::mirror::gate::{self, Use};
 use crate::agent::plan::needs_lease;
 use crate::agent::start_spec::{self, Boots};
 use crate::app::networks::Interfaces;
@@ -58,10 +59,16 @@ async fn receive(
     let request = tokio::time::timeout(PREPARATION_LIMIT, greeting::receive(&mut link)).await;
     let request = request.map_err(|_| "the source sent no request")?.map_err(|error| chain(&error))?;
     let prepared = prepare(app, vm, epoch, channel, request).await;
+    let prepared = match prepared {
+        Ok(Some(spec)) => {
+            gate::enter(app, vm, Use::Receive, PREPARATION_LIMIT).await.map(|turn| Some((spec, turn)))
+        }
+        other => other.map(|_| None),
+    };
     let response: Response = prepared.as_ref().map(drop).map_err(|cause| limits::clip(cause));
     greeting::send(&mut link, &response).await.map_err(|error| chain(&error))?;
     match prepared? {
-        Some(spec) => app.hypervisor.receive(spec, link).await.map_err(|error| chain(&error)),
+        Some((spec, _turn)) => app.hypervisor.receive(spec, link).await.map_err(|error| chain(&error)),
         None => {
             let placement = Placement { vm, epoch, cluster: app.raft.identity().cluster };
             let received =

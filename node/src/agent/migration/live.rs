@@ -105,6 +105,9 @@ async fn attempt(source: &Source) -> Result<Sender, Message> {
 /// Refuses a pause that would be too long, before any data is sent. The copy reports a disk that cannot be read.
 async fn check_expected_pause(source: &Source) -> Result<(), Message> {
     let Source { app, vm, names, migration, .. } = source;
+    if vm.mirror.is_some() {
+        return Ok(());
+    }
     let disks: Vec<_> = app.raft.state().state.local_disks_of(vm).iter().map(|disk| disk.id).collect();
     let (storage, id) = (app.hypervisor.storage(), vm.id);
     let cost = tokio::task::spawn_blocking(move || storage.cost(id, &disks)).await;

@@ -69,7 +69,11 @@ impl Source {
             from: record.claim.as_ref()?.epoch,
             to,
             names: Names::of(state, vm)?,
-            volumes: state.local_volumes_of(record).map(|(_, disk)| disk.id).collect(),
+            volumes: state
+                .local_volumes_of(record)
+                .filter(|_| record.mirror.is_none())
+                .map(|(_, disk)| disk.id)
+                .collect(),
             destination: reserved.node,
             tracker: app.raft.track_progress(operation.id, Progress::at(Step::CopyingDisks)),
         })
@@ -157,7 +161,7 @@ impl Source {
             placement,
             volumes: self.volumes.clone(),
             is_running: self.migration.is_live,
-            is_replicated: false,
+            is_replicated: self.vm.mirror.is_some(),
         };
         let storage = self.app.hypervisor.storage();
         if let Some(missing) = self.volumes.iter().find(|disk| !storage.volume_path(**disk).exists()) {

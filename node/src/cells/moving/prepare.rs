@@ -172,6 +172,7 @@ impl CellClient {
             off: true,
             description: record.description.clone(),
             tags: record.tags.clone(),
+            copies: recipe.copies,
             ..recipe.vm.clone()
         })
     }

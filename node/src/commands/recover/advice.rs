@@ -138,9 +138,24 @@ fn loss(own: &Survey, is_complete: bool) -> String {
         }
         None => format!("after the last change stored on `{}`", own.name),
     };
+    let harm = if own.replicated_vms.is_empty() { "stop or delete any VM" } else { "delete any VM" };
     format!(
-        "you can lose changes that the cluster acknowledged {since}. Holm will not stop or delete any VM because of \
-         this. `holm node orphans` lists the VMs that are missing from the recovered state."
+        "you can lose changes that the cluster acknowledged {since}. Holm will not {harm} because of \
+         this. `holm node orphans` lists the VMs that are missing from the recovered state.{}",
+        copies_in_doubt(&own.replicated_vms)
+    )
+}
+
+/// A paragraph about the replicated VMs of a state that may be outdated, with its leading line break. Empty if there are none.
+pub fn copies_in_doubt(vms: &[String]) -> String {
+    if vms.is_empty() {
+        return String::new();
+    }
+    format!(
+        "\nHolm cannot prove which copy of these replicated VMs is current, so they are in doubt and stay off: {}. For each, \
+         run `holm vm copies keep VM --node NODE --accept-data-loss` with the node on which it ran last. Writes that only \
+         the other copy has are then lost.",
+        vms.join(", ")
     )
 }
 
@@ -153,7 +168,7 @@ pub fn names(nodes: &[Member]) -> String {
 }
 
 /// Names the commands that follow after a new generation was opened.
-pub fn next_steps(found: &SurveyResults, missing: &[Member]) -> String {
+pub fn next_steps(found: &SurveyResults, missing: &[Member], is_complete: bool) -> String {
     let mut text = String::new();
     for (member, _) in found.others.iter().filter(|(_, survey)| survey.is_some()) {
         let _ = writeln!(text, "Next, on `{}`: `holmd recover --follow`", member.name);
@@ -165,5 +180,26 @@ pub fn next_steps(found: &SurveyResults, missing: &[Member]) -> String {
          --follow`. For each node that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then `holm \
          vm start VM` starts each of its VMs on another node, with a new disk. `holm check` lists the remaining steps."
     );
+    if !is_complete {
+        text += &copies_in_doubt(&found.own.replicated_vms);
+    }
     text.trim_end().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replicated_vms_are_named_only_if_changes_may_be_lost() {
+        let own = Survey { replicated_vms: vec!["db".into(), "shop/till".into()], ..Survey::default() };
+        let found = SurveyResults { own, others: Vec::new() };
+        for text in [loss(&found.own, false), next_steps(&found, &[], false)] {
+            assert!(text.contains("in doubt and stay off: db, shop/till."), "{text}");
+            assert!(text.contains("`holm vm copies keep VM --node NODE --accept-data-loss`"), "{text}");
+        }
+        for text in [loss(&found.own, true), next_steps(&found, &[], true), loss(&Survey::default(), false)] {
+            assert!(!text.contains("in doubt"), "{text}");
+        }
+    }
 }

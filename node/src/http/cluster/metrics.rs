@@ -1,6 +1,8 @@
 //! The text of `/metrics`. Names begin with `holm_`; state is this node's own copy, so that every node can
-//! be scraped and compared. Labels are bounded: they name routes instead of paths, and only the VMs of this node.
+//! be scraped and compared. Labels are bounded: they name routes instead of paths, and only the VMs of this node and
+//! the replicated VMs.
 
+mod replication;
 mod text;
 mod usage;
 
@@ -25,6 +27,7 @@ pub fn render(app: &App, traffic: &Traffic) -> String {
     raft(&mut text, app);
     state(&mut text, app);
     usage::render(&mut text, app);
+    replication::render(&mut text, &app.raft.state().state);
     requests(&mut text, traffic);
     text.0
 }

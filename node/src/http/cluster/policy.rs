@@ -24,7 +24,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Show the cluster's policy for leases, fencing, migrations and the start of VMs after a reboot.
+/// Show the cluster's policy for leases, fencing, migrations, replicated disks and the start of VMs after a reboot.
 #[utoipa::path(get, path = "/v1/policy", tag = "policy", params(ReadQuery),
     responses((status = 200, body = ClusterPolicy)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<ClusterPolicy>> {
@@ -106,6 +106,7 @@ fn shown(state: &Model) -> ClusterPolicy {
         revision,
         migrations_per_node,
         migration_rate_bytes_per_s,
+        replication: _,
     } = state.policy;
     let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {
@@ -117,6 +118,7 @@ fn shown(state: &Model) -> ClusterPolicy {
         failover_possible: state.nodes.len() >= FAILOVER_NODES_MIN,
         migrations_per_node: Some(bounded(migrations_per_node.into(), 1, MIGRATIONS_PER_NODE_MAX.into())),
         migration_bandwidth_bytes_per_s: migration_rate_bytes_per_s,
+        replication: Some(ops::replication::policy::shown(state)),
         revision: revision.0,
     }
 }

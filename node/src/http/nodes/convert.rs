@@ -91,6 +91,7 @@ pub fn node(
             .maintenance
             .as_ref()
             .map(|of| api::Maintenance { since: timestamp(of.since), reason: of.reason.clone() }),
+        replication: crate::ops::replication::status::of_node(state, node),
         orphans: orphans(report),
         incoming: state.incoming(node.id).map(|vm| vm_name(state, vm.id)).collect(),
         vms: vms_on(state, node.id),
@@ -190,7 +191,7 @@ pub fn node_drain(state: &State, node: &Node) -> Option<api::NodeDrain> {
 pub fn left_vm<'a>(state: &State, outlook: &DrainOutlook<'a>, left: &RemainingVm<'a>) -> api::RemainingVm {
     let next = match left.next {
         DrainAction::Leaving => api::DrainAction::Leaving,
-        DrainAction::Moves { .. } => api::DrainAction::Moves,
+        DrainAction::Moves { .. } | DrainAction::AwaitsCopy { .. } => api::DrainAction::Moves,
         DrainAction::Stuck => api::DrainAction::Stuck,
         DrainAction::Stopping => api::DrainAction::Stopping,
         DrainAction::Stops => api::DrainAction::Stops,
@@ -200,19 +201,29 @@ pub fn left_vm<'a>(state: &State, outlook: &DrainOutlook<'a>, left: &RemainingVm
         DrainAction::Stuck => {
             outlook.reasons(left).refusals.iter().map(|reason| host_reason(state, reason)).collect()
         }
+        DrainAction::AwaitsCopy { to } => {
+            let refusals = outlook.reasons(left).refusals;
+            refusals
+                .iter()
+                .filter(|reason| reason.node == to)
+                .map(|reason| host_reason(state, reason))
+                .collect()
+        }
         _ => Vec::new(),
     };
     let to = match left.next {
-        DrainAction::Moves { to } => Some(node_name(state, to)),
+        DrainAction::Moves { to } | DrainAction::AwaitsCopy { to } => Some(node_name(state, to)),
         _ => None,
     };
     let availability = left.vm.spec.availability;
     let lost_snapshots = match left.next {
-        _ if state.migration_of(left.vm).is_some() => Vec::new(),
+        _ if state.migration_of(left.vm).is_some() || left.vm.mirror.is_some() => Vec::new(),
         DrainAction::Leaving | DrainAction::Moves { .. } | DrainAction::Stuck => {
             crate::ops::snapshots::names(state, left.vm)
         }
-        DrainAction::Stopping | DrainAction::Stops | DrainAction::Kept => Vec::new(),
+        DrainAction::AwaitsCopy { .. } | DrainAction::Stopping | DrainAction::Stops | DrainAction::Kept => {
+            Vec::new()
+        }
     };
     api::RemainingVm {
         name: vm_name(state, left.vm.id),

@@ -73,6 +73,10 @@ fn remaining(state: &State, departure: &Departure<'_>) -> api::RemainingVm {
             api::DrainAction::Moves
         }
         Step::Waits => api::DrainAction::Moves,
+        Step::AwaitsCopy(reason) => {
+            details.reason = Some(reason.worded());
+            api::DrainAction::Moves
+        }
         Step::Stopping => api::DrainAction::Stopping,
         Step::Stops(_) => api::DrainAction::Stops,
         Step::Stays(_) => api::DrainAction::Kept,

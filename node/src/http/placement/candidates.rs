@@ -230,5 +230,6 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         created_at: Timestamp(u64::MAX),
         updated_at: Timestamp(0),
         revision: Default::default(),
+        mirror: None,
     }
 }

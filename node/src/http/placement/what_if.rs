@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
-use holm_api::{Code, Move, PlannedPlacement, ReadQuery, StayReason, WhatIf};
+use holm_api::{Code, LostCopy, Move, PlannedPlacement, ReadQuery, StayReason, WhatIf};
 use holm_model::reply::Kind;
 use holm_model::{NodeId, State as Model};
 use holm_sched::what_if::{self, Voters};
@@ -112,6 +112,12 @@ fn answer(state: &Model, lose: &[NodeId], drain: &[NodeId], voters: &Voters) -> 
         node: waiting.to.map(|node| node_name(state, node)),
         why: None,
     });
+    let lost_copies = forecast.lost_copies.iter().map(|lost| LostCopy {
+        vm: vm_name(state, lost.vm),
+        vm_id: lost.vm.0,
+        node: node_name(state, lost.node),
+        is_last: lost.is_last,
+    });
     let names = |ids: &[NodeId]| ids.iter().map(|id| node_name(state, *id)).collect();
     WhatIf {
         lose: names(lose),
@@ -121,6 +127,7 @@ fn answer(state: &Model, lose: &[NodeId], drain: &[NodeId], voters: &Voters) -> 
         vms: moved.chain(stuck).chain(stays).collect(),
         waiting: waiting.collect(),
         advice: convert::advice(state, &forecast.advice),
+        lost_copies: lost_copies.collect(),
         fits: forecast.moves.len() as u64,
         stranded: forecast.stuck.len() as u64,
         revision: state.revision.0,
@@ -146,6 +153,12 @@ fn summary(forecast: &what_if::WhatIf) -> String {
         (fits, stranded) => format!("{stranded} of {} VMs would not fit on any node", fits + stranded),
     };
     let stay = (stays > 0).then(|| format!("{stays} would stay on their node"));
-    let parts = forecast.hindrances.iter().cloned().chain([room]).chain(stay);
+    let degraded: BTreeSet<_> = forecast.lost_copies.iter().map(|lost| lost.vm).collect();
+    let copies = match degraded.len() {
+        0 => None,
+        1 => Some("1 replicated VM would lose a copy of its disks".to_owned()),
+        vms => Some(format!("{vms} replicated VMs would lose a copy of their disks")),
+    };
+    let parts = forecast.hindrances.iter().cloned().chain([room]).chain(stay).chain(copies);
     parts.collect::<Vec<_>>().join("; ")
 }

@@ -15,7 +15,7 @@ use crate::ops::placement::convert::{amounts, decision, host_reason, scheduling}
 use crate::ops::snapshots;
 use crate::ops::vms::restore::{shown_origin, shown_restore};
 use crate::ops::volumes::volume_names;
-use crate::ops::{Project, node_name, timestamp};
+use crate::ops::{Project, node_name, replication, timestamp};
 
 /// Shows `vm` to a caller who asks about `project`.
 pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
@@ -64,6 +64,8 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         on_no_host: vm.spec.on_no_host,
         availability: vm.spec.availability,
         availability_in_force: vm.claim.as_ref().map(|claim| claim.availability),
+        copies: Some(if vm.spec.policies.is_replicated { api::replication::COPIES } else { 1 }),
+        replication: replication::status::of_vm(state, vm).map(Box::new),
         disk_loss: vm.spec.policies.disk_loss,
         restart_policy: vm.spec.policies.restart_policy,
         start_order: vm.spec.policies.start_order,
@@ -257,6 +259,8 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         on_no_host: api::vm::OnNoHost::default(),
         availability: api::Availability::default(),
         availability_in_force: None,
+        copies: None,
+        replication: None,
         disk_loss: api::DiskLoss::default(),
         restart_policy: api::RestartPolicy::default(),
         start_order: 0,

@@ -22,7 +22,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Change the availability, restart settings, tags, description and protection of a VM.
+/// Change the availability, copies, restart settings, tags, description and protection of a VM.
 ///
 /// `pinned` takes effect immediately. `failover` takes effect when the node has bound the VM to its lease.
 /// `availability_in_force` shows the setting that is in effect.
@@ -68,7 +68,7 @@ async fn reset_state(
     render(&app, &intent, StatusCode::ACCEPTED, &before, admitted)
 }
 
-fn render(
+pub(super) fn render(
     app: &App,
     intent: &Intent,
     status: StatusCode,

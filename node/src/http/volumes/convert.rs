@@ -8,7 +8,7 @@ use holm_model::vm::Vm;
 use holm_model::volume::{FileProblem, Volume};
 use holm_wording::Worded;
 
-use crate::ops::{node_name, timestamp};
+use crate::ops::{node_name, replication, timestamp};
 
 pub fn volume(state: &State, volume: &Volume) -> api::Volume {
     let disk = state.disk_of_volume(volume.id);
@@ -24,6 +24,10 @@ pub fn volume(state: &State, volume: &Volume) -> api::Volume {
         size_gib: disk.map(|disk| disk.size_gib),
         node: node.map(|node| node.name.clone()),
         node_up: node.map(|node| node.up),
+        copies: disk
+            .and_then(|disk| users.iter().find(|vm| vm.mirrors(disk.id)))
+            .map(|vm| replication::status::copies(state, vm))
+            .unwrap_or_default(),
         path: volume.path.clone(),
         read_only: volume.read_only,
         lock: volume.lock,

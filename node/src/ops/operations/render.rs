@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use holm_api as api;
 use holm_model::State;
+use holm_model::mirror::MirrorWork;
 use holm_model::operation::{Operation, OperationResult, Progress, Step, Work};
 use holm_raft::{Handle, ProgressView};
 use holm_wording::Worded;
 
-use super::{jobs, migrations};
+use super::{jobs, migrations, mirrors};
 use crate::ops::{node_name, timestamp};
 
 /// Renders the operations of one state.
@@ -49,7 +50,7 @@ impl<'a> Renderer<'a> {
             continue_command: for_client
                 .and_then(Operation::continue_command)
                 .map(|command| command.worded()),
-            may_cancel: operation.is_running() && operation.can_be_undone(),
+            may_cancel: operation.is_running() && operation.can_be_undone() && !is_resync(operation),
             result: operation.end.as_ref().map(|end| result(self.state, operation, &end.result)),
             started_at: timestamp(operation.started_at),
             finished_at: operation.end.as_ref().map(|end| timestamp(end.at)),
@@ -70,7 +71,7 @@ impl<'a> Renderer<'a> {
         let idle = match operation.work {
             _ if !self.progress.covers(node) => Step::Unknown,
             Work::Restore(_) => Step::WaitingForClient,
-            Work::Job(_) | Work::Migration(_) => Step::WaitingForNode,
+            Work::Job(_) | Work::Migration(_) | Work::Mirror(_) => Step::WaitingForNode,
         };
         self.progress.get(node, operation.id).unwrap_or(Progress::at(idle))
     }
@@ -96,6 +97,7 @@ impl<'a> Renderer<'a> {
             Some(node) if operation.is_committing && operation.migration().is_some() => {
                 Some(format!("The VM now belongs to node `{node}`, which is down. Start that node"))
             }
+            Some(node) if is_resync(operation) => Some(format!("Node `{node}` is down. Start it")),
             Some(node) => Some(format!("Node `{node}` is down. Start it, {cancel}")),
             None if self.stays_without_node(operation) => Some(format!(
                 "The VM has lost its node and its disk. Delete it with `holm vm delete {}`, and then run `holm vm restore` \
@@ -111,6 +113,11 @@ impl<'a> Renderer<'a> {
     }
 }
 
+/// A resynchronisation cannot be cancelled.
+fn is_resync(operation: &Operation) -> bool {
+    matches!(operation.work, Work::Mirror(MirrorWork::Resync(_)))
+}
+
 fn render_progress(operation: &Operation, progress: Progress) -> api::OperationProgress {
     let (step, message) = match progress.step {
         Step::WaitingForNode if operation.node.is_some() => ("waiting_for_node", "waiting for its node"),
@@ -119,7 +126,11 @@ fn render_progress(operation: &Operation, progress: Progress) -> api::OperationP
         Step::ReceivingDisk => ("receiving_disk", "receiving the disk"),
         Step::StoringDisk => ("storing_disk", "storing the disk"),
         Step::StoppingVm => ("stopping_vm", "stopping the VM"),
-        Step::CopyingDisks => ("copying_disks", "copying the disks"),
+        Step::CopyingDisks => match operation.work {
+            Work::Mirror(work) => mirrors::step(work),
+            _ => ("copying_disks", "copying the disks"),
+        },
+        Step::ComparingCopies => mirrors::step(MirrorWork::Verify),
         Step::FetchingImage => ("fetching_image", "fetching the image"),
         Step::StoringImage => ("storing_image", "storing the image"),
         Step::Queued => ("queued", "waiting for other migrations or for a destination"),
@@ -139,6 +150,7 @@ fn description(state: &State, operation: &Operation) -> String {
         Work::Restore(restore) => format!("Restore VM {name} as of {}", restore.request.taken_at),
         Work::Job(job) => jobs::description(job, name),
         Work::Migration(migration) => migrations::description(state, migration, name),
+        Work::Mirror(work) => mirrors::description(state, *work, name),
     }
 }
 
@@ -152,6 +164,7 @@ fn details(state: &State, work: &Work) -> BTreeMap<String, String> {
         ],
         Work::Job(job) => jobs::details(job),
         Work::Migration(migration) => migrations::details(state, migration),
+        Work::Mirror(work) => mirrors::details(state, *work),
     };
     details.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
 }
@@ -171,6 +184,7 @@ fn result(state: &State, operation: &Operation, result: &OperationResult) -> api
         }
         OperationResult::GuestRestarted { node } => ("guest_restarted", vec![("node", node.clone())]),
         OperationResult::Recovered => ("recovered", vec![]),
+        OperationResult::CopyInterrupted => ("copy_interrupted", vec![]),
         OperationResult::SourceLeftNode { node } => ("source_left_node", vec![("node", node.clone())]),
         OperationResult::LeftNode { node } => ("left_node", vec![("node", node.clone())]),
         OperationResult::NodeLost { node, successor } => {
@@ -201,6 +215,7 @@ pub(super) fn result_message(state: &State, operation: &Operation, result: &Oper
             },
         ),
         Work::Job(job) => jobs::outcomes(job, operation.is_committing),
+        Work::Mirror(work) => mirrors::outcomes(*work),
         Work::Migration(migration) => {
             of_migration = migrations::outcomes(state, migration);
             (of_migration.0.as_str(), of_migration.1.as_str())
@@ -220,6 +235,9 @@ pub(super) fn result_message(state: &State, operation: &Operation, result: &Oper
             format!(
                 "VM {name} is on node `{node}` with its disks, but its memory was lost and the guest was restarted"
             )
+        }
+        OperationResult::CopyInterrupted => {
+            format!("A copy became unavailable, or the VM changed its node. VM {name} {undone}")
         }
         OperationResult::Recovered => format!(
             "The cluster was recovered, and the result of the operation was lost. Check the data of VM {name} before you repeat it"

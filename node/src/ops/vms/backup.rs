@@ -193,12 +193,19 @@ impl Backup {
         let progress = Arc::new(Progress::default());
         let hypervisor = self.app.hypervisor.as_ref();
         let (storage, disks) = (hypervisor.storage(), Vec::from_iter(self.disks.iter().map(|disk| disk.id)));
+        let readable = || async {
+            self.app.until_disks_are_readable(self.vm).await.map_err(|cause| Some((cause, None)))
+        };
+        let before = readable().await?;
         let taking =
             storage.capture(hypervisor, self.vm, self.epoch, &disks, pause_limit, Arc::clone(&progress));
         let mut taking = std::pin::pin!(taking);
         loop {
             tokio::select! {
-                taken = &mut taking => return taken.map_err(|error| refused(&error)),
+                taken = &mut taking => {
+                    let taken = taken.map_err(|error| refused(&error))?;
+                    return if readable().await? == before { Ok(taken) } else { Err(refused(&Error::Changed)) };
+                }
                 () = self.parts.closed() => return Err(None),
                 () = tokio::time::sleep(PROGRESS_PERIOD) => {
                     let (done_bytes, total_bytes) = progress.bytes();

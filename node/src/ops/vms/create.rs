@@ -16,7 +16,7 @@ use crate::ops::placement::explain_cells::explain_cell_vm;
 use crate::ops::placement::refusals::{none_created, refused_vm};
 use crate::ops::{
     Accepted, Basis, Build, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, checked_name, perform,
-    run_blocking,
+    replication, run_blocking,
 };
 
 /// The result of a creation. At least one VM was created.
@@ -131,6 +131,7 @@ async fn admit(
         warnings.extend(names::odd_host_name(state, vm));
         warnings.extend(guest::login_warning(state, vm));
         warnings.extend(metadata::protection_warning(vm));
+        warnings.extend(replication::plain_text_warning(state, vm));
     }
     Ok(Created { warnings, ..created })
 }
@@ -179,6 +180,7 @@ fn names(body: &CreateVm) -> Result<Vec<String>> {
 
 fn check(body: &CreateVm) -> Result<()> {
     metadata::of_new_vm(body).check()?;
+    replication::check_creation(body)?;
     if body.restore.is_some() && body.count.is_some() {
         return Err(Failure::invalid("restore", "cannot be used when you create several VMs"));
     }

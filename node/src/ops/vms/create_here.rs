@@ -9,7 +9,7 @@ use holm_model::{Command, State as Model, VmId};
 
 use super::guest;
 use crate::ops::placement::convert::{to_requirement, to_toleration};
-use crate::ops::{Basis, Failure, Project, Result, images};
+use crate::ops::{Basis, Failure, Project, Result, images, replication};
 
 pub fn to_command(
     state: &Model,
@@ -76,7 +76,7 @@ fn template(
         kernel: body.kernel.as_deref().map(|name| image("kernel", name).map(|image| image.id)).transpose()?,
         cmdline: body.cmdline.clone(),
         node: body.node.as_ref().map(node).transpose()?,
-        availability: body.availability,
+        availability: replication::availability_of(body),
         policies: to_policies(body),
         on_no_host: body.on_no_host,
         scheduling: scheduling(state, project, body)?,
@@ -144,5 +144,6 @@ fn to_policies(body: &CreateVm) -> VmPolicies {
         restart_policy: body.restart_policy,
         start_order: body.start_order,
         start_delay_s: body.start_delay_s,
+        is_replicated: body.copies == Some(holm_api::replication::COPIES),
     }
 }

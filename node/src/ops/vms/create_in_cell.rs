@@ -107,6 +107,8 @@ pub fn to_command(
         kernel: body.kernel.as_deref().map(|name| name_of(kernel, name)),
         ssh_keys: keys,
         keypairs: Vec::new(),
+        // A cell of an earlier release does not know this field.
+        copies: body.copies.filter(|copies| *copies > 1),
         cell: None,
         count: None,
         atomic: None,

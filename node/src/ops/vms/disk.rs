@@ -115,7 +115,13 @@ async fn store(app: &App, target: &Target, staged: Staged) -> Result<()> {
     let Target { vm, epoch, .. } = *target;
     let placement = Placement { vm, epoch, cluster: app.raft.identity().cluster };
     let storage = app.hypervisor.storage();
-    let committed = tokio::task::spawn_blocking(move || storage.commit(placement, staged)).await;
+    let turn =
+        app.until_disks_are_offline(vm).await.map_err(|cause| Failure::new(Code::WrongState, cause))?;
+    let committed = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        storage.commit(placement, staged)
+    });
+    let committed = committed.await;
     let committed = committed.map_err(|error| Failure::new(Code::Internal, error.to_string()))?;
     committed.map_err(|error| match error {
         storage::Error::Running | storage::Error::Moved => {
@@ -171,6 +177,10 @@ impl Target {
             None if state.local_volumes_of(record).next().is_some() => {
                 let hint = "restore it with the current release of `holm`. Over REST, begin with `PUT /v1/vms/{vm}/restore`";
                 return refuse("has local volumes that this client does not restore", hint.to_owned());
+            }
+            None if record.mirror.is_some() => {
+                let hint = "restore it with the current release of `holm`. Over REST, begin with `PUT /v1/vms/{vm}/restore`";
+                return refuse("has two copies", hint.to_owned());
             }
             None => Vec::new(),
         };

@@ -69,8 +69,12 @@ pub async fn dry_run(
     let (state, here) = (read.state(), app.raft.node_id());
     let vm = intent.project.find_vm(state, name)?;
     if !plan.is_already_there() && vm.claim.as_ref().is_some_and(|claim| claim.node == here) {
-        let disks = disk_cost::measure(app, state, vm).await?;
-        plan::add_cost(&mut plan, state, vm, &command.request, &disks);
+        if vm.mirror.is_some() {
+            plan::add_cost_without_disks(&mut plan, vm);
+        } else {
+            let disks = disk_cost::measure(app, state, vm).await?;
+            plan::add_cost(&mut plan, state, vm, &command.request, &disks);
+        }
     }
     Ok((read, plan))
 }

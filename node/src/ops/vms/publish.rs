@@ -3,6 +3,7 @@
 use holm_api::PatchVmNetworks;
 use holm_model::access::AccessRole;
 use holm_model::port::{Protocol, Publish};
+use holm_model::replication::{Transport, transport};
 use holm_model::{State, limits};
 
 use crate::ops::{Caller, Failure, Result};
@@ -18,12 +19,25 @@ pub fn check_override(caller: &Caller, allow_reserved_ports: bool) -> Result<()>
 
 /// The purpose of a port that a node of this cluster is configured to use.
 fn configured_use(state: &State, port: &Publish) -> Option<String> {
-    let is_it = |address: &str| {
-        port.protocol == Protocol::Tcp
-            && address.rsplit(':').next().and_then(|it| it.parse().ok()) == Some(port.node_port)
+    let is_it =
+        |address: &str| address.rsplit(':').next().and_then(|it| it.parse().ok()) == Some(port.node_port);
+    // Releases could publish the ports of the replication, so these are reserved only while they are in use.
+    let is_replication = match port.protocol {
+        Protocol::Tcp => {
+            if let Some(node) =
+                state.nodes.values().find(|node| is_it(&node.api_addr) || is_it(&node.peer_addr))
+            {
+                return Some(format!("the daemon of node `{}`", node.name));
+            }
+            state.mirrors().any(|(_, mirror)| mirror.port() == port.node_port)
+        }
+        Protocol::Udp => {
+            let mut nodes = state.nodes.values().filter(|node| is_it(&node.peer_addr));
+            transport(state) == Transport::WireGuard
+                && nodes.any(|node| state.mirrors_on(node.id).next().is_some())
+        }
     };
-    let node = state.nodes.values().find(|node| is_it(&node.api_addr) || is_it(&node.peer_addr))?;
-    Some(format!("the daemon of node `{}`", node.name))
+    is_replication.then(|| "the replication of disks".to_owned())
 }
 
 fn refuse<'a>(

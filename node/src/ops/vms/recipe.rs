@@ -46,6 +46,7 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         description: vm.metadata.description.clone(),
         tags: vm.metadata.tags.iter().cloned().collect(),
         protected: vm.metadata.protected,
+        copies: vm.spec.policies.is_replicated.then_some(holm_api::replication::COPIES),
     }
 }
 
@@ -83,7 +84,7 @@ fn request(state: &State, project: &Project, vm: &Vm) -> CreateVm {
         cell: None,
         node: spec.node.map(|node| node_name(state, node)),
         on_no_host: spec.on_no_host,
-        availability: spec.availability,
+        availability: Some(spec.availability),
         disk_loss: spec.policies.disk_loss,
         restart_policy: spec.policies.restart_policy,
         start_order: spec.policies.start_order,
@@ -114,6 +115,7 @@ fn request(state: &State, project: &Project, vm: &Vm) -> CreateVm {
         description: String::new(),
         tags: Vec::new(),
         protected: false,
+        copies: None,
         off: false,
         restore: None,
         count: None,

@@ -1,12 +1,13 @@
 //! The settings that keep a VM running, and the remedies for a VM that is stuck or whose node is off.
 
+use holm_api::replication::COPIES;
 use holm_api::{Code, EvacuateVm, PatchVm};
 use holm_model::{Command, command};
 
 use super::{change, metadata};
 use crate::app::Shared;
 use crate::ops::admission::Admitted;
-use crate::ops::{Failure, Intent, Result};
+use crate::ops::{Failure, Intent, Result, replication};
 
 /// Changes the settings of a VM.
 pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -> Result<Admitted> {
@@ -14,10 +15,11 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
         return Err(Failure::new(Code::MissingField, "the request does not change any setting")
             .field("availability")
             .hint(
-                "specify `availability`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s`, `any_node`, \
-                 `description`, `tags`, `add_tags`, `remove_tags` or `protected`",
+                "specify `availability`, `copies`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s`, \
+                 `any_node`, `description`, `tags`, `add_tags`, `remove_tags` or `protected`",
             ));
     }
+    replication::check_copies(body.copies, body.availability)?;
     let expected = intent.expected;
     let mut admitted = change(app, intent, name, &|vm| {
         Command::SetVmPolicies(command::SetVmPolicies {
@@ -27,6 +29,7 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             restart_policy: body.restart_policy,
             start_order: body.start_order,
             start_delay_s: body.start_delay_s,
+            is_replicated: body.copies.map(|copies| copies == COPIES),
             admitted: None,
             any_node: body.any_node,
             metadata: metadata::to_change(body),
@@ -36,6 +39,11 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
     .await?;
     if body.protected.is_some() || body.disk_loss.is_some() {
         let warning = metadata::changed_vm(&admitted).and_then(metadata::protection_warning);
+        admitted.warnings.extend(warning);
+    }
+    if body.copies.is_some() {
+        let state = &admitted.accepted.published.state;
+        let warning = metadata::changed_vm(&admitted).and_then(|vm| replication::plain_text_warning(state, vm));
         admitted.warnings.extend(warning);
     }
     Ok(admitted)

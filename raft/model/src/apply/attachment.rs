@@ -29,10 +29,13 @@ impl Cx<'_> {
             });
         }
         if !vm.spec.availability.is_pinned() {
-            self.check_volume_allows_failover("volume", &volume)?;
+            self.check_volume_allows_failover(&vm.spec, "volume", &volume)?;
         }
         self.check_serials_differ("volume", &[&vm.spec.volumes[..], &[volume.id]].concat())?;
         self.check_volume_node(&vm, &volume)?;
+        if let Some(disk) = self.state.disk_of_volume(volume.id).filter(|_| !vm.uses_volume(volume.id)) {
+            self.check_copies_fit(&vm, &disk.nodes, disk.size_gib)?;
+        }
         self.admit(c.admitted)?;
         self.begin_hardware_change(&mut vm);
         vm.spec.volumes.push(volume.id);
@@ -49,6 +52,9 @@ impl Cx<'_> {
         self.check_action(VmAction::Detach, &vm)?;
         if !vm.uses_volume(volume.id) {
             return Err(wrong_state(codes::volume_not_attached(&volume.name, &vm.name)));
+        }
+        if vm.mirrors(volume.id.into()) {
+            self.check_has_current_copy(&vm)?;
         }
         if vm.spec.volumes.contains(&volume.id) {
             self.begin_hardware_change(&mut vm);
@@ -80,7 +86,7 @@ impl Cx<'_> {
             return claimed.map_or(Ok(()), |node| self.check_node_space(node, disk.size_gib));
         }
         let node = claimed.or_else(|| required_node(self.state, vm)?.node).or(vm.spec.node);
-        match node.filter(|node| !disk.nodes.contains(node)) {
+        match node.filter(|node| !disk.nodes.contains(node) && !vm.mirrors(disk.id)) {
             Some(node) => {
                 let (there, here) = (self.name_of_node(disk.nodes[0]), self.name_of_node(node));
                 Err(wrong_state(codes::volume_on_other_node(&volume.name, &there, &vm.name, &here)))

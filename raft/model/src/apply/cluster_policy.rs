@@ -46,6 +46,10 @@ impl Cx<'_> {
             limit.map_or(Ok(()), |rate| check_rate("migration_bandwidth_bytes_per_s", rate))?;
             policy.migration_rate_bytes_per_s = limit;
         }
+        if let Some(replication) = c.replication {
+            replication.check()?;
+            policy.replication = replication;
+        }
         // Leases of the longer ttl may still be held, also leases that no later leader knows of.
         policy.longest_ttl_ms = policy.longest_ttl_ms.max(policy.lease_ttl_ms);
         policy.revision = self.revision;

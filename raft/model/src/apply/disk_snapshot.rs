@@ -18,6 +18,7 @@ impl Cx<'_> {
         let vm = self.vm(c.vm)?;
         let node = self.check_new_snapshot(&vm, c)?;
         self.check_snapshot_space(&vm.project, node, space_gib(c.data_bytes))?;
+        self.check_copies_fit(&vm, &[node], space_gib(c.data_bytes))?;
         Ok(self.begin_snapshot(vm, node, c, false))
     }
 
@@ -203,6 +204,14 @@ impl Cx<'_> {
         let snapshot = self.snapshot(id)?;
         if snapshot.state != SnapshotState::Ready {
             return Err(wrong_state(codes::snapshot_not_ready(&snapshot.name, &snapshot.state.as_str())));
+        }
+        let holders =
+            self.state.vms[&snapshot.vm].mirror.as_ref().and_then(|mirror| mirror.snapshots.get(&id));
+        if holders.is_some_and(|holders| !holders.contains(&snapshot.node)) {
+            return Err(wrong_state(codes::snapshot_not_on_node(
+                &self.name_of_node(snapshot.node),
+                &snapshot.name,
+            )));
         }
         Ok(snapshot)
     }

@@ -201,7 +201,8 @@ impl Cx<'_> {
         vm.recovery.move_to = vacate.as_ref().and_then(|vacate| vacate.to);
         let reason = vacate.map(|vacate| vacate.reason).unwrap_or_default();
         self.event(Kind::Vm, vm.id, &vm.name, "left", reason.clone());
-        if vm.power.want == WantPower::On {
+        // A mirror needs an owner to be repaired.
+        if vm.power.want == WantPower::On || vm.keeps_disks() {
             self.wait_for_another(&mut vm, &reason);
         } else {
             vm.status = VmStatus::Shutoff;

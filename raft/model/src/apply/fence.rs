@@ -45,7 +45,11 @@ impl Cx<'_> {
         let message = codes::vm_node_fenced(&node.name);
         vm.fault = Some(Fault { message: self.stored(message.clone()), node: Some(node.id), at: self.at });
         self.wait_for_another(&mut vm, &message);
-        let message = if vm.spec.size.disk_gib > 0 { codes::disk_recreated(&message) } else { message };
+        let message = if vm.spec.size.disk_gib > 0 && !vm.keeps_disks() {
+            codes::disk_recreated(&message)
+        } else {
+            message
+        };
         self.event(Kind::Vm, id, &vm.name, "failing-over", message);
         self.put_vm(vm);
     }
@@ -67,7 +71,7 @@ impl Cx<'_> {
         let fenced = |claim: &crate::records::vm::Claim| {
             self.state.nodes.get(&claim.node).is_some_and(|node| node.fence.is_some())
         };
-        vm.is_failover_in_force() && vm.claim.as_ref().is_some_and(fenced)
+        vm.yields_to_fence() && vm.claim.as_ref().is_some_and(fenced)
     }
 
     /// Puts a VM without a claim back into the queue, as if it were new; its run number goes on counting.
@@ -140,7 +144,7 @@ impl Cx<'_> {
         if vm.spec.node == Some(node.id) {
             vm.spec.node = None;
         }
-        if vm.power.want == WantPower::On {
+        if vm.power.want == WantPower::On || vm.keeps_disks() {
             self.wait_for_another(&mut vm, &message);
         } else {
             vm.status = VmStatus::Shutoff;

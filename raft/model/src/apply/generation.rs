@@ -65,6 +65,7 @@ pub fn begin_generation(
         // Lost entries may have admitted nodes, whose ids are never used again.
         cx.state.last_node_id.0 += LOST_NODES;
         cx.end_jobs_after_recovery();
+        cx.doubt_mirrors();
         cx.date_vms_before_recovery();
         cx.hold_waiting_vms();
         cx.distrust_cells();

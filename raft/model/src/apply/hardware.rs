@@ -12,6 +12,7 @@ use crate::records::vm::{
 };
 use crate::rules::actions::VmPhase;
 use crate::rules::feasible::claim_of;
+use crate::values::id::VolumeId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::resources::Size;
@@ -54,10 +55,11 @@ impl Cx<'_> {
     fn record_obstacle(&mut self, mut vm: Vm, obstacle: &Obstacle, has: Option<&Hardware>) {
         let mut pending = vm.pending.clone().unwrap_or_else(|| self.nothing_pending(&vm));
         if let Some(has) = has {
-            let is_free = |id| {
+            let is_free = |id: VolumeId| {
                 let volume = self.state.volumes.get(&id).filter(|volume| !volume.file.is_deleting);
-                volume.is_some_and(|volume| vm.spec.availability.is_pinned() || !volume.is_unguarded())
-                    && self.state.users_of_volume(id).next().is_none()
+                volume.is_some_and(|volume| {
+                    vm.spec.availability.is_pinned() || !volume.is_unguarded() || vm.mirrors(id.into())
+                }) && self.state.users_of_volume(id).next().is_none()
             };
             pending.has = has.clone();
             pending.has.volumes.retain(|volume| vm.uses_volume(volume.id) || is_free(volume.id));

@@ -56,7 +56,7 @@ impl Cx<'_> {
                 message: codes::vm_volumes_limit(&vm.name, &limits::VM_VOLUMES_MAX),
             });
         }
-        if !vm.spec.availability.is_pinned() {
+        if !vm.spec.availability.is_pinned() && !vm.spec.policies.is_replicated {
             return Err(invalid("volumes", codes::failover_with_local_volume(&first.name)));
         }
         let gib = volumes.iter().map(|volume| volume.size_gib).sum::<u64>();
@@ -162,6 +162,7 @@ impl Cx<'_> {
         }
         self.check_disk_quota(&volume.project, more_gib)?;
         disk.nodes.iter().try_for_each(|node| self.check_node_space(*node, more_gib))?;
+        user.iter().try_for_each(|vm| self.check_copies_fit(vm, &disk.nodes, more_gib))?;
         self.admit(c.admitted)?;
         if let Some(mut vm) = user {
             self.begin_hardware_change(&mut vm);
@@ -172,6 +173,9 @@ impl Cx<'_> {
         let message = codes::volume_resized(&disk.size_gib, &c.size_gib);
         self.event(Kind::Volume, c.id, &volume.name, "resized", message);
         self.put_local_volume(volume, Disk { size_gib: c.size_gib, ..disk });
+        if let Some(vm) = self.state.mirror_with(c.id.into()).map(|(vm, _)| vm.clone()) {
+            self.put_vm(vm);
+        }
         Ok(Outcome::Volume(c.id))
     }
 
@@ -237,7 +241,7 @@ impl Cx<'_> {
 
     /// Refuses to remove a node that stores volumes, unless it is down and confirmed to be off.
     pub(super) fn check_no_volumes_on(&self, node: &Node, confirm_node_off: bool) -> Result<(), Reason> {
-        let names = some_names(self.state.volumes_on(node.id).map(|(volume, _)| volume.name.as_str()));
+        let names = some_names(self.single_volumes_on(node.id).map(|(volume, _)| volume.name.as_str()));
         if names.is_empty() || confirm_node_off && !node.up {
             return Ok(());
         }
@@ -247,17 +251,29 @@ impl Cx<'_> {
     /// Marks the volumes of a node that is being removed as lost, and finishes the deletion of those that were marked.
     pub(super) fn lose_volumes_on(&mut self, node: NodeId, node_name: &str) {
         let stored: Vec<(Volume, Disk)> =
-            self.state.volumes_on(node).map(|(volume, disk)| (volume.clone(), disk.clone())).collect();
-        for (mut volume, disk) in stored {
+            self.single_volumes_on(node).map(|(volume, disk)| (volume.clone(), disk.clone())).collect();
+        for (volume, disk) in stored {
             if volume.file.is_deleting {
                 self.forget_local_volume(&volume, &disk);
-                continue;
+            } else {
+                self.lose_volume(volume.id, node, node_name);
             }
-            self.release_node(node, disk.size_gib);
-            volume.file.problem = Some(FileProblem::Lost(node_name.to_owned()));
-            let message = codes::volume_lost(&volume.name, &node_name);
-            self.event(Kind::Volume, volume.id, &volume.name, "lost", message);
-            self.put_local_volume(volume, Disk { nodes: Vec::new(), ..disk });
         }
+    }
+
+    /// Marks a volume that is recorded on `node` as lost with the node `lost_with`.
+    pub(super) fn lose_volume(&mut self, id: VolumeId, node: NodeId, lost_with: &str) {
+        let Ok((mut volume, Some(disk))) = self.volume_and_disk(id) else { return };
+        self.release_node(node, disk.size_gib);
+        volume.file.problem = Some(FileProblem::Lost(lost_with.to_owned()));
+        self.event(Kind::Volume, id, &volume.name, "lost", codes::volume_lost(&volume.name, &lost_with));
+        self.put_local_volume(volume, Disk { nodes: Vec::new(), ..disk });
+    }
+
+    /// The volumes on `node` that have no copy on another node.
+    fn single_volumes_on(&self, node: NodeId) -> impl Iterator<Item = (&Volume, &Disk)> {
+        self.state
+            .volumes_on(node)
+            .filter(|(_, disk)| self.state.mirror_with(disk.id).is_none_or(|(vm, _)| !vm.keeps_disks()))
     }
 }

@@ -88,7 +88,9 @@ impl Cx<'_> {
         let claim = Claim { resources: source.resources.clone(), ..reserved };
         self.uncount_claim(vm.id, &source);
         self.count_claim(vm.id, &claim);
-        self.move_stored_disks(&vm, from, to);
+        if vm.mirror.is_none() {
+            self.move_stored_disks(&vm, from, to);
+        }
         vm.handed_over = vm.disk_epoch().map(|first| (c.to, first));
         vm.claim = Some(claim);
         vm.spec.node = vm.spec.node.map(|_| to);
@@ -162,13 +164,20 @@ impl Cx<'_> {
         if operation.is_committing || is_waiting_to_stop {
             return;
         }
-        if let Some(reason) = interruption(vm, migration) {
+        if let Some(reason) = interruption(vm, migration).or_else(|| self.dropped_destination(vm)) {
             let starts_vm = operation.starts_vm;
             self.end_operation(vm, OperationResult::MigrationFailed { reason });
             if starts_vm && vm.power.want == WantPower::Off {
                 (vm.power.want, vm.power.run) = (WantPower::On, vm.power.run + 1);
             }
         }
+    }
+
+    /// The reason why a replicated VM cannot be handed over, if the copy on its destination has been dropped.
+    fn dropped_destination(&self, vm: &Vm) -> Option<Message> {
+        let dropped = vm.mirror.as_ref()?.dropped()?.node;
+        (vm.destination.as_ref()?.node == dropped)
+            .then(|| codes::migration_lost_copy(&self.name_of_node(dropped)))
     }
 
     /// Fails the migrations from or to a fenced node, except cold migrations of pinned VMs. Those need no lease, and can resume.

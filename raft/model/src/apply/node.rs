@@ -270,6 +270,7 @@ impl Cx<'_> {
         }
         self.check_no_volumes_on(&node, c.confirm_node_off)?;
         self.check_no_protected_disks_on(&node)?;
+        self.check_no_needed_copy_on(&node, c.confirm_node_off)?;
         self.take_out(&node);
         Ok(Outcome::Node(c.node))
     }
@@ -287,7 +288,9 @@ impl Cx<'_> {
     /// Removes a node with everything that refers to it.
     pub(super) fn take_out(&mut self, node: &Node) {
         self.fail_migrations_to(node);
-        let held: Vec<_> = self.state.vms_on(node.id).map(|vm| vm.id).collect();
+        let mut held: Vec<_> = self.state.vms_on(node.id).map(|vm| vm.id).collect();
+        let without_copy = self.give_up_last_copies_on(node.id);
+        held.extend(without_copy.into_iter().filter(|id| self.state.vms[id].claim.is_none()));
         for id in held {
             self.lose_vm(id, node);
         }
@@ -312,6 +315,7 @@ impl Cx<'_> {
             self.state.aggregates.insert(aggregate.id, aggregate);
         }
         self.state.nodes.remove(&node.id);
+        self.settle_mirrors_on(node.id);
         self.event(Kind::Node, node.id, &node.name, "removed", "");
         self.leave_rotation(node.id);
         self.account_for(node.id);
@@ -325,6 +329,18 @@ impl Cx<'_> {
         if vm.status == VmStatus::Deleting {
             self.forget_vm(&vm);
             return;
+        }
+        if vm.keeps_disks() {
+            self.wait_for_another(&mut vm, &codes::node_removed());
+            self.event(Kind::Vm, id, &vm.name, "failing-over", codes::node_removed());
+            return self.put_vm(vm);
+        }
+        if vm.mirror.is_some() {
+            // The VM was waiting for this node.
+            self.end_snapshots(&mut vm);
+            self.end_mirror(&mut vm);
+            self.state.waiting.remove(&id);
+            (vm.waiting_since, vm.reserved, vm.recovery.failing_over) = (None, None, false);
         }
         if self.knows(5) && vm.spec.node == Some(node.id) {
             // Started again, it would wait for that node for ever.

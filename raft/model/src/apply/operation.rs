@@ -2,6 +2,7 @@
 
 use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
 use crate::command::{AdvanceOperation, CancelOperation, DeleteVm, Milestone};
+use crate::records::mirror::MirrorWork;
 use crate::records::operation::{End, FINISHED_MAX, Operation, OperationResult, Target, Work};
 use crate::records::vm::{Vm, WantPower};
 use crate::values::codes;
@@ -57,8 +58,8 @@ impl Cx<'_> {
             (_, Work::Restore(_)) if self.target_vm(&operation).recovery.vacate.is_some() => {
                 return Err(wrong_state(codes::restore_while_leaving(&operation.target.name)));
             }
-            // A migration has its own commands.
-            (_, Work::Migration(_)) => return Err(Reason::StaleReport),
+            // These have their own commands.
+            (_, Work::Migration(_) | Work::Mirror(_)) => return Err(Reason::StaleReport),
             (Milestone::Commit, _) => self.change_operation(c.operation).is_committing = true,
             (Milestone::Succeed, Work::Restore(_)) => {
                 let mut vm = self.target_vm(&operation);
@@ -85,6 +86,16 @@ impl Cx<'_> {
         };
         match &operation.work {
             Work::Job(_) | Work::Migration(_) => self.end_job(&operation, result),
+            Work::Mirror(MirrorWork::Resync(_)) => {
+                return Err(wrong_state(codes::resync_cannot_be_cancelled(&operation.target.name)));
+            }
+            Work::Mirror(MirrorWork::Verify) => {
+                let mut vm = self.target_vm(&operation);
+                if let Some(mirror) = &mut vm.mirror {
+                    self.end_mirror_operation(mirror, result);
+                }
+                self.put_vm(vm);
+            }
             Work::Restore(restore) => {
                 let mut vm = self.target_vm(&operation);
                 let id = vm.id;
@@ -158,7 +169,7 @@ impl Cx<'_> {
     }
 
     /// Makes space for one more finished operation. The order is by revision, so clocks do not affect it.
-    fn remove_old_operations(&mut self) {
+    pub(super) fn remove_old_operations(&mut self) {
         let state = &*self.state;
         let removable =
             state.operations.values().filter(|old| !old.is_running() && !state.is_referenced(old));

@@ -10,6 +10,7 @@ use crate::records::vm::{
     Claim, Decision, Fault, HostReason, RUNNERS_UP_MAX, Reservation, TaskState, Vm, VmStatus,
 };
 use crate::rules::feasible::{claim_of, devices_for, feasible, has_tries_left, no_batch_fits, no_node_fits};
+use crate::rules::replication::waiting_reason;
 use crate::values::codes;
 use crate::values::id::{Epoch, VmId};
 use crate::values::limits;
@@ -71,6 +72,9 @@ impl Cx<'_> {
         let epoch = Epoch(self.revision);
         let availability = vm.spec.availability;
         vm.claim = Some(Claim { node: node.id, epoch, resources, parts, availability });
+        if vm.keeps_disks() {
+            vm.handed_over = vm.handed_over.map(|(_, first)| (epoch, first));
+        }
         vm.task_state = Some(TaskState::Spawning);
         vm.refusals.clear();
         let evicted = self.evicted_for(&vm, node.id);
@@ -145,7 +149,7 @@ impl Cx<'_> {
         let counts = if c.counts.is_empty() { count(&c.refusals) } else { c.counts.clone() };
         let message = match c.batch {
             Some(fit) => no_batch_fits(fit, &counts),
-            None => no_node_fits(&counts),
+            None => waiting_reason(self.state, &vm).unwrap_or_else(|| no_node_fits(&counts)),
         };
         // A VM that lost its node waits on: perhaps nobody is there to ask again.
         if c.give_up && !vm.recovery.failing_over {

@@ -25,6 +25,15 @@ impl Cx<'_> {
         if policies.start_order.unsigned_abs() > limits::PRIORITY_MAX.unsigned_abs() {
             return Err(invalid("start_order", codes::magnitude_too_large(&limits::PRIORITY_MAX)));
         }
+        if policies.is_replicated && spec.availability == Availability::Pinned {
+            return Err(invalid("availability", codes::copies_need_failover()));
+        }
+        if policies.is_replicated && self.state.nodes.len() < FAILOVER_NODES_MIN {
+            return Err(invalid(
+                "copies",
+                codes::copies_need_nodes(&FAILOVER_NODES_MIN, &self.state.nodes.len()),
+            ));
+        }
         if spec.availability == Availability::Pinned {
             return Ok(());
         }
@@ -63,16 +72,23 @@ impl Cx<'_> {
         policies.restart_policy = c.restart_policy.unwrap_or(policies.restart_policy);
         policies.start_order = c.start_order.unwrap_or(policies.start_order);
         policies.start_delay_s = c.start_delay_s.unwrap_or(policies.start_delay_s);
-        vm.spec.availability = c.availability.unwrap_or(before);
+        let copies = c.is_replicated.filter(|wanted| *wanted != policies.is_replicated);
+        policies.is_replicated = copies.unwrap_or(policies.is_replicated);
+        let implied = copies.map(|two| if two { Availability::Failover } else { Availability::Pinned });
+        vm.spec.availability = c.availability.or(implied).unwrap_or(before);
         // A cluster that has become too small for failover must still allow the protection of a failover VM to be removed.
         if metadata.is_none() || vm.spec != former_spec {
             self.check_policies(&vm.spec)?;
             self.check_used_volume_locks(&vm)?;
         }
+        if copies.is_some() {
+            self.check_change_of_copies(&vm)?;
+        }
         let is_changed = vm.spec.availability != before;
         // A VM that was bound to its node and waited for it may now take room elsewhere.
         let takes_room = is_freed && vm.waits();
-        if is_changed && vm.spec.availability == Availability::Failover || takes_room {
+        if is_changed && vm.spec.availability == Availability::Failover || takes_room || copies == Some(true)
+        {
             self.admit(c.admitted)?;
         }
         if is_changed {
@@ -83,6 +99,9 @@ impl Cx<'_> {
             {
                 claim.availability = Availability::Pinned;
             }
+        }
+        if copies.is_some() {
+            self.fit_claim_to_copies(&mut vm);
         }
         if let Some(metadata) = metadata {
             self.set_metadata(&mut vm, metadata);

@@ -82,11 +82,17 @@ impl Cx<'_> {
 
     /// Ends the VM's claim on its node, and the moves and restarts planned there. The caller stores the VM.
     pub(super) fn end_claim(&mut self, vm: &mut Vm) {
+        let disk_epoch = vm.disk_epoch();
         let Some(claim) = vm.claim.take() else { return };
         self.end_operation_on_lost_node(vm, claim.node);
         self.fail_clones_of(vm.id, claim.node);
         self.end_rescue(vm, claim.node);
-        self.end_snapshots(vm);
+        if vm.keeps_disks() {
+            vm.handed_over = disk_epoch.map(|first| (claim.epoch, first));
+        } else {
+            self.end_snapshots(vm);
+            self.end_mirror(vm);
+        }
         vm.pending = None;
         vm.recovery.vacate = None;
         vm.recovery.next_restart_at = None;
@@ -126,6 +132,11 @@ impl Cx<'_> {
     /// Removes the record of a VM that holds no claim.
     pub(super) fn forget_vm(&mut self, vm: &Vm) {
         debug_assert!(vm.claim.is_none(), "a claim outlives its VM");
+        if vm.mirror.is_some() {
+            let mut vm = vm.clone();
+            self.end_snapshots(&mut vm);
+            self.end_mirror(&mut vm);
+        }
         self.event(Kind::Vm, vm.id, &vm.name, "deleted", "");
         let before = self.state.vms.remove(&vm.id);
         if let Some(building) = before.as_deref().and_then(Vm::building) {
@@ -155,6 +166,7 @@ impl Cx<'_> {
         vm.forget_spent_pause();
         self.place_operation(&vm);
         self.record_root_disk(&vm);
+        self.settle_mirror(&mut vm);
         vm.updated_at = self.at;
         vm.revision = self.revision;
         let task_before = self.state.vms.get(&vm.id).and_then(|before| before.task_state);

@@ -39,6 +39,7 @@ impl Cx<'_> {
         let (used, needed) = (usage_of(&vm.spec), usage_of(&spec));
         self.check_quota_for_growth(&vm, &growth(&used, &needed), c.through_top)?;
         let placed = vm.claim.as_ref().map(|claim| self.resized_claim(&vm, claim, &spec)).transpose()?;
+        self.check_copies_fit(&vm, &[], spec.size.disk_gib - vm.spec.size.disk_gib)?;
         if grows {
             self.admit(c.admitted)?;
         }

@@ -100,6 +100,9 @@ impl Cx<'_> {
 
     /// Notes that the VM has lost its node, and with it any restored disk. Returns the restore that the VM still needs.
     pub(super) fn lose_restored_disk(&self, vm: &mut Vm) -> Option<Restore> {
+        if vm.keeps_disks() && self.state.awaited_restore(vm).is_none() {
+            return None;
+        }
         let is_needed = self.state.awaited_restore(vm).is_some() || self.state.has_unused_restored_disk(vm);
         let needed = self.state.restore_of(vm).filter(|_| is_needed).map(|(_, restore)| restore.clone());
         vm.restored = None;
@@ -113,7 +116,7 @@ impl Cx<'_> {
         if let Some((operation, _)) = self.state.awaited_restore(vm) {
             return Err(unfinished(operation));
         }
-        if self.state.has_unused_restored_disk(vm) && self.is_lost(vm) {
+        if self.state.has_unused_restored_disk(vm) && self.is_lost(vm) && !vm.keeps_disks() {
             return Err(wrong_state(codes::restored_disk_fenced(&vm.name)));
         }
         Ok(())

@@ -88,6 +88,7 @@ impl Cx<'_> {
             destination: None,
             handed_over: None,
             rescue: None,
+            mirror: None,
             created_at: self.at,
             updated_at: self.at,
             revision: self.revision,
@@ -95,6 +96,9 @@ impl Cx<'_> {
         let saved_volumes = restore.as_ref().map_or(&[][..], |request| &request.volumes[..]);
         let new_volumes = self.volumes_to_restore(&vm, saved_volumes);
         self.check_volumes_for(&vm, &new_volumes)?;
+        if vm.spec.policies.is_replicated {
+            self.check_two_copies(&vm)?;
+        }
         self.admit(c.admitted)?;
         self.use_quota(&self.actor.project, &usage);
         if c.from_top {

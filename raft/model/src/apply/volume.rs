@@ -151,7 +151,7 @@ impl Cx<'_> {
             return Ok(());
         }
         let mut volumes = spec.volumes.iter().filter_map(|id| self.state.volumes.get(id));
-        volumes.try_for_each(|volume| self.check_volume_allows_failover("volumes", volume))
+        volumes.try_for_each(|volume| self.check_volume_allows_failover(spec, "volumes", volume))
     }
 
     /// As [`Self::check_volume_locks`], and also for detached volumes that the guest has not released yet.
@@ -160,10 +160,18 @@ impl Cx<'_> {
             return Ok(());
         }
         let mut volumes = vm.used_volumes().filter_map(|id| self.state.volumes.get(&id));
-        volumes.try_for_each(|volume| self.check_volume_allows_failover("volumes", volume))
+        volumes.try_for_each(|volume| self.check_volume_allows_failover(&vm.spec, "volumes", volume))
     }
 
-    pub(super) fn check_volume_allows_failover(&self, field: &str, volume: &Volume) -> Result<(), Reason> {
+    pub(super) fn check_volume_allows_failover(
+        &self,
+        spec: &VmSpec,
+        field: &str,
+        volume: &Volume,
+    ) -> Result<(), Reason> {
+        if volume.is_local() && spec.policies.is_replicated {
+            return Ok(());
+        }
         if volume.is_local() {
             return Err(invalid(field, codes::failover_with_local_volume(&volume.name)));
         }

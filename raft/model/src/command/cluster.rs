@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::mirror::ReplicationPolicy;
 use crate::values::id::{NodeId, Revision};
 
 /// Raises the version of the cluster ([`crate::values::version`]). Binaries that know only earlier versions stop then.
@@ -25,6 +26,8 @@ pub struct SetClusterPolicy {
     /// Zero removes the limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration_rate_bytes_per_s: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<ReplicationPolicy>,
     #[serde(default)]
     pub expected: Option<Revision>,
 }

@@ -27,6 +27,13 @@ impl Command {
             {
                 6
             }
+            Self::ChangeMirror(_) | Self::ReportMirror(_) | Self::PlaceCopy(_) => 6,
+            Self::VerifyCopies(_) | Self::KeepCopy(_) => 6,
+            Self::CreateVm(vm) if vm.policies.is_replicated => 6,
+            Self::CreateVms(vms) if vms.items.iter().any(|vm| vm.policies.is_replicated) => 6,
+            Self::SetVmPolicies(change) if change.is_replicated.is_some() => 6,
+            Self::SetClusterPolicy(policy) if policy.replication.is_some() => 6,
+            Self::ReportNode(node) if node.report.replication.is_some() => 6,
             Self::CreateVolumeFromImage(_) => 6,
             Self::CreateLocalVolume(_) | Self::ResizeVolume(_) | Self::DeleteVolumeData(_) => 6,
             Self::AttachVolume(_) | Self::DetachVolume(_) | Self::ReportVolume(_) => 6,

@@ -220,6 +220,9 @@ pub struct SetVmPolicies {
     pub start_order: Option<i32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_delay_s: Option<u32>,
+    /// True also sets failover. False also pins the VM, unless the command sets the availability.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_replicated: Option<bool>,
     /// Frees the VM from the node that it was created for.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub any_node: bool,

@@ -1,7 +1,7 @@
 //! Invariants of operations.
 
 use crate::records::operation::{FINISHED_MAX, MigrationCause, Operation, OperationState};
-use crate::records::vm::VmStatus;
+use crate::records::vm::{Vm, VmStatus};
 use crate::state::replicated::State;
 
 /// Running operations and their VMs refer to each other, and finished operations do not accumulate.
@@ -12,7 +12,10 @@ pub fn check(state: &State) -> Result<(), String> {
             return Err(format!("operation {id}: its project does not exist"));
         }
         let Some(vm) = operation.vm().filter(|_| operation.is_running()) else { continue };
-        let vm = state.vms.get(&vm).filter(|vm| vm.operation == Some(id) && vm.status != VmStatus::Deleting);
+        let refers = |vm: &Vm| {
+            vm.operation == Some(id) || vm.mirror.as_ref().is_some_and(|it| it.operation == Some(id))
+        };
+        let vm = state.vms.get(&vm).filter(|vm| refers(vm) && vm.status != VmStatus::Deleting);
         let vm = vm.ok_or_else(|| format!("operation {id}: its VM is deleted or does not refer to it"))?;
         if operation.node != vm.claim.as_ref().map(|claim| claim.node) {
             return Err(format!("operation {id}: it is not on the node of its VM"));

@@ -13,7 +13,7 @@ pub fn check(state: &State) -> Result<(), String> {
         let id = snapshot.id;
         let vm = state.vms.get(&snapshot.vm).filter(|vm| vm.snapshots.ids.contains(&id));
         let vm = vm.ok_or_else(|| format!("snapshot {id}: its VM is deleted or does not list it"))?;
-        if vm.claim.as_ref().map(|claim| claim.node) != Some(snapshot.node) {
+        if !vm.claim.as_ref().map_or(vm.keeps_disks(), |claim| claim.node == snapshot.node) {
             return Err(format!("snapshot {id}: it is not on the node of its VM"));
         }
         let job = state.operation_on(vm).and_then(Operation::job);

@@ -17,7 +17,10 @@ pub(super) fn check(state: &State) -> Result<(), String> {
             if !volume.read_only && writers.insert(id, vm.id).is_some_and(|other| other != vm.id) {
                 return Err(format!("volume {} has two writers, VM {} is one", volume.name, vm.name));
             }
-            if volume.is_unguarded() && vm.is_failover_in_force() {
+            if volume.is_unguarded()
+                && vm.is_failover_in_force()
+                && !(volume.is_local() && vm.mirror.is_some())
+            {
                 return Err(format!("VM {} fails over with volume {} unguarded", vm.name, volume.name));
             }
             if volume.file.is_deleting {
@@ -38,7 +41,7 @@ fn check_is_with_its_volumes(state: &State, vm: &Vm) -> Result<(), String> {
         return Err(format!("VM {} has a volume twice", vm.name));
     }
     let mut nodes = BTreeSet::from_iter(vm.claim.as_ref().map(|claim| claim.node));
-    for (volume, disk) in state.local_volumes_of(vm) {
+    for (volume, disk) in state.local_volumes_of(vm).filter(|(_, disk)| !vm.mirrors(disk.id)) {
         nodes.extend(&disk.nodes);
         if nodes.len() > 1 || vm.claim.is_some() && disk.nodes.is_empty() {
             return Err(format!("VM {} is not on the node of its volume {}", vm.name, volume.name));

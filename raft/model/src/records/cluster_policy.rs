@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::mirror::ReplicationPolicy;
+use crate::values::defaults::is_default;
 use crate::values::id::{NodeId, Revision, Timestamp};
 
 /// The longest an election may take, in milliseconds: Raft's greatest election time-out.
@@ -42,6 +44,8 @@ pub struct ClusterPolicy {
     /// The bandwidth limit of each migration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration_rate_bytes_per_s: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub replication: ReplicationPolicy,
 }
 
 fn one() -> u32 {
@@ -69,6 +73,7 @@ impl Default for ClusterPolicy {
             revision: Revision::default(),
             migrations_per_node: 1,
             migration_rate_bytes_per_s: None,
+            replication: ReplicationPolicy::default(),
         }
     }
 }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::records::free_capacity::FreeCapacity;
 use crate::records::host_devices::Offer;
 use crate::records::migration_facts::MigrationFacts;
+use crate::records::mirror::ReplicationFacts;
 use crate::records::scheduling::Taint;
 use crate::values::id::{BootId, Epoch, NodeId, Revision, Timestamp, VmId};
 use crate::values::legacy;
@@ -185,6 +186,9 @@ pub struct NodeReport {
     /// None before cluster version 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<MigrationFacts>,
+    /// None before cluster version 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<Box<ReplicationFacts>>,
 }
 
 fn is_first(revision: &Revision) -> bool {
@@ -250,6 +254,9 @@ impl NodeReport {
         }
         for orphan in self.orphans.values_mut() {
             *orphan = orphan.clip();
+        }
+        if let Some(facts) = &mut self.replication {
+            facts.no_drbd.iter_mut().chain(&mut facts.no_mesh).for_each(|cause| *cause = cause.clip());
         }
     }
 }

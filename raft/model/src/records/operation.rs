@@ -28,6 +28,7 @@ pub use self::migration::{
     MigrationRequest, RATE_BYTES_PER_S_MIN,
 };
 pub use self::progress::{Progress, Step};
+use crate::records::mirror::MirrorWork;
 use crate::records::vm::Restore;
 use crate::values::id::{NodeId, OperationId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
@@ -75,6 +76,8 @@ pub enum Work {
     Restore(Restore),
     Job(Job),
     Migration(Migration),
+    /// It runs beside the VM's other operations.
+    Mirror(MirrorWork),
 }
 
 /// When and how an operation ended.
@@ -127,6 +130,8 @@ pub enum OperationResult {
     GuestRestarted {
         node: String,
     },
+    /// A copy was dropped or the VM changed its node. Holm begins the work again when both copies are available.
+    CopyInterrupted,
 }
 
 /// The state of an operation, as users see it.
@@ -202,8 +207,17 @@ impl Operation {
 
 impl Work {
     /// The names of all kinds.
-    pub const KINDS: &[&str] =
-        &["restore", "snapshot", "snapshot-restore", "clone", "rebuild", "image", "migration"];
+    pub const KINDS: &[&str] = &[
+        "restore",
+        "snapshot",
+        "snapshot-restore",
+        "clone",
+        "rebuild",
+        "image",
+        "migration",
+        "resync",
+        "verify",
+    ];
 
     /// The name of the kind.
     pub fn kind(&self) -> &'static str {
@@ -211,6 +225,8 @@ impl Work {
             Self::Restore(_) => "restore",
             Self::Job(job) => job.kind(),
             Self::Migration(_) => "migration",
+            Self::Mirror(MirrorWork::Resync(_)) => "resync",
+            Self::Mirror(MirrorWork::Verify) => "verify",
         }
     }
 }
@@ -231,6 +247,7 @@ impl OperationResult {
             | Self::Failed { .. }
             | Self::LeftNode { .. }
             | Self::Recovered
+            | Self::CopyInterrupted
             | Self::MigrationFailed { .. }
             | Self::GuestRestarted { .. }
             | Self::SourceLeftNode { .. } => OperationState::Failed,

@@ -31,9 +31,10 @@ use std::fmt;
 
 use crate::records::disk_snapshot::VmSnapshots;
 use crate::records::host_devices::HeldDevices;
+use crate::records::mirror::Mirror;
 use crate::values::codes;
 use crate::values::defaults::is_default;
-use crate::values::id::{Epoch, GroupId, NodeId, OperationId, Revision, Timestamp, VmId, VolumeId};
+use crate::values::id::{DiskId, Epoch, GroupId, NodeId, OperationId, Revision, Timestamp, VmId, VolumeId};
 use crate::values::message::Message;
 use crate::values::resources::Resources;
 
@@ -119,13 +120,15 @@ pub struct Vm {
     pub clone_of: Option<VmId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rescue: Option<Rescue>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<Box<Mirror>>,
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub revision: Revision,
 }
 
 impl Vm {
-    /// The epoch in which the root disk was made. A migration keeps it, and any other new claim has a new disk.
+    /// The epoch in which the root disk was made. A migration and a mirror keep it, and any other new claim has a new disk.
     pub fn disk_epoch(&self) -> Option<Epoch> {
         let epoch = self.claim.as_ref()?.epoch;
         Some(self.handed_over.filter(|(to, _)| *to == epoch).map_or(epoch, |(_, first)| first))
@@ -193,9 +196,25 @@ impl Vm {
         self.claim.as_ref().is_some_and(|claim| claim.availability == Availability::Failover)
     }
 
+    /// Whether the VM's disks and snapshots outlive its claim, because they are in a mirror.
+    pub fn keeps_disks(&self) -> bool {
+        self.mirror.as_ref().is_some_and(|mirror| mirror.is_established)
+    }
+
+    /// Whether the VM's established mirror contains `disk`.
+    pub fn mirrors(&self, disk: DiskId) -> bool {
+        self.mirror.as_ref().is_some_and(|mirror| mirror.is_established && mirror.disk(disk).is_some())
+    }
+
+    /// Whether a fenced node loses the VM's claim. It keeps a VM that has run, until its mirror has taken over its disks.
+    pub fn yields_to_fence(&self) -> bool {
+        let has_no_data = matches!(self.status, VmStatus::Build | VmStatus::Deleting);
+        self.is_failover_in_force() && (self.mirror.is_none() || self.keeps_disks() || has_no_data)
+    }
+
     /// Whether a fence of its node takes the VM away. A VM that is off stays with its disk until somebody starts it.
     pub fn fails_over(&self) -> bool {
-        self.is_failover_in_force() && (self.power.want == WantPower::On || self.status == VmStatus::Deleting)
+        self.yields_to_fence() && (self.power.want == WantPower::On || self.status == VmStatus::Deleting)
     }
 
     /// Checks that an operator may move the VM to another node now.
@@ -220,7 +239,7 @@ impl Vm {
         if !self.spec.is_movable() {
             return Err(codes::move_loses_disk());
         }
-        if !self.snapshots.ids.is_empty() {
+        if !self.snapshots.ids.is_empty() && !self.keeps_disks() {
             return Err(codes::move_loses_snapshots());
         }
         if !off && !failover {

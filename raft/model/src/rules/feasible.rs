@@ -12,6 +12,7 @@ use crate::records::node::Node;
 pub use crate::records::node_status::{compute_status, has_status};
 use crate::records::vm::{MAX_BUILD_HOSTS, VMM_OVERHEAD_MIB, Vm, VmSpec, VmStatus};
 use crate::rules::device_choice::{all_of, choose_cpus, choose_devices};
+use crate::rules::replication;
 use crate::rules::required_node::required_node;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -47,13 +48,22 @@ pub fn claim_of(spec: &VmSpec) -> Resources {
         let vcpus = claim.0.remove(&ResourceClass::Vcpu).unwrap_or(0);
         claim.0.insert(class, vcpus);
     }
+    // The mirror counts the root disk on both of its nodes.
+    if spec.policies.is_replicated {
+        claim.0.remove(&ResourceClass::DiskGb);
+    }
     claim.add(&Resources::from_iter([(ResourceClass::MemoryMb, VMM_OVERHEAD_MIB)]));
     claim
 }
 
-/// Resources that a node needs to take `vm`: its claim, and the space of its volumes that have no node yet.
+/// Resources that a node needs to take `vm`: its claim, and the space of its disks that have no node yet.
 pub fn needs_of(state: &State, vm: &Vm) -> Resources {
     let mut needs = claim_of(&vm.spec);
+    if vm.mirror.is_some() {
+        needs.0.remove(&ResourceClass::DiskGb);
+    } else if vm.spec.policies.is_replicated {
+        needs.add(&Resources::disk(vm.spec.size.disk_gib));
+    }
     for (_, disk) in state.unplaced_volumes_of(vm) {
         *needs.0.entry(ResourceClass::DiskGb).or_default() += disk.size_gib;
     }
@@ -280,6 +290,7 @@ pub fn feasible(state: &State, node: &Node, vm: &Vm) -> Result<(), (&'static str
     if let Some(required) = required_node(state, vm) {
         required.check(node.id).map_err(|refusal| ("RequestedNode", refusal))?;
     }
+    replication::check_node(state, vm, node).map_err(|refusal| ("Replication", refusal))?;
     not_excluded(node, vm).map_err(|refusal| ("Excluded", refusal))?;
     if let Some((group, members)) = group_members(state, node.id, vm) {
         server_group(group, members).map_err(|refusal| ("ServerGroup", refusal))?;

@@ -6,6 +6,7 @@ use crate::records::operation::Migration;
 use crate::records::vm::{Vm, VmStatus, WantPower};
 use crate::rules::feasible::{capacity, claim_of, compute_status, devices_for, group_members, server_group};
 use crate::rules::names::qualified_name;
+use crate::rules::replication::check_migration;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
@@ -31,6 +32,9 @@ pub fn check_source(state: &State, vm: &Vm, cold: bool) -> Result<(), Message> {
     }
     if let Some((volume, _)) = state.local_volumes_of(vm).find(|(volume, _)| volume.file.confirmed_gib == 0) {
         return Err(codes::migration_awaits_volume(&name, &volume.name));
+    }
+    if vm.mirror.is_some() && !(vm.keeps_disks() && vm.spec.policies.is_replicated) {
+        return Err(codes::migration_needs_copies(&name));
     }
     if !is_live(vm, cold) {
         return Ok(());
@@ -60,7 +64,7 @@ pub fn refuse_long_pause(vm: &str, source: &str, expected_ms: u64, max_pause_ms:
 pub fn reservation_of(state: &State, vm: &Vm) -> Resources {
     let mut needs = vm.claim.as_ref().map_or_else(|| claim_of(&vm.spec), |claim| claim.resources.clone());
     let stored_gib = state.stored_gib_of(vm);
-    if stored_gib > 0 {
+    if stored_gib > 0 && vm.mirror.is_none() {
         needs.add(&Resources::disk(stored_gib));
     }
     needs
@@ -75,6 +79,7 @@ pub fn check_destination(state: &State, vm: &Vm, node: &Node) -> Result<(), (&'s
         return Err(("RequestedNode", codes::migration_to_own_node()));
     }
     compute_status(node).map_err(|refusal| ("ComputeStatus", refusal))?;
+    check_migration(state, vm, node.id).map_err(|refusal| ("Replication", refusal))?;
     if let Some((group, members)) = group_members(state, node.id, vm) {
         server_group(group, members).map_err(|refusal| ("ServerGroup", refusal))?;
     }

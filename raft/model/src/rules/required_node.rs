@@ -31,8 +31,12 @@ impl RequiredNode {
 /// The scheduler shares its verdicts between VMs with equal specifications. A new reason that does not follow from
 /// `vm.spec` must therefore also be compared in the scheduler's `same_shape`.
 pub fn required_node(state: &State, vm: &Vm) -> Option<RequiredNode> {
-    let mut required = None;
-    for (volume, disk) in state.local_volumes_of(vm) {
+    let claimed =
+        vm.claim.as_ref().filter(|claim| vm.mirror.is_some() && !state.survives_loss_of(vm, claim.node));
+    let claimed = claimed.and_then(|claim| state.nodes.get(&claim.node));
+    let mut required = claimed
+        .map(|node| RequiredNode { node: Some(node.id), reason: codes::only_current_copy_on(&node.name) });
+    for (volume, disk) in state.local_volumes_of(vm).filter(|(_, disk)| !vm.mirrors(disk.id)) {
         if let Some(FileProblem::Lost(node)) = &volume.file.problem {
             return Some(RequiredNode {
                 node: None,

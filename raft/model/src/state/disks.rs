@@ -57,6 +57,12 @@ impl State {
         for vm in self.vms.values() {
             let node = vm.claim.as_ref().map(|claim| claim.node);
             spaces.extend(vm.rescue.map(|rescue| StoredSpace { project: None, node, gib: rescue.disk_gib }));
+            let copies = vm.mirror.iter().flat_map(|mirror| &mirror.charged);
+            spaces.extend(copies.map(|(node, gib)| StoredSpace {
+                project: None,
+                node: Some(*node),
+                gib: *gib,
+            }));
         }
         spaces
     }

@@ -11,10 +11,12 @@ impl State {
         self.operations.get(&vm.operation?)
     }
 
-    /// Whether a fence of its node takes `vm` away. A VM that is off only for a job counts as on.
+    /// Whether a fence of its node takes `vm` away. A VM that is off only for a job counts as on. A replicated VM that
+    /// is off moves to its other copy, whose node then repairs the mirror.
     pub fn fails_over(&self, vm: &Vm) -> bool {
         let is_off_for_job = self.operation_on(vm).is_some_and(|operation| operation.starts_vm);
-        vm.fails_over() || vm.is_failover_in_force() && is_off_for_job
+        let has_other_copy = vm.claim.as_ref().is_some_and(|claim| self.survives_loss_of(vm, claim.node));
+        vm.fails_over() || vm.yields_to_fence() && (is_off_for_job || has_other_copy)
     }
 
     /// The VM's restore, while its disk has not arrived.

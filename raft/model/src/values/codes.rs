@@ -15,10 +15,12 @@ macro_rules! codes {
 
 mod actions;
 mod copies;
+mod copy_placement;
 mod destinations;
 mod disks;
 mod filters;
 mod migrations;
+mod mirrors;
 mod rolling_reboot;
 mod snapshots;
 mod transfers;
@@ -26,10 +28,13 @@ mod volumes;
 
 pub use self::actions::*;
 pub use self::copies::*;
+#[allow(unused_imports)]
+pub use self::copy_placement::*;
 pub use self::destinations::*;
 pub use self::disks::*;
 pub use self::filters::*;
 pub use self::migrations::*;
+pub use self::mirrors::*;
 pub use self::rolling_reboot::*;
 pub use self::snapshots::*;
 pub use self::transfers::*;
@@ -48,6 +53,8 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     all.extend(volumes::TABLE);
     all.extend(rolling_reboot::TABLE);
     all.extend(snapshots::TABLE);
+    all.extend(mirrors::TABLE);
+    all.extend(copy_placement::TABLE);
     all
 }
 

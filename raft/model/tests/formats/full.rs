@@ -103,6 +103,7 @@ fn entries() -> Vec<(&'static str, Command)> {
                 admitted,
                 expected,
                 metadata: None,
+                is_replicated: None,
             }),
         ),
         (
@@ -221,6 +222,7 @@ fn policies() -> VmPolicies {
         restart_policy: RestartPolicy::Always,
         start_order: 2,
         start_delay_s: 10,
+        is_replicated: false,
     }
 }
 
@@ -271,7 +273,9 @@ fn reported(node: NodeId) -> ReportNode {
 
 #[test]
 fn entries_with_every_field_are_read_and_written_unchanged() {
-    for (name, command) in entries().into_iter().chain(super::members::full()).chain(super::cells::full()) {
+    for (name, command) in
+        [entries(), super::members::full(), super::cells::full(), super::mirrors::full()].concat()
+    {
         let entry = Entry { rules: 2, ..entry(command) };
         let bytes = entry.encode();
         let committed = committed(&format!("entry-{name}.mp"), &bytes);

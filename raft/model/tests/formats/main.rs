@@ -15,6 +15,7 @@ mod members;
 mod messages;
 mod migrating_drains;
 mod migrations;
+mod mirrors;
 mod networks;
 mod projects;
 mod resizes;
@@ -83,6 +84,7 @@ fn report() -> NodeReport {
         orphans: Default::default(),
         migration: None,
         offer: Default::default(),
+        replication: None,
     }
 }
 
@@ -165,6 +167,7 @@ fn snapshots_are_read_and_written_unchanged() {
         clock::commands(),
         copies::commands(),
         migrations::commands(),
+        mirrors::commands(),
         disk_snapshots::commands(),
         cells::commands(),
         resizes::commands(),

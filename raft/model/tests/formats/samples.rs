@@ -147,6 +147,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::vm_actions::commands());
     samples.extend(resizes::commands());
     samples.extend(restores::commands());
+    samples.extend(super::mirrors::commands());
     for sample in &samples {
         match sample {
             Command::InitCluster(_)
@@ -274,6 +275,11 @@ pub fn samples() -> Vec<Command> {
             | Command::CancelReboot(_)
             | Command::AdvanceReboot(_)
             | Command::ReportReboot(_)
+            | Command::ChangeMirror(_)
+            | Command::ReportMirror(_)
+            | Command::PlaceCopy(_)
+            | Command::VerifyCopies(_)
+            | Command::KeepCopy(_)
             | Command::MoveVms(_) => {}
         }
     }

@@ -45,6 +45,7 @@ pub fn commands() -> Vec<Command> {
             any_node: false,
             expected: None,
             metadata: None,
+            is_replicated: None,
         }),
         Command::VacateVms(VacateVms {
             leadership,
@@ -161,6 +162,7 @@ pub fn in_trouble() -> Vec<Command> {
         restart_policy: RestartPolicy::Always,
         start_order: 2,
         start_delay_s: 10,
+        is_replicated: false,
     };
     let placed_at = Epoch(Revision(16));
     for (n, availability) in

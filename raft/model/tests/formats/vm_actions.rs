@@ -52,6 +52,7 @@ pub fn full() -> Vec<(&'static str, Command)> {
         metadata: Some(Box::new(change)),
         admitted: None,
         expected: None,
+        is_replicated: None,
     };
     let in_cell = NewCellVm { metadata: metadata(), ..super::cells::requested(94, "till") };
     vec![

@@ -98,6 +98,7 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
         Step::Command(command) => command.clone(),
         Step::Migration(step) => crate::migrations::command(*step, state),
         Step::Copy(step) => crate::copies::command(*step, state),
+        Step::Mirror(step) => crate::mirrors::command(*step, state, crate::time_of(n)),
         Step::Snapshot(step) => crate::snapshots::command(*step, state, n),
         Step::Place { node, vms, atomic } => Command::PlaceVms(PlaceVms {
             leadership: state.leadership.map(|l| l.revision).unwrap_or_default(),

@@ -6,9 +6,13 @@ mod cells;
 mod commands;
 mod copies;
 mod copy_rules;
+#[path = "../mirrors/healthy.rs"]
+mod healthy;
 mod messages;
 mod migration_rules;
 mod migrations;
+mod mirror_histories;
+mod mirrors;
 mod resize;
 mod rolling_reboot;
 mod snapshot_rules;
@@ -119,8 +123,13 @@ fn begin() -> State {
     state
 }
 
+/// The time of a history's step `n`.
+fn time_of(n: u64) -> Timestamp {
+    Timestamp(1_000_000 + n * 10)
+}
+
 fn entry(command: Command, key: Option<IdempotencyKey>, n: u64, seen: Revision) -> Entry {
-    Entry::new(Timestamp(1_000_000 + n * 10), Proposal { key, seen, actor: actor(), command })
+    Entry::new(time_of(n), Proposal { key, seen, actor: actor(), command })
 }
 
 /// Claims and reservations that the last entry created.

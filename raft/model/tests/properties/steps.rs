@@ -33,6 +33,7 @@ pub enum Step {
     Command(Command),
     Copy(crate::copies::CopyStep),
     Migration(crate::migrations::MigrationStep),
+    Mirror(crate::mirrors::MirrorStep),
     Snapshot(crate::snapshots::SnapshotStep),
     /// Place the waiting VMs among `vms` on this node, with the current leadership.
     Place {
@@ -141,6 +142,7 @@ pub fn report(boot_id: BootId, vcpus: u64, memory: u64) -> NodeReport {
         orphans: Default::default(),
         migration: None,
         offer: Default::default(),
+        replication: (memory > 2_000).then(Default::default),
     }
 }
 
@@ -239,6 +241,7 @@ pub fn step() -> impl Strategy<Value = Step> {
         6 => steering(vm.clone()).prop_map(Step::Command),
         6 => trouble(vm),
         8 => crate::migrations::step().prop_map(Step::Migration),
+        10 => crate::mirrors::step().prop_map(Step::Mirror),
         8 => crate::copies::step().prop_map(Step::Copy),
         10 => crate::snapshots::step().prop_map(Step::Snapshot),
         3 => access::command().prop_map(Step::Command),
@@ -287,7 +290,7 @@ pub fn trouble(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strategy
             command(Command::SetVmPolicies(SetVmPolicies {
                 admitted: judged(vm),
                 vm: vm_id(vm), availability: Some(availability), disk_loss: Some(DiskLoss::Recreate),
-                restart_policy: Some(restart_policy), start_order: None, start_delay_s: None, any_node: false, expected: None, metadata: None }))
+                restart_policy: Some(restart_policy), start_order: None, start_delay_s: None, any_node: false, expected: None, metadata: None, is_replicated: None }))
         }),
         2 => vms.clone().prop_map(Step::Vacate),
         2 => (vm.clone(), vms.clone()).prop_map(|(vm, victims)| Step::Preempt { vm, victims }),

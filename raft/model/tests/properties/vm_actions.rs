@@ -33,6 +33,7 @@ pub fn command() -> impl Strategy<Value = Command> {
                 })),
                 admitted: None,
                 expected,
+                is_replicated: None,
             }),
         }
     })

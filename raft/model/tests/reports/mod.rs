@@ -18,5 +18,6 @@ pub fn empty(boot_id: BootId) -> NodeReport {
         orphans: [].into(),
         migration: None,
         offer: Default::default(),
+        replication: None,
     }
 }

@@ -192,6 +192,7 @@ fn failover_vms_take_only_locked_shared_volumes() {
         any_node: false,
         metadata: None,
         expected: None,
+        is_replicated: None,
     });
     assert_refused(&mut state, failover.clone(), "`v1` is a local volume");
     tell(&mut state, detach(1, 1)).unwrap();

@@ -4,7 +4,7 @@
 //! costs nothing, however many VMs wait.
 
 use holm_model::vm::{Vm, VmStatus};
-use holm_model::{State, Timestamp};
+use holm_model::{State, Timestamp, replication};
 
 use crate::controllers::placement::retry::retry_pause_ms;
 
@@ -33,6 +33,7 @@ pub fn is_same(before: &State, now: &State) -> bool {
         && before.images.ptr_eq(&now.images)
         && before.leadership == now.leadership
         && before.scheduler == now.scheduler
+        && replication::transport(before) == replication::transport(now)
         && now.vms_changed_since(before).all(|(before, now)| !matters(before, now))
 }
 
@@ -48,4 +49,6 @@ fn matters(before: Option<&Vm>, now: Option<&Vm>) -> bool {
         || before.power.want != now.power.want
         || before.recovery.vacate != now.recovery.vacate
         || before.spec != now.spec
+        // A replicated VM can be evicted only while its other copy is current.
+        || (now.spec.scheduling.preemptible && before.mirror != now.mirror)
 }

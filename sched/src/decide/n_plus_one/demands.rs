@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_model::vm::{Availability, Vm, VmStatus};
 use holm_model::{FlavorId, GroupId, ImageId, NodeId, State, VmId};
 
+use crate::decide::copies::is_missing;
 use crate::decide::hypothetical_state::is_fulfilled;
 use crate::decide::relocate::moves_by_itself;
 
@@ -18,6 +19,8 @@ pub struct Demands {
     failover: usize,
     /// Placed VMs with a request that has not come about.
     pub unfulfilled: BTreeSet<VmId>,
+    /// Replicated VMs whose second copy has no node.
+    pub without_second_node: BTreeSet<VmId>,
     /// How many VMs of each shape a fence of a node frees.
     by_node: BTreeMap<NodeId, BTreeMap<ShapeId, u32>>,
     shapes: BTreeMap<ShapeId, Shape>,
@@ -27,7 +30,8 @@ pub struct Demands {
 }
 
 pub type ShapeId = u64;
-type ShapeKey = (FlavorId, ImageId, Option<GroupId>);
+/// The last part has the nodes with the copies of a replicated VM.
+type ShapeKey = (FlavorId, ImageId, Option<GroupId>, Option<[NodeId; 2]>);
 
 /// VMs that ask for the same.
 pub struct Shape {
@@ -70,6 +74,12 @@ impl Demands {
         let change = |count: usize| if is_there { count + 1 } else { count - 1 };
         if vm.spec.availability == Availability::Failover {
             self.failover = change(self.failover);
+        }
+        if is_missing(vm) {
+            match is_there {
+                true => _ = self.without_second_node.insert(vm.id),
+                false => _ = self.without_second_node.remove(&vm.id),
+            }
         }
         let Some(claim) = &vm.claim else { return };
         match is_there && !is_fulfilled(vm) {
@@ -119,5 +129,6 @@ impl Demands {
 }
 
 fn likeness(vm: &Vm) -> ShapeKey {
-    (vm.spec.flavor, vm.spec.image, vm.spec.scheduling.group)
+    let members = vm.mirror.as_ref().map(|mirror| mirror.record.members.map(|member| member.node));
+    (vm.spec.flavor, vm.spec.image, vm.spec.scheduling.group, members)
 }

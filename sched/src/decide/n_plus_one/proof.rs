@@ -94,8 +94,10 @@ impl<'a> Proof<'a> {
             }
             let of_class = free.iter().zip(claim.values()).zip(&others).filter(|(_, others)| **others > 0);
             let share = of_class.map(|((free, own), others)| (u128::from(free - own) + 1) * ONE / others);
-            shares += share.min().unwrap_or(ONE).min(ONE);
-            if shares > classes * ONE {
+            let share = share.min().unwrap_or(ONE);
+            shares += share.min(ONE);
+            // More than a whole share: the other VMs cannot even fill this host. A replicated VM has only one.
+            if share > ONE || shares > classes * ONE {
                 return true;
             }
         }

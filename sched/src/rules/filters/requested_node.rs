@@ -8,8 +8,11 @@ use crate::rules::host::Host;
 use crate::rules::request::Request;
 
 /// The host is the one that was requested or is required, if there is one.
-#[derive(Clone, Copy, Debug)]
-pub struct RequestedNode;
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RequestedNode {
+    /// Whether the volumes of a replicated VM count as stored on both of its nodes, even before they are.
+    pub ignores_copy_state: bool,
+}
 
 impl Filter for RequestedNode {
     fn name(&self) -> &'static str {
@@ -17,7 +20,8 @@ impl Filter for RequestedNode {
     }
 
     fn applies(&self, request: &Request<'_>) -> bool {
-        request.vm.spec.node.is_some() || request.required_node.is_some()
+        let is_ignored = self.ignores_copy_state && request.vm.mirror.is_some();
+        request.vm.spec.node.is_some() || request.required_node.is_some() && !is_ignored
     }
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {

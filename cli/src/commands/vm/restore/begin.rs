@@ -178,7 +178,8 @@ impl<'a> Step<'a, '_> {
             vm.name, backup.taken_at
         ));
         let created_vm = vm.restore.as_ref().is_some_and(|restore| restore.created_vm);
-        let lacking = if created_vm { fit::lacking(&backup.vm, &vm) } else { Vec::new() };
+        let saved = holm_api::CreateVm { copies: backup.copies, ..backup.vm.clone() };
+        let lacking = if created_vm { fit::lacking(&saved, &vm) } else { Vec::new() };
         if !lacking.is_empty() {
             warn(&format!(
                 "VM {} was created without these settings of the backup: {}",

@@ -10,6 +10,7 @@ pub enum Setting {
     Zone,
     Group,
     Failover,
+    Copies,
     DifferentHost,
     SameHost,
     Volume,
@@ -32,6 +33,7 @@ impl Setting {
             Some("availability_zone") => Self::Zone,
             Some("group") => Self::Group,
             Some("availability") => Self::Failover,
+            Some("copies") => Self::Copies,
             Some("different_host") => Self::DifferentHost,
             Some("same_host") => Self::SameHost,
             Some("volumes") => Self::Volume,
@@ -56,8 +58,9 @@ impl Setting {
             Self::Node => named("its binding to node", &body.node),
             Self::Zone => named("zone", &body.availability_zone),
             Self::Group => named("server group", &body.group),
-            Self::Failover if body.availability == Availability::Failover => vec!["failover".to_owned()],
-            Self::Failover => Vec::new(),
+            Self::Failover if body.availability == Some(Availability::Failover) => vec!["failover".to_owned()],
+            Self::Copies if body.copies > Some(1) => vec!["its second copy".to_owned()],
+            Self::Failover | Self::Copies => Vec::new(),
             Self::DifferentHost => named("--different-host", &body.different_host),
             Self::SameHost => named("--same-host", &body.same_host),
             Self::Volume => named("volume", &body.volumes),
@@ -83,7 +86,8 @@ impl Setting {
             Self::Node => body.node = None,
             Self::Zone => body.availability_zone = None,
             Self::Group => body.group = None,
-            Self::Failover => body.availability = Availability::Pinned,
+            // A second copy needs failover, and failover without it would lose the disk.
+            Self::Failover | Self::Copies => (body.availability, body.copies) = (None, None),
             Self::DifferentHost => drop(body.different_host.remove(at)),
             Self::SameHost => drop(body.same_host.remove(at)),
             Self::Volume => drop(body.volumes.remove(at)),
@@ -105,7 +109,8 @@ impl Setting {
         match self {
             Self::Flavor => Some("The VM keeps its sizes"),
             Self::Node => Some("The VM may run on any node"),
-            Self::Failover => Some("The VM is pinned"),
+            Self::Failover if body.copies > Some(1) => Some("The VM is pinned, and has one copy"),
+            Self::Failover | Self::Copies => Some("The VM is pinned"),
             Self::Network if self.items(body).len() == 1 => {
                 Some("The VM is on the network `default` instead")
             }
@@ -118,7 +123,7 @@ impl Setting {
 /// Names the settings in `saved` that `vm` does not have. The record of a VM does not show its keys.
 pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
     use Setting::{
-        Address, DifferentHost, Failover, Flavor, Group, Mac, Network, Node, PublishedPort, SameHost, Volume,
+        Address, Copies, DifferentHost, Failover, Flavor, Group, Mac, Network, Node, PublishedPort, SameHost, Volume,
         Zone,
     };
     let port = |port: &holm_api::Port| PortRequest {
@@ -131,7 +136,8 @@ pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
         node: vm.requested_node.clone(),
         availability_zone: vm.scheduling.availability_zone.clone(),
         group: vm.scheduling.group.clone(),
-        availability: vm.availability,
+        availability: Some(vm.availability),
+        copies: vm.copies,
         different_host: vm.scheduling.different_host.clone(),
         same_host: vm.scheduling.same_host.clone(),
         volumes: vm.volumes.clone(),
@@ -145,6 +151,7 @@ pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
         Zone,
         Group,
         Failover,
+        Copies,
         DifferentHost,
         SameHost,
         Volume,
@@ -187,6 +194,16 @@ mod tests {
             Setting::Mac.items(&body),
             ["MAC address 52:54:00:00:00:01", "MAC address 52:54:00:00:00:02"]
         );
+    }
+
+    #[test]
+    fn vm_without_its_second_copy_is_pinned() {
+        for setting in [Setting::Copies, Setting::Failover] {
+            let mut replicated = CreateVm { availability: Some(Availability::Failover), copies: Some(2), ..body() };
+            assert_eq!(Setting::Copies.items(&replicated), ["its second copy"]);
+            setting.remove(&mut replicated, 0);
+            assert_eq!(replicated, body());
+        }
     }
 
     #[test]

@@ -46,6 +46,7 @@ fn answers_to_what_if_questions_are_printed_in_all_formats() {
         vms: vec![moved("web", Some("n2")), moved("db", None), pinned],
         waiting: vec![PlannedPlacement { vm: "late".into(), node: None, why: None }],
         advice: advice(),
+        lost_copies: vec![],
         fits: 1,
         stranded: 1,
         revision: 40,

@@ -99,6 +99,7 @@ fn volumes_are_printed_in_all_formats() {
         size_gib: None,
         node: None,
         node_up: None,
+        copies: Vec::new(),
         serial: "data".into(),
         guest_path: "/dev/disk/by-id/virtio-data".into(),
         vms: vec!["db".into()],

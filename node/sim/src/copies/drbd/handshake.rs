@@ -20,7 +20,7 @@ impl Drbd {
         }
         let before = *self;
         for (n, peer) in [(a, b), (b, a)] {
-            self.0[n].status.link = Link::Connected(NodeId(peer as u8));
+            self.0[n].status.link = Link::Connected(NodeId(peer as u64));
             self.0[n].status.held = false;
         }
         if (self.status(a).primary && self.status(b).primary) || self.negotiate(a, b).is_none() {

@@ -69,6 +69,13 @@ pub fn add_cost(plan: &mut MigrationPlan, state: &State, vm: &Vm, request: &Migr
     }
 }
 
+/// Adds the amount of data to the plan of a replicated VM, whose destination already has its disks and snapshots.
+pub fn add_cost_without_disks(plan: &mut MigrationPlan, vm: &Vm) {
+    let memory_bytes = if plan.live { vm.spec.size.memory_mib << 20 } else { 0 };
+    plan.cost =
+        Some(MigrationCost { disk_bytes: 0, snapshot_bytes: 0, memory_bytes, expected_pause_ms: None });
+}
+
 /// The outlook as the caller may see it. Its destination is `source` if that is the requested node.
 fn visible_outlook(
     state: &State,

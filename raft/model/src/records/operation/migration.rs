@@ -66,6 +66,8 @@ pub enum MigrationCause {
     Rebalance,
     /// The VM returns to a node that has been rebooted.
     Return,
+    /// The VM follows its other copy, because the disk of its node has failed.
+    DiskFailure,
 }
 
 impl MigrationCause {
@@ -76,6 +78,7 @@ impl MigrationCause {
             Self::Drain => "drain",
             Self::Rebalance => "rebalance",
             Self::Return => "return",
+            Self::DiskFailure => "disk-failure",
         }
     }
 }

@@ -29,6 +29,7 @@ pub enum Step {
     HandingOver,
     /// A cold migration has lost its connection, and will resume.
     Reconnecting,
+    ComparingCopies,
     /// The node has not reported, or has reported a step of a later release.
     #[serde(other)]
     Unknown,

@@ -87,6 +87,9 @@ pub struct VmPolicies {
     /// Seconds to wait, after a boot of the host, once the VMs of lower order have started.
     #[serde(skip_serializing_if = "is_default")]
     pub start_delay_s: u32,
+    /// Whether the VM should have two copies of its disks.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_replicated: bool,
 }
 
 impl VmPolicies {
@@ -142,9 +145,11 @@ impl RestartPolicy {
 }
 
 impl VmSpec {
-    /// Whether the VM may leave its node: it has no local disk, or one that may be written anew.
+    /// Whether the VM may leave its node: it has no local disk, one that may be recreated, or two copies of it.
     pub fn is_movable(&self) -> bool {
-        self.size.disk_gib == 0 || self.policies.disk_loss == DiskLoss::Recreate
+        self.size.disk_gib == 0
+            || self.policies.disk_loss == DiskLoss::Recreate
+            || self.policies.is_replicated
     }
 }
 

@@ -96,4 +96,6 @@ pub struct Observation {
     pub attach_refused: bool,
     /// DRBD has been trying to connect for longer than a timeout. Safety does not depend on its length.
     pub peer_overdue: bool,
+    /// The connected peer has stayed primary for longer than a timeout, as it does when its daemon and its shim are dead.
+    pub peer_keeps_role: bool,
 }

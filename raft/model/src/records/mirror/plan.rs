@@ -99,11 +99,17 @@ impl Planner<'_> {
             true if deposed => step_down(self.local, self.rules),
             true => None,
             false if owner => self.take_over(),
-            false if destination && drbd.connected() && drbd.disk == UpToDate => {
+            false if destination && drbd.connected() && drbd.disk == UpToDate && self.is_proven() => {
                 self.restore_fencing().or(Some(Step::PromoteForMigration))
             }
+            false if self.record.owner == Some(self.own.node) && self.on(Rule::OwnerNeedsLease) => None,
             false => self.follow(),
         }
+    }
+
+    /// Whether the record shows that this copy is complete. DRBD's `UpToDate` alone does not (30d).
+    fn is_proven(&self) -> bool {
+        self.own.state == Verified || self.peer.state == Dropped || !self.on(Rule::DestinationIsProven)
     }
 
     /// Whether the record overstates this copy (30). No other decision is made until the record is corrected.
@@ -183,7 +189,8 @@ impl Planner<'_> {
         if !record.run && record.both_verified() && (drbd.mirrored() || !self.on(Rule::StopWhenEqual)) {
             return self.propose(Change::RecordStop);
         }
-        if drbd.mirrored() && self.both_current() {
+        let is_blocked = self.local.peer_keeps_role && self.has_every_write();
+        if drbd.mirrored() && self.both_current() && !is_blocked {
             return self.clear_clean().or(self.restore_fencing()).or(Some(Step::Promote));
         }
         if !self.has_every_write() {

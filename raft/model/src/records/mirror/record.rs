@@ -8,26 +8,25 @@
 //! Two invariants hold. At least one copy that is not dropped has every flushed write. A verified copy has every flushed
 //! write as long as it keeps its recorded attachment and is `UpToDate`.
 
-use super::rule::{Rule, Rules};
+use serde::{Deserialize, Serialize};
 
-/// A node of the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct NodeId(pub u8);
+use super::rule::{Rule, Rules};
+pub use crate::values::id::NodeId;
 
 /// The number of changes to a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Generation(pub u64);
 
 /// Identifies one `drbdsetup attach`. The node stores it on tmpfs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AttachmentId(pub u32);
 
 /// Identifies one admission. A daemon keeps it in memory and uses it once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Ticket(pub u32);
 
 /// The state of a copy. The copies that are not dropped form the current set.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum CopyState {
     /// The copy has no write that the other copy lacks.
     Dropped,
@@ -39,8 +38,15 @@ pub enum CopyState {
     Verified,
 }
 
+impl CopyState {
+    /// Higher for a copy that is more likely to have every write.
+    pub fn rank(self) -> u8 {
+        self as u8
+    }
+}
+
 /// One copy of the disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Member {
     pub node: NodeId,
     pub state: CopyState,
@@ -49,7 +55,7 @@ pub struct Member {
 }
 
 /// The replicated state of one disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Record {
     pub generation: Generation,
     pub members: [Member; 2],
@@ -68,7 +74,7 @@ pub struct Record {
 }
 
 /// A change of the record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Change {
     /// A node reports its attachment, or that it has none. The copy is no longer verified.
     Report(NodeId, Option<AttachmentId>),
@@ -121,6 +127,27 @@ pub enum Refusal {
 }
 
 impl Record {
+    /// A record in which only the copy on `kept` is current.
+    pub fn new(generation: u64, kept: NodeId, dropped: NodeId) -> Self {
+        let member = |node, state| Member { node, state, attachment: None };
+        Self {
+            generation: Generation(generation),
+            members: [member(kept, CopyState::Unverified), member(dropped, CopyState::Dropped)],
+            owner: None,
+            destination: None,
+            run: false,
+            clean: false,
+            in_doubt: false,
+            admission: None,
+        }
+    }
+
+    /// Begins the next generation, which outdates every decision that was made on this one.
+    pub fn touch(&mut self) {
+        self.generation.0 += 1;
+        self.admission = None;
+    }
+
     /// The copy on `node`, followed by the other copy.
     pub fn pair(&self, node: NodeId) -> Option<(Member, Member)> {
         let index = self.index(node).ok()?;
@@ -151,8 +178,7 @@ impl Record {
         if self.in_doubt && !matches!(command.change, Change::Force { .. } | Change::SetRun(_)) {
             return Err(Refusal::InDoubt);
         }
-        self.generation.0 += 1;
-        self.admission = None;
+        self.touch();
         self.change(command.change, rules)?;
         Ok(self)
     }

@@ -1,0 +1,170 @@
+//! Findings about replicated VMs, and about nodes that cannot hold a copy. Pure.
+
+use std::collections::BTreeMap;
+
+use holm_api::replication::{COPIES, state, transport};
+use holm_api::{ClusterPolicy, Node, Replication, Vm};
+
+use super::evaluate::listed;
+use super::{Finding, Level};
+use crate::output::record::replication::notice;
+use crate::output::text::{self, count};
+
+pub fn all(vms: &[Vm], nodes: &[Node], policy: Option<&ClusterPolicy>) -> Vec<Finding> {
+    let replicated: Vec<(&Vm, &Replication)> = vms
+        .iter()
+        .filter_map(|vm| Some((vm, vm.replication.as_deref().filter(|of| of.state != state::REMOVING)?)))
+        .collect();
+    let mut findings: Vec<Finding> = replicated.iter().filter_map(|(vm, of)| unprotected(vm, of)).collect();
+    if findings.is_empty() && !replicated.is_empty() {
+        let vms = count(replicated.len(), "replicated VM");
+        findings.push(finding(Level::Ok, format!("{vms} would survive the failure of a node")));
+    }
+    findings.extend(replicated.iter().filter_map(|(vm, of)| differences(vm, of)));
+    findings.extend(replicated.first().and_then(|(_, of)| plain_text(&of.transport)));
+    let lacks_node = replicated.iter().any(|(_, of)| of.refusal.is_some() && !has_two_live_nodes(of));
+    let needs_wireguard =
+        policy.and_then(|policy| policy.replication.as_ref()).is_some_and(|of| of.transport == transport::WIREGUARD);
+    findings.extend(prerequisites(nodes, lacks_node, needs_wireguard));
+    findings
+}
+
+fn finding(level: Level, message: String) -> Finding {
+    Finding::new("copies", level, message)
+}
+
+fn has_two_live_nodes(replication: &Replication) -> bool {
+    replication.copies.iter().filter(|copy| copy.node_up).count() >= COPIES as usize
+}
+
+/// A resynchronisation ends without an operator, so it is only a note.
+fn unprotected(vm: &Vm, replication: &Replication) -> Option<Finding> {
+    let level = if replication.state == state::RESYNCHRONISING { Level::Note } else { Level::Wrong };
+    let (cause, next) = (notice(vm)?, next_step(replication));
+    Some(finding(level, format!("{cause}. {next}`holm vm copies show {}` has the details", vm.name)))
+}
+
+/// The next step as a sentence, with a space after it. In the other states, the reason contains the next step.
+fn next_step(replication: &Replication) -> &'static str {
+    let copies = &replication.copies;
+    match () {
+        () if replication.state != state::DEGRADED => "",
+        () if copies.iter().any(|copy| !copy.node_up) => "Start that node, or replace it if it is permanently lost. ",
+        () if copies.iter().any(|copy| copy.problem.is_some()) => "Fix that, and Holm then repairs the copy. ",
+        () if replication.refusal.is_some() => "Fix that on one node, or add a node. ",
+        () => "",
+    }
+}
+
+fn differences(vm: &Vm, replication: &Replication) -> Option<Finding> {
+    let last = replication.verification.as_ref().filter(|last| last.differing_bytes > 0)?;
+    let (name, bytes) = (&vm.name, text::bytes(last.differing_bytes));
+    let (level, next) = match last.needs_repair {
+        true => (Level::Wrong, "The repair has not finished".to_owned()),
+        false => (Level::Note, format!("Holm has repaired them. Run `holm vm copies verify {name}` to compare them again")),
+    };
+    Some(finding(level, format!("the copies of VM {name} differed in {bytes} at their latest verification. {next}")))
+}
+
+fn plain_text(name: &str) -> Option<Finding> {
+    let message = match name {
+        transport::PLAIN => {
+            "the disks of replicated VMs cross the network in plain text. To encrypt them, run `holm access close`"
+        }
+        transport::TRUSTED_LINK => "the disks of replicated VMs cross the trusted link in plain text",
+        _ => return None,
+    };
+    Some(finding(Level::Note, message.to_owned()))
+}
+
+/// Missing software is a fault only on a node that has a copy, or while a VM `lacks_node` for its second copy.
+fn prerequisites(nodes: &[Node], lacks_node: bool, needs_wireguard: bool) -> Vec<Finding> {
+    let mut by_cause: BTreeMap<(bool, &str), Vec<&str>> = BTreeMap::new();
+    for node in nodes {
+        let Some(facts) = &node.replication else { continue };
+        let is_needed = lacks_node || !facts.vms.is_empty();
+        for cause in facts.no_drbd.iter().chain(facts.no_wireguard.iter().filter(|_| needs_wireguard)) {
+            by_cause.entry((is_needed, cause.as_str())).or_default().push(&node.name);
+        }
+    }
+    let line = |((is_needed, cause), names): ((bool, &str), Vec<&str>)| match is_needed {
+        true => finding(Level::Wrong, format!("replicated VMs cannot use {}: {cause}", listed(&names))),
+        false => finding(Level::Note, format!("`--copies 2` is not available on {}: {cause}", listed(&names))),
+    };
+    by_cause.into_iter().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use holm_api::{NodeReplication, Verification};
+
+    use super::*;
+    use crate::output::record::fixtures::{active, at, node, replicated};
+
+    fn lines(vms: &[Vm], nodes: &[Node]) -> Vec<(Level, String)> {
+        all(vms, nodes, None).into_iter().map(|finding| (finding.level, finding.message)).collect()
+    }
+
+    fn changed(mut vm: Vm, change: impl FnOnce(&mut Replication)) -> Vm {
+        change(vm.replication.as_mut().unwrap());
+        vm
+    }
+
+    fn without_drbd(vms: &[&str]) -> Node {
+        let replication = NodeReplication {
+            no_drbd: Some("run `apt install drbd-utils`".into()),
+            no_wireguard: Some("an open cluster does not need WireGuard".into()),
+            trusted_address: None,
+            vms: vms.iter().map(|vm| (*vm).to_owned()).collect(),
+        };
+        Node { replication: Some(replication), ..node(2, "n2") }
+    }
+
+    #[test]
+    fn unprotected_vm_is_wrong_unless_it_is_catching_up() {
+        assert_eq!(lines(&[active()], &[node(1, "n1")]), []);
+        assert_eq!(
+            lines(&[replicated("protected", None, "current")], &[]),
+            [(Level::Ok, "1 replicated VM would survive the failure of a node".into())]
+        );
+        let message = "VM web would not survive the failure of a node: why. `holm vm copies show web` has the details";
+        for (state, level) in [
+            ("resynchronising", Level::Note),
+            ("degraded", Level::Wrong),
+            ("restart_needed", Level::Wrong),
+            ("in_doubt", Level::Wrong),
+        ] {
+            assert_eq!(lines(&[replicated(state, Some("why"), "outdated")], &[]), [(level, message.into())]);
+        }
+        let down = changed(replicated("degraded", Some("why"), "outdated"), |of| of.copies[1].node_up = false);
+        assert!(lines(&[down], &[])[0].1.contains("why. Start that node"));
+        assert_eq!(lines(&[replicated("removing", Some("why"), "outdated")], &[]), []);
+    }
+
+    #[test]
+    fn missing_drbd_is_wrong_only_if_a_vm_needs_it() {
+        let note = (Level::Note, "`--copies 2` is not available on n2: run `apt install drbd-utils`".to_owned());
+        let wrong = (Level::Wrong, "replicated VMs cannot use n2: run `apt install drbd-utils`".to_owned());
+        assert_eq!(lines(&[active()], &[without_drbd(&[])]), [note]);
+        assert_eq!(lines(&[], &[without_drbd(&["web"])]).last(), Some(&wrong));
+        let alone = changed(replicated("degraded", Some("why"), "outdated"), |of| {
+            of.copies.pop();
+            of.refusal = Some("no node fits".into());
+        });
+        assert_eq!(lines(&[alone], &[without_drbd(&[])]).last(), Some(&wrong));
+    }
+
+    #[test]
+    fn differences_and_plain_text_are_reported() {
+        for (needs_repair, level) in [(true, Level::Wrong), (false, Level::Note)] {
+            let vm = changed(replicated("protected", None, "current"), |of| {
+                of.verification = Some(Verification { at: at("11:00:00"), differing_bytes: 4096, needs_repair });
+                of.transport = "plain".into();
+            });
+            let found = lines(&[vm], &[]);
+            assert_eq!((found[1].0, found[2].0), (level, Level::Note));
+            assert!(found[1].1.starts_with("the copies of VM web differed in 4.0 KiB"), "{found:?}");
+            assert!(found[2].1.ends_with("in plain text. To encrypt them, run `holm access close`"), "{found:?}");
+        }
+    }
+}

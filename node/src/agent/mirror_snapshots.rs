@@ -1,0 +1,176 @@
+//! Keeps the snapshots of a replicated VM on both of its members.
+//!
+//! Each member reports the snapshots that it has, and deletes those that the cluster has deleted. It sends a snapshot that the
+//! other member lacks, because only the node that opens a connection can pace it. A node sends one snapshot at a time.
+
+mod plan;
+mod transfer;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use holm_model::{SnapshotId, VmId};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+pub use self::plan::sender_of;
+use self::plan::{Delivery, Step, View};
+pub use self::transfer::receive;
+use self::transfer::report;
+use crate::app::{App, Shared};
+use crate::error_chain::chain;
+
+/// The files are compared with the state at least this often.
+const PERIOD: Duration = Duration::from_secs(10);
+/// Finding the mirrors reads all VMs, so one pass serves all changes of this period.
+const BURST: Duration = Duration::from_millis(200);
+/// The delay after a failed delivery. It doubles up to the maximum.
+const BACKOFF: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(300);
+
+/// Runs until cancelled.
+pub async fn run(app: Shared, stop: CancellationToken) {
+    tokio::select! {
+        () = stop.cancelled() => {}
+        () = Box::pin(keep(&app)) => {}
+    }
+}
+
+async fn keep(app: &Shared) {
+    if app.watch_caught_up().wait_for(|has| *has).await.is_err() {
+        return;
+    }
+    let mut states = app.raft.watch();
+    let (mut files, mut outbox) = (Files::default(), Outbox::default());
+    let mut due = Instant::now();
+    loop {
+        states.mark_unchanged();
+        let views = plan::views(&app.raft.state().state, app.raft.node_id());
+        if views != files.views || Instant::now() >= due {
+            outbox.set_wanted(files.check(app, views).await);
+            due = Instant::now() + PERIOD;
+        }
+        let retry_at = outbox.begin_next(app).unwrap_or(due);
+        let earliest = Instant::now() + BURST;
+        tokio::select! {
+            () = tokio::time::sleep_until(due.min(retry_at)) => {}
+            () = outbox.until_attempt_ends() => {}
+            Ok(()) = states.changed() => tokio::time::sleep_until(earliest).await,
+        }
+    }
+}
+
+/// This node's files of snapshots.
+#[derive(Default)]
+struct Files {
+    /// The state at the latest check.
+    views: BTreeMap<VmId, View>,
+    /// The snapshots that have had a record since the latest recovery, and may still have files.
+    once_recorded: BTreeSet<SnapshotId>,
+    recoveries: usize,
+}
+
+impl Files {
+    /// Reports and deletes files, and returns the snapshots that other members lack.
+    async fn check(&mut self, app: &Shared, views: BTreeMap<VmId, View>) -> Vec<Delivery> {
+        let found = list(app, views.keys().copied().collect()).await;
+        let (published, me) = (app.raft.state(), app.raft.node_id());
+        let recoveries = published.state.generations.len();
+        if std::mem::replace(&mut self.recoveries, recoveries) != recoveries {
+            self.once_recorded.clear();
+        }
+        let now = plan::views(&published.state, me);
+        self.once_recorded.extend(now.values().flat_map(|view| view.snapshots.keys()));
+        let mut deliveries = Vec::new();
+        for (&vm, files) in &found {
+            let Some(view) = views.get(&vm) else { continue };
+            // A list proves nothing about a snapshot that was created or deleted while it was read.
+            let is_current = now.get(&vm) == Some(view);
+            for step in plan::steps(vm, view, files, &self.once_recorded) {
+                match step {
+                    Step::Deliver(delivery) => deliveries.push(delivery),
+                    Step::Report(change) if is_current => report(app, vm, change).await,
+                    Step::Delete(snapshot) if is_current => delete(app, vm, snapshot).await,
+                    Step::Report(_) | Step::Delete(_) => {}
+                }
+            }
+        }
+        let with_files: BTreeSet<&SnapshotId> = found.values().flatten().collect();
+        self.once_recorded.retain(|id| with_files.contains(id) || published.state.snapshots.contains_key(id));
+        self.views = views;
+        deliveries
+    }
+}
+
+/// The snapshots of each VM that has a copy here. A VM whose files cannot be listed is left out.
+async fn list(app: &App, vms: Vec<VmId>) -> BTreeMap<VmId, Vec<SnapshotId>> {
+    if vms.is_empty() {
+        return BTreeMap::new();
+    }
+    let storage = app.hypervisor.storage();
+    let of_vm = move |vm: VmId| {
+        let files = storage.has_copy(vm).then(|| storage.snapshots(vm))?;
+        let files =
+            files.inspect_err(|error| tracing::warn!(%vm, error = chain(error), "cannot list snapshots"));
+        Some((vm, files.ok().filter(|_| storage.has_copy(vm))?))
+    };
+    let listed = tokio::task::spawn_blocking(move || vms.into_iter().filter_map(of_vm).collect());
+    listed.await.unwrap_or_default()
+}
+
+async fn delete(app: &App, vm: VmId, snapshot: SnapshotId) {
+    let storage = app.hypervisor.storage();
+    if let Ok(Err(error)) = tokio::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot)).await {
+        tracing::warn!(%vm, %snapshot, error = chain(&error), "cannot delete the copy of a snapshot");
+    }
+}
+
+/// The snapshots that this node has to send.
+#[derive(Default)]
+struct Outbox {
+    /// The earliest time of the next attempt, and the delay after that attempt.
+    wanted: BTreeMap<Delivery, (Instant, Duration)>,
+    /// Dropping the handle ends the attempt.
+    running: Option<(Delivery, AbortOnDropHandle<Result<(), String>>)>,
+}
+
+impl Outbox {
+    fn set_wanted(&mut self, deliveries: Vec<Delivery>) {
+        let before = std::mem::take(&mut self.wanted);
+        let schedule = |delivery| before.get(&delivery).copied().unwrap_or((Instant::now(), BACKOFF));
+        self.wanted = deliveries.into_iter().map(|delivery| (delivery, schedule(delivery))).collect();
+        self.running = self.running.take().filter(|(delivery, _)| self.wanted.contains_key(delivery));
+    }
+
+    /// Begins the attempt that has been due for longest, or returns the time at which one is due.
+    fn begin_next(&mut self, app: &Shared) -> Option<Instant> {
+        let next = self.wanted.iter().min_by_key(|(_, (at, _))| *at).filter(|_| self.running.is_none());
+        let (&delivery, &(at, _)) = next?;
+        if at > Instant::now() {
+            return Some(at);
+        }
+        let attempt = AbortOnDropHandle::new(tokio::spawn(transfer::send(app.clone(), delivery)));
+        self.running = Some((delivery, attempt));
+        None
+    }
+
+    async fn until_attempt_ends(&mut self) {
+        let Some((delivery, attempt)) = &mut self.running else { return std::future::pending().await };
+        let (delivery, outcome) = (*delivery, attempt.await.unwrap_or_else(|error| Err(error.to_string())));
+        self.running = None;
+        let Some((at, backoff)) = self.wanted.get_mut(&delivery) else { return };
+        let Delivery { vm, snapshot, to } = delivery;
+        match outcome {
+            // The replica may not show the report of the other member yet.
+            Ok(()) => *at = Instant::now() + PERIOD,
+            Err(reason) => {
+                // The first attempt can arrive before the other member has applied the snapshot's record.
+                if *backoff > BACKOFF {
+                    tracing::warn!(%vm, %snapshot, %to, reason, "cannot copy a snapshot to the other node, retrying");
+                }
+                (*at, *backoff) = (Instant::now() + *backoff, (*backoff * 2).min(BACKOFF_MAX));
+            }
+        }
+    }
+}

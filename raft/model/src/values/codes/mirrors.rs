@@ -1,0 +1,55 @@
+//! Codes about the two copies of a replicated VM.
+
+codes! {
+    replication_not_reported();
+    no_address_on_trusted_link(subnet);
+    node_has_copy();
+    no_space_for_copy(gib, free);
+    copy_in_doubt();
+    no_copy_here();
+    copy_not_attached();
+    copy_not_current();
+    copy_catching_up();
+    only_current_copy_on(node);
+    vm_not_replicated(vm);
+    copies_busy(vm, operation);
+    verification_needs_both(vm);
+    copies_not_placed();
+    copies_being_removed();
+    copies_need_restart(vm);
+    copy_behind(node);
+    copy_being_placed();
+    failover_not_in_force();
+    other_node_cannot_run(node, reason);
+    no_node_for_copy(reason);
+    copy_node_removed();
+    copy_node_down(node);
+    copy_unusable(node, problem);
+    copies_in_doubt(vm, nodes);
+    waits_for_only_copy(vm, cause);
+    waits_for_comparison(vm, cause, node);
+    waits_for_current_copy(vm, cause, node);
+    copy_dropped(node);
+    copy_placed(node);
+    copy_kept(node);
+    copies_differ(bytes);
+    migration_lost_copy(node);
+    migration_needs_copies(vm);
+    own_copy_not_current();
+    keep_not_needed(vm);
+    keep_without_copy(node, vm, nodes);
+    keep_needs_consent(node, vm);
+    copies_need_root_disk();
+    copies_need_raw_disk();
+    copies_need_failover();
+    copies_need_nodes(needed, count);
+    copies_need_two_nodes(obstacles);
+    own_node_cannot_replicate(node, cause);
+    too_many_replicated_vms(max);
+    copies_change_during_operation(vm, operation);
+    one_copy_needs_current(vm);
+    detach_needs_current(vm);
+    node_has_needed_copies(node, vms);
+    resync_cannot_be_cancelled(vm);
+    snapshot_not_on_node(node, snapshot);
+}

@@ -1,0 +1,10 @@
+//! The rules of replicated VMs, as far as apply decides them. `holm_sim::copies` checks the protocol against DRBD.
+
+mod creation;
+mod disks;
+mod failover;
+mod healthy;
+mod members;
+#[path = "../reports/mod.rs"]
+mod reports;
+mod site;

@@ -1,0 +1,92 @@
+//! Loop devices that the kernel removes when their last user closes them.
+//!
+//! `losetup` cannot create such a device. With it, neither a killed daemon nor a failed disk leaves a device behind.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd;
+
+use super::kernel_module;
+
+pub const CONTROL: &str = "/dev/loop-control";
+
+const LOOP_SET_CAPACITY: libc::Ioctl = 0x4C07;
+const LOOP_CONFIGURE: libc::Ioctl = 0x4C0A;
+const LOOP_CTL_GET_FREE: libc::Ioctl = 0x4C82;
+const LO_FLAGS_AUTOCLEAR: u32 = 4;
+const LO_FLAGS_DIRECT_IO: u32 = 16;
+/// Another process can take a free device first.
+const ATTEMPTS: usize = 64;
+
+/// `struct loop_config` of `<linux/loop.h>`. The fields that stay zero are not named.
+#[repr(C, align(8))]
+struct Config {
+    fd: u32,
+    block_size: u32,
+    before_flags: [u8; 52],
+    flags: u32,
+    after_flags: [u8; 240],
+}
+
+const _: () = assert!(size_of::<Config>() == 304);
+
+/// An open loop device. It stays after the drop only if DRBD has opened it too.
+pub struct Loop {
+    pub number: u32,
+    _open: File,
+}
+
+impl Loop {
+    /// Creates a device for `file`, which is open for reading and writing.
+    pub fn new(file: &File) -> io::Result<Self> {
+        let control = File::open(CONTROL)?;
+        let direct = if direct_writes_are_synchronous(&kernel_module::kernel_release()) {
+            LO_FLAGS_DIRECT_IO
+        } else {
+            0
+        };
+        let config = Config {
+            fd: file.as_raw_fd().cast_unsigned(),
+            // The guest's sector size must not depend on the node's drive.
+            block_size: 512,
+            before_flags: [0; 52],
+            flags: LO_FLAGS_AUTOCLEAR | direct,
+            after_flags: [0; 240],
+        };
+        for _ in 0..ATTEMPTS {
+            // SAFETY: the descriptor is open, and the request has no argument.
+            let number = checked(unsafe { libc::ioctl(control.as_raw_fd(), LOOP_CTL_GET_FREE) })?;
+            let device = File::options().read(true).write(true).open(path(number))?;
+            // SAFETY: both descriptors are open, and the kernel only reads `config`, which has the expected layout.
+            match checked(unsafe { libc::ioctl(device.as_raw_fd(), LOOP_CONFIGURE, &raw const config) }) {
+                Err(error) if error.raw_os_error() == Some(libc::EBUSY) => {}
+                configured => return configured.map(|_| Self { number, _open: device }),
+            }
+        }
+        Err(io::ErrorKind::ResourceBusy.into())
+    }
+
+    pub fn path(&self) -> String {
+        path(self.number)
+    }
+}
+
+/// Makes the device as large as its file.
+pub fn update_capacity(number: u32) -> io::Result<()> {
+    let device = File::open(path(number))?;
+    // SAFETY: the descriptor is open, and the request has no argument.
+    checked(unsafe { libc::ioctl(device.as_raw_fd(), LOOP_SET_CAPACITY, 0) }).map(drop)
+}
+
+fn path(number: u32) -> String {
+    format!("/dev/loop{number}")
+}
+
+fn checked(result: libc::c_int) -> io::Result<u32> {
+    u32::try_from(result).map_err(|_| io::Error::last_os_error())
+}
+
+/// Before Linux 6.0, the direct writes of a loop device ignore `chattr +S`, on which rule 26 depends.
+fn direct_writes_are_synchronous(release: &str) -> bool {
+    release.split('.').next().and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major >= 6)
+}
