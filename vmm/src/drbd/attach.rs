@@ -6,7 +6,7 @@
 use holm_model::mirror::record::AttachmentId;
 
 use super::copy_files::{self, CopyFiles};
-use super::loop_device::Loop;
+use super::loop_device::{self, Loop};
 use super::notes::{self, Fencing, Volume};
 use super::proc_drbd::{self, State};
 use super::provision::{self, Provision};
@@ -27,6 +27,7 @@ impl Session {
         user: Option<VmmUser>,
     ) -> Result<AttachmentId, Error> {
         kernel_module::load(&self.run_dir)?;
+        loop_device::hide_from_udev().map_err(Error::Loop)?;
         if !summary::is_stand_alone(&self.states()?) {
             return Err(Error::NotStandAlone);
         }

@@ -1,6 +1,7 @@
 //! The reasons why a step on a resource fails.
 
 use std::io;
+use std::path::PathBuf;
 
 use holm_model::DiskId;
 
@@ -58,6 +59,12 @@ pub enum Error {
          Run `holm vm set --copies 1` for this VM"
     )]
     Qcow2,
+    #[error(
+        "the VM has two root disks on this node, {} and {}. Move the outdated file to another directory",
+        plain.display(),
+        copied.display()
+    )]
+    TwoRootDisks { plain: PathBuf, copied: PathBuf },
     #[error("cannot understand this line of /proc/drbd: {0}")]
     UnknownStatus(String),
     #[error("cannot set up a loop device")]

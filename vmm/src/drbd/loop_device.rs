@@ -5,8 +5,10 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
+use std::path::Path;
 
 use super::kernel_module;
+use crate::durable;
 
 pub const CONTROL: &str = "/dev/loop-control";
 
@@ -17,6 +19,12 @@ const LO_FLAGS_AUTOCLEAR: u32 = 4;
 const LO_FLAGS_DIRECT_IO: u32 = 16;
 /// Another process can take a free device first.
 const ATTEMPTS: usize = 64;
+
+const UDEV_RULES: &str = "/run/udev/rules.d/10-holm-copies.rules";
+const UDEV_RULE: &str = "SUBSYSTEM==\"block\", KERNEL==\"loop*\", \
+    ATTR{loop/backing_file}==\"*/copies/*-*-*-*-*/root.img|*/volumes/*-*-*-*-*.img\", \
+    ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}=\"1\", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}=\"1\", \
+    ENV{SYSTEMD_READY}=\"0\"\n";
 
 /// `struct loop_config` of `<linux/loop.h>`. The fields that stay zero are not named.
 #[repr(C, align(8))]
@@ -69,6 +77,18 @@ impl Loop {
     pub fn path(&self) -> String {
         path(self.number)
     }
+}
+
+/// Keeps udev from probing the guests' data. The host would otherwise link a guest's file system labels under `/dev/disk`,
+/// and could activate its LVM volumes.
+pub fn hide_from_udev() -> io::Result<()> {
+    let rules = Path::new(UDEV_RULES);
+    if !Path::new("/run/udev").exists() || std::fs::read(rules).is_ok_and(|text| text == UDEV_RULE.as_bytes())
+    {
+        return Ok(());
+    }
+    rules.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+    durable::replace(rules, UDEV_RULE.as_bytes(), 0o644, durable::Sync::No)
 }
 
 /// Makes the device as large as its file.

@@ -139,8 +139,16 @@ impl<'a> Provision<'a> {
     /// Moves the root disk and the snapshots of a stopped VM into the copy directory. Those of a released epoch are outdated.
     fn adopt_plain_files(&self) -> Result<(), Error> {
         let (dir, root) = (self.files.vm_dir(), self.files.data(self.files.root_id()));
-        if root.try_exists()? || dir.epoch()?.is_none_or(|mark| mark.released) {
+        if dir.epoch()?.is_none_or(|mark| mark.released) {
             return Ok(());
+        }
+        if root.try_exists()? {
+            let plain = dir.plain_root_disk();
+            return if plain.try_exists()? {
+                Err(Error::TwoRootDisks { plain, copied: root })
+            } else {
+                Ok(())
+            };
         }
         let _lock = storage::lock_stopped(&dir)?;
         if let Some(file) = files::open_existing(&dir.plain_root_disk())?
@@ -198,3 +206,6 @@ fn pristine_uuid(disk: &LaidOutDisk, content: &Content) -> u64 {
     let hash = blake3::hash(format!("{} {} {kind}", disk.id, disk.lineage).as_bytes());
     u64::from_be_bytes(std::array::from_fn(|index| hash.as_bytes()[index]))
 }
+
+#[cfg(test)]
+mod tests;
