@@ -38,10 +38,9 @@ impl Session {
         if device_gib(volume.minor)? >= volume.backing_gib {
             return Ok(());
         }
-        // The new part is a hole in both files, so it needs no resynchronisation.
-        let mut options = vec!["--assume-clean"];
-        options.extend((!state.is_connected()).then_some("--assume-peer-has-space"));
-        self.on_minor("resize", volume.minor, &options)?;
+        // The new part is a hole in both files. DRBD accepts that claim only from a node that has met its peer.
+        let option = if state.is_connected() { "--assume-clean" } else { "--assume-peer-has-space" };
+        self.on_minor("resize", volume.minor, &[option])?;
         let deadline = Instant::now() + GROWTH_LIMIT;
         while device_gib(volume.minor)? < volume.backing_gib {
             if Instant::now() >= deadline {
