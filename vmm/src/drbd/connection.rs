@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use holm_model::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::proc_drbd::{Connection, State};
+use super::proc_drbd::{self, Connection, State};
 use super::programs::Program;
 use super::session::Session;
 use super::{Error, summary};
@@ -100,14 +100,34 @@ impl Session {
         Ok(allows)
     }
 
-    pub fn verify(&self) -> Result<(), Error> {
+    pub fn verify(&mut self) -> Result<(), Error> {
         self.require_volumes()?;
+        self.note(|notes| notes.is_stopping_verification = false)?;
         // By default, DRBD continues where an interrupted verification stopped.
         self.on_minors("verify", &["--start=0"], |state| !state.is_verifying())
     }
 
-    pub fn stop_verifying(&self) -> Result<(), Error> {
-        self.on_minors("verify", &["--stop=0"], |state| state.connection == Connection::VerifySource)
+    /// Sets the end ahead of the requests that are under way. DRBD's sender would sleep for 100 ms on each reply beyond the end,
+    /// and the guest's writes wait for the same thread.
+    pub fn stop_verifying(&mut self) -> Result<(), Error> {
+        if self.notes.is_stopping_verification {
+            return Ok(());
+        }
+        let margin_bytes = self.notes.resync_rate_bytes_per_s.min(1 << 30) * 2 + (64 << 20);
+        for volume in &self.notes.volumes {
+            // The position is read for each minor, because it advances while a command runs.
+            if let Some(minor) = proc_drbd::read()?.get(&volume.minor)
+                && minor.state.connection == Connection::VerifySource
+                && let Some((left, total)) = minor.work
+            {
+                let end = format!("--stop={}k", (total.saturating_sub(left) + margin_bytes) >> 10);
+                // Near its end, the verification could finish first, and the command would start another one.
+                if left > margin_bytes {
+                    self.on_minor("verify", volume.minor, &[end.as_str()])?;
+                }
+            }
+        }
+        Ok(self.note(|notes| notes.is_stopping_verification = true)?)
     }
 
     fn on_connection(&self, command: &str, options: &[&str]) -> Result<(), Error> {

@@ -45,6 +45,8 @@ pub enum Error {
     NotStandAlone,
     #[error("the DRBD resource is not connected")]
     NotConnected,
+    #[error("the other node does not acknowledge writes at the moment")]
+    PeerSilent,
     #[error("disk {0} cannot grow until the other node has enlarged its copy")]
     PeerTooSmall(DiskId),
     #[error(

@@ -28,6 +28,8 @@ pub struct Notes {
     pub peer: Option<Peer>,
     pub fencing: Fencing,
     pub is_resuming: bool,
+    /// Whether the latest verification was given an earlier end.
+    pub is_stopping_verification: bool,
     /// Whether this node has allowed two primaries. The peer can withdraw that for both nodes.
     pub has_allowed_two_primaries: bool,
     /// 0 while the rate is being changed.

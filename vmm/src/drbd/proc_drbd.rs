@@ -38,6 +38,8 @@ pub struct State {
 pub struct Minor {
     pub state: State,
     pub out_of_sync_bytes: u64,
+    /// The requests that the peer has not acknowledged yet.
+    pub pending: u64,
     /// The remaining and the total bytes of a resynchronisation or verification.
     pub work: Option<(u64, u64)>,
 }
@@ -67,7 +69,8 @@ impl State {
 }
 
 impl Minor {
-    pub const UNCONFIGURED: Self = Self { state: State::UNCONFIGURED, out_of_sync_bytes: 0, work: None };
+    pub const UNCONFIGURED: Self =
+        Self { state: State::UNCONFIGURED, out_of_sync_bytes: 0, pending: 0, work: None };
 }
 
 /// All minors by their number. There are none if the module is not loaded.
@@ -88,6 +91,8 @@ fn parse(text: &str) -> Result<BTreeMap<u32, Minor>, Error> {
         } else if let Some((_, minor)) = minors.last_mut() {
             if let Some((_, kib)) = line.split_once(" oos:") {
                 minor.out_of_sync_bytes = kib.trim().parse::<u64>().map_err(|_| unknown())? << 10;
+                let pending = line.split(' ').find_map(|word| word.strip_prefix("pe:"));
+                minor.pending = pending.and_then(|count| count.parse().ok()).unwrap_or(0);
             } else if line.starts_with("\t[") {
                 minor.work = work(line);
             }
@@ -158,7 +163,7 @@ mod tests {
             peer_disk: DiskState::UpToDate,
             is_suspended: false,
         };
-        assert_eq!(minors[&1000], Minor { state: connected, out_of_sync_bytes: 0, work: None });
+        assert_eq!(minors[&1000], Minor { state: connected, out_of_sync_bytes: 0, pending: 0, work: None });
         let state = State {
             connection: Connection::Resynchronising,
             is_primary: false,
@@ -166,7 +171,7 @@ mod tests {
             ..connected
         };
         let work = Some((1_030_422_528, 1_073_741_824));
-        assert_eq!(minors[&1001], Minor { state, out_of_sync_bytes: 1_030_422_528, work });
+        assert_eq!(minors[&1001], Minor { state, out_of_sync_bytes: 1_030_422_528, pending: 52, work });
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl Resource {
         self.begin()?.verify()
     }
 
-    /// Makes a verification that this node has started end soon.
+    /// Makes a verification that this node has started end after a few more seconds.
     pub fn stop_verifying(&self) -> Result<(), Error> {
         self.begin()?.stop_verifying()
     }

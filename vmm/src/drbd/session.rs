@@ -16,6 +16,10 @@ use crate::{durable, host};
 
 /// Longer than the limit of one command.
 const LOCK_LIMIT: Duration = Duration::from_secs(40);
+/// How long the peer may take to acknowledge any request. A dead peer is detected later than this.
+const ANSWER_LIMIT: Duration = Duration::from_secs(1);
+/// These commands wait in the kernel until the minor has no request in flight.
+const DRAINING: [&str; 3] = ["verify", "resize", "detach"];
 /// The pause before a condition is checked again.
 pub const POLL: Duration = Duration::from_millis(20);
 
@@ -97,6 +101,9 @@ impl Session {
     }
 
     pub fn on_minor(&self, command: &str, minor: u32, options: &[&str]) -> Result<(), Error> {
+        if DRAINING.contains(&command) {
+            await_answer(minor)?;
+        }
         self.drbdsetup(&[&[command, minor.to_string().as_str()][..], options].concat())
     }
 
@@ -109,6 +116,27 @@ impl Session {
     ) -> Result<(), Error> {
         let mut minors = self.minors()?.into_iter().filter(|(_, minor)| selected(&minor.state));
         minors.try_for_each(|(volume, _)| self.on_minor(command, volume.minor, options))
+    }
+}
+
+/// Waits until the minor has no unacknowledged request, or the peer acknowledges one.
+///
+/// If DRBD loses its peer while a command waits for requests, it holds those requests. The command then blocks `drbdsetup` for
+/// all resources of the host, including the `resume-io` that would release them. This check cannot exclude that, but it
+/// shortens the dangerous time from the 3 s of the failure detection to the start of one process.
+fn await_answer(minor: u32) -> Result<(), Error> {
+    let deadline = Instant::now() + ANSWER_LIMIT;
+    let mut before = 0;
+    loop {
+        let Minor { state, pending, .. } = proc_drbd::read()?.remove(&minor).unwrap_or(Minor::UNCONFIGURED);
+        if pending == 0 || pending < before || state.is_suspended {
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(Error::PeerSilent);
+        }
+        before = pending;
+        std::thread::sleep(POLL);
     }
 }
 

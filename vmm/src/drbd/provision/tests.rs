@@ -97,12 +97,11 @@ fn existing_root_disk_is_adopted_and_is_not_pristine() {
 
 #[test]
 fn copy_that_lost_a_file_is_inconsistent_and_keeps_its_data() {
-    for (lost, expected) in
-        [(CopyFiles::metadata as fn(&CopyFiles, DiskId) -> _, b"image"), (CopyFiles::data, &[0; 5])]
-    {
+    for (loses_data, expected) in [(false, b"image"), (true, &[0; 5])] {
         let Some(node) = Node::new() else { return };
         node.provide(5, Origin::Same(node.image())).expect("created");
-        std::fs::remove_file(lost(&node.files, ROOT)).expect("removed");
+        let lost = if loses_data { node.files.data(ROOT) } else { node.files.metadata(ROOT) };
+        std::fs::remove_file(lost).expect("removed");
         node.provide(5, Origin::Same(node.image())).expect("created again");
         assert_eq!((&node.content(), node.is_consistent()), (expected, false));
     }
