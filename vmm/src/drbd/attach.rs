@@ -16,8 +16,7 @@ use super::{Error, LaidOutDisk, Layout, kernel_module, listing, metadata, nodes,
 use crate::host::VmmUser;
 
 /// A resynchronisation sends a range of zeros as a discard, which keeps the peer's file sparse.
-const OPTIONS: [&str; 3] =
-    ["--on-io-error=detach", "--discard-zeroes-if-aligned=yes", "--rs-discard-granularity=65536"];
+const OPTIONS: [&str; 2] = ["--on-io-error=detach", "--discard-zeroes-if-aligned=yes"];
 
 impl Session {
     pub fn attach(

@@ -80,17 +80,24 @@ pub fn device_gib(minor: u32) -> io::Result<u64> {
     }
 }
 
-/// The options of one disk. At most about 1 MiB is queued on the link, so that Raft's messages are not delayed.
-/// While the guest uses the disk, DRBD slows down to `c-min-rate`, whose default would take days.
-pub fn rate_options(total_bytes_per_s: u64, size_gib: u64, all_gib: &[u64]) -> [String; 5] {
+/// The options of one disk.
+///
+/// DRBD requests data ten times a second. The fill target allows little more than one such round in flight, so a slow link
+/// builds no queue that would delay Raft. A longer `c-plan-ahead` begins with requests of 4 KiB, and on synchronous files
+/// it never leaves them. While the guest uses the disk, DRBD slows down to `c-min-rate`, whose default would take days.
+pub fn rate_options(total_bytes_per_s: u64, size_gib: u64, all_gib: &[u64]) -> [String; 6] {
     let kib_per_s =
         share(total_bytes_per_s >> 10, size_gib, all_gib).clamp(RATE_KIB_PER_S.0, RATE_KIB_PER_S.1);
+    let in_flight_kib = (kib_per_s / 8).clamp(64, 32 << 10);
+    // Each hole of this size costs one synchronous discard. The last request of a round is cut short, and is stored as zeros.
+    let hole_kib = 1 << (in_flight_kib / 16).clamp(4, 1 << 10).ilog2();
     [
-        "--c-plan-ahead=10".to_owned(),
-        "--c-fill-target=1M".to_owned(),
+        "--c-plan-ahead=1".to_owned(),
+        format!("--c-fill-target={in_flight_kib}k"),
         format!("--c-max-rate={kib_per_s}k"),
         format!("--c-min-rate={}k", kib_per_s / 2),
-        format!("--resync-rate={}k", (kib_per_s / 4).min(1 << 10)),
+        format!("--resync-rate={kib_per_s}k"),
+        format!("--rs-discard-granularity={}", hole_kib << 10),
     ]
 }
 
@@ -108,6 +115,15 @@ mod tests {
     fn disks_share_the_whole_rate() {
         assert_eq!(share(1000, 20, &[20]), 1000);
         assert_eq!([10, 90].map(|size_gib| share(1000, size_gib, &[10, 90])), [300, 700]);
+    }
+
+    #[test]
+    fn holes_are_skipped_in_larger_steps_at_higher_rates() {
+        let steps = [1 << 20, 64 << 20, 1 << 30].map(|rate| rate_options(rate, 1, &[1])[5].clone());
+        assert_eq!(
+            steps,
+            ["8192", "524288", "1048576"].map(|bytes| format!("--rs-discard-granularity={bytes}"))
+        );
     }
 
     #[test]

@@ -211,7 +211,10 @@ impl Task {
         let attachment = self.attach(view, (vm, mirror)).await?;
         let disks = self.app.mirrors.observe(vm.id).await?.disks;
         let pristine = disks.iter().filter(|disk| disk.is_pristine).map(|disk| disk.id).collect();
-        self.change(mirror, MirrorChange::Seeded { attachment, pristine }).await
+        // The leader has usually placed the second copy meanwhile, which does not affect these files.
+        let now = self.app.raft.state().state.vms.get(&vm.id).and_then(|vm| vm.mirror.clone());
+        let now = now.filter(|now| (now.began, &now.disks) == (mirror.began, &mirror.disks));
+        self.change(now.as_deref().unwrap_or(mirror), MirrorChange::Seeded { attachment, pristine }).await
     }
 
     /// Checks that the VM's directory has no root disk of an earlier claim, and completes an interrupted replacement.
