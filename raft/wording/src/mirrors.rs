@@ -127,8 +127,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "detach_needs_current",
-        "no volume can be detached from VM `{vm}` until one of its copies is known to be current. `holm vm copies \
-         show {vm}` shows their state",
+        "VM `{vm}` cannot give up its volumes until one of its copies is known to be current. `holm vm copies show \
+         {vm}` shows their state and the next step",
     ),
     (
         "node_has_needed_copies",

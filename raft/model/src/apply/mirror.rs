@@ -12,7 +12,7 @@ use crate::records::mirror::record::{Change, Command, CopyState};
 use crate::records::mirror::rule::Rules;
 use crate::records::mirror::{Mirror, MirrorWork, NO_NODE, Stage, Verification};
 use crate::records::operation::{Job, OperationResult, Work};
-use crate::records::vm::{StopMode, TaskState, Vacate, Vm, VmStatus};
+use crate::records::vm::{StopMode, TaskState, Vacate, Vm, VmStatus, WantPower};
 use crate::rules::names::qualified_name;
 use crate::rules::replication::{check_new_member, check_verification, replacement_due, waiting_reason};
 use crate::values::id::{DiskId, NodeId, VmId};
@@ -70,6 +70,11 @@ impl Cx<'_> {
                     (disk.lineage, disk.stage) = (self.revision, Stage::Seeding { is_forced: false });
                 }
                 mirror.is_offline = true;
+                // A VM in BUILD that fails to start is moved to another node, without its disks.
+                if is_leaving && mirror.is_established && vm.status == VmStatus::Build {
+                    vm.status = VmStatus::Shutoff;
+                    vm.task_state = (vm.power.want == WantPower::On).then_some(TaskState::PoweringOn);
+                }
                 // The files may be in the VM's directory from now on.
                 mirror.is_established &= !is_leaving;
                 mirror.record.touch();

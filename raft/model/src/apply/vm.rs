@@ -307,6 +307,10 @@ impl Cx<'_> {
         let vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
         self.check_action(VmAction::Delete, &vm)?;
+        // The volumes outlive the VM, so their current copy must be known.
+        if vm.status != VmStatus::Deleting && vm.used_volumes().any(|volume| vm.mirrors(volume.into())) {
+            self.check_has_current_copy(&vm)?;
+        }
         self.discard_vm(c)
     }
 
