@@ -61,6 +61,9 @@ pub fn run(args: &Reset) -> Result<()> {
              {name}`"
         );
     }
+    if let Some(config) = &config {
+        stop_replication(&disks, args.run_dir.as_ref().unwrap_or(&config.run_dir))?;
+    }
     if has_disks && !args.delete_disks && is_mount_point(&disks) {
         bail!(
             "{} is a separate file system and cannot be renamed. No data was changed. To keep the disks of its \
@@ -85,6 +88,21 @@ pub fn run(args: &Reset) -> Result<()> {
         "{loss}\nDone. Next: run `holm node token create` on another node, and then `holmd join TOKEN` here. In an \
          open cluster, run `holmd join --seed HOST:PORT` instead."
     );
+    Ok(())
+}
+
+/// Removes the DRBD resources and their tunnel, which outlive the daemon and keep the files open.
+fn stop_replication(disks: &Path, run_dir: &Path) -> Result<()> {
+    let drbd = holm_vmm::drbd::Drbd::new(disks, run_dir, None);
+    let vms = drbd.vms().context("cannot list the copies of replicated VMs")?;
+    for vm in &vms {
+        drbd.resource(*vm).down().with_context(|| format!("cannot remove the DRBD resource of VM {vm}"))?;
+    }
+    if !vms.is_empty() {
+        holm_net::mesh::Mesh::new(holm_net::Scope::of(run_dir))
+            .remove()
+            .context("cannot remove the WireGuard interface")?;
+    }
     Ok(())
 }
 

@@ -50,6 +50,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("copy_node_removed", "the node of a current copy was removed from the cluster"),
     ("copy_node_down", "node `{node}` is down"),
     ("copy_unusable", "node `{node}` cannot use its copy: {problem}"),
+    ("cannot_replicate", "node `{node}` cannot replicate: {obstacle}"),
     (
         "copies_in_doubt",
         "the cluster was recovered from an older state, so Holm cannot tell which copy of VM `{vm}` is current. The \
@@ -122,7 +123,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "one_copy_needs_current",
-        "VM `{vm}` can return to one copy only while its node has a current copy. `holm vm copies show {vm}` shows \
+        "VM `{vm}` can return to one copy only while its node is up and has a current copy. `holm vm copies show {vm}` shows \
          their state",
     ),
     (

@@ -136,6 +136,7 @@ fn first_mirror(state: &State, node: NodeId) -> Mirror {
         verification: None,
         checked_at: Timestamp::default(),
         behind_since: BTreeMap::new(),
+        obstacles: BTreeMap::new(),
         problems: BTreeMap::new(),
         refusal: None,
         snapshots: BTreeMap::new(),

@@ -337,12 +337,15 @@ impl MemberView<'_> {
         let View { state, observed, local, .. } = self.view;
         let is_migrating = self.vm.destination.is_some() || observed.peer_is_primary;
         let has_surplus = observed.disks.iter().any(|it| self.mirror.disk(it.id).is_none());
-        // DRBD stays connected when only the peer's daemon is down, but the peer's file does not grow then.
+        // DRBD does not resize while it copies or compares. It also stays connected to a peer whose daemon is down, and
+        // whose file therefore does not grow.
         let is_small =
             |disk: &MirroredDisk| self.view.attached(disk).is_some_and(|it| it.device_gib < disk.size_gib);
         let cannot_grow = !self.is_alone()
             && self.mirror.disks.iter().any(is_small)
-            && !state.is_copy_available(self.mirror, self.peer);
+            && (observed.is_verifying
+                || self.peer.state == CopyState::Joining
+                || !state.is_copy_available(self.mirror, self.peer));
         self.is_owner()
             && !is_migrating
             && (has_surplus || cannot_grow || state.must_isolate(self.vm, local.now))

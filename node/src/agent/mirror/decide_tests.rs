@@ -46,6 +46,7 @@ impl Case {
             checked_at: Timestamp(0),
             behind_since: Default::default(),
             problems: Default::default(),
+            obstacles: Default::default(),
             refusal: None,
             snapshots: Default::default(),
             charged: Default::default(),

@@ -1,12 +1,13 @@
 //! A task's memory of its earlier passes. It paces actions and words problems. Safety depends only on the ticket.
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use holm_model::mirror::Mirror;
 use holm_model::mirror::plan::Step;
 use holm_model::mirror::record::{Change, CopyState, Ticket};
 use holm_model::mirror::status::{DiskState, Link};
-use holm_model::{NodeId, limits};
+use holm_model::{NodeId, State, limits};
 use holm_vmm::drbd::Observed;
 use uuid::Uuid;
 
@@ -21,6 +22,8 @@ const REJECTIONS: u32 = 3;
 /// The pause before an action is repeated. It doubles up to the maximum.
 const PAUSE: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(15);
+/// Each admission over a broken link costs several log entries and one failed operation.
+const ADMISSION_PAUSE_MAX: Duration = Duration::from_secs(120);
 /// The longest pause between two attempts while a guest may be waiting.
 const URGENT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -33,13 +36,32 @@ pub struct Memory {
     /// Whether this node has asked DRBD to connect, and has not disconnected since.
     is_connection_wanted: bool,
     rejections: u32,
-    /// Why the latest attempts to attach or connect have failed, and their number.
-    failure: Option<(String, u32)>,
+    /// Since when attempts to reach this address of a healthy node have failed.
+    unreached: Option<(Instant, SocketAddr)>,
+    observing: Failures,
+    attaching: Failures,
+    connecting: Failures,
     last: Option<Action>,
     repeats: Pace,
     /// A failing disk or link lets these actions succeed, and undoes them soon afterwards.
     attaches: Pace,
     admissions: Pace,
+}
+
+/// The latest cause and the number of consecutive failures.
+#[derive(Default)]
+struct Failures(Option<(String, u32)>);
+
+impl Failures {
+    fn note(&mut self, cause: Option<&String>) {
+        let count = self.0.as_ref().map_or(0, |(_, count)| *count);
+        self.0 = cause.map(|cause| (limits::clip(cause), count.saturating_add(1)));
+    }
+
+    /// A single failure is not worth a report.
+    fn lasting(&self) -> Option<String> {
+        self.0.as_ref().filter(|(_, count)| *count >= 3).map(|(cause, _)| cause.clone())
+    }
 }
 
 #[derive(Default)]
@@ -68,7 +90,10 @@ impl Memory {
             peer_primary_since: None,
             is_connection_wanted: false,
             rejections: 0,
-            failure: None,
+            unreached: None,
+            observing: Failures::default(),
+            attaching: Failures::default(),
+            connecting: Failures::default(),
             last: None,
             repeats: Pace::default(),
             attaches: Pace::default(),
@@ -80,6 +105,7 @@ impl Memory {
     pub fn observe(
         &mut self,
         local: Local,
+        state: &State,
         mirror: Option<&Mirror>,
         observed: &Observed,
         now: Instant,
@@ -98,7 +124,23 @@ impl Memory {
             self.rejections = 0;
         }
         if status.mirrored() {
-            (self.attaches, self.admissions, self.failure) = Default::default();
+            (self.attaches, self.admissions, self.attaching) = Default::default();
+        }
+        self.observing.note(None);
+        let peer = mirror.and_then(|mirror| Some((mirror, mirror.other_than(local.me)?.node)));
+        let is_expected = peer.is_some_and(|(mirror, node)| {
+            state.nodes.get(&node).is_some_and(|it| it.up && it.fence.is_none())
+                && !mirror.problems.contains_key(&node)
+                && mirror.dropped().is_none_or(|dropped| dropped.node != local.me)
+        });
+        if !is_expected {
+            // A node that returns is admitted at once.
+            self.admissions = Pace::default();
+        }
+        if status.connected() || !is_expected {
+            (self.unreached, self.connecting) = Default::default();
+        } else if let Some(peer) = &observed.peer {
+            self.unreached = Some((self.unreached.map_or(now, |(since, _)| since), peer.remote));
         }
         let is_over = |since: Option<Instant>, limit| since.is_some_and(|since| now - since >= limit);
         Local {
@@ -118,7 +160,7 @@ impl Memory {
         let paced = match action {
             Action::Seed | Action::Step(Step::Attach) => self.attaches.due_at(PAUSE * 10, PAUSE_MAX),
             Action::Step(Step::Propose(command)) if matches!(command.change, Change::Admit(..)) => {
-                self.admissions.due_at(PAUSE * 10, PAUSE_MAX)
+                self.admissions.due_at(PAUSE * 10, ADMISSION_PAUSE_MAX)
             }
             Action::Step(Step::Connect { .. }) if self.rejections > 0 => {
                 self.repeats.at.map(|at| at + URGENT_PAUSE_MAX * self.rejections.min(10))
@@ -147,25 +189,23 @@ impl Memory {
         }
     }
 
-    /// Records the result of an action. Returns whether a failure is new, and so worth a line in the log.
+    /// Records the result of an action. Returns whether a failure is worth a line in the log.
     pub fn end(&mut self, action: &Action, result: &Result<(), String>) -> bool {
-        match (action, result) {
-            (Action::Step(Step::Connect { .. }), Ok(())) => {
-                (self.is_connection_wanted, self.failure) = (true, None)
+        match action {
+            Action::Step(Step::Connect { .. }) => {
+                self.is_connection_wanted = result.is_ok();
+                self.connecting.note(result.as_ref().err());
             }
-            (Action::Seed | Action::Dissolve | Action::Step(Step::Attach), Ok(())) => self.failure = None,
-            (
-                Action::Seed | Action::Dissolve | Action::Step(Step::Attach | Step::Connect { .. }),
-                Err(cause),
-            ) => self.fail(cause),
+            Action::Seed | Action::Dissolve | Action::Step(Step::Attach) => {
+                self.attaching.note(result.as_ref().err())
+            }
             _ => {}
         }
         result.is_err() && self.repeats.count.is_power_of_two()
     }
 
-    pub fn fail(&mut self, cause: &str) {
-        let count = self.failure.as_ref().map_or(0, |(_, count)| *count);
-        self.failure = Some((limits::clip(cause), count.saturating_add(1)));
+    pub fn fail_to_observe(&mut self, cause: &String) {
+        self.observing.note(Some(cause));
     }
 
     pub fn refuse_attach(&mut self) {
@@ -178,20 +218,22 @@ impl Memory {
             || self.peer_primary_since.is_some()
     }
 
-    /// Why this node cannot use its copy. A single failure is not a problem yet.
+    /// Why this node cannot use its copy.
     pub fn problem(&self, me: NodeId, mirror: &Mirror, observed: Option<&Observed>) -> Option<String> {
         let (own, peer) = mirror.record.pair(me)?;
-        if let Some((cause, _)) = self.failure.as_ref().filter(|(_, count)| *count >= 3) {
-            return Some(cause.clone());
+        let Some(observed) = observed else { return self.observing.lasting() };
+        if let Some(cause) = self.attaching.lasting().filter(|_| !is_serving(observed)) {
+            return Some(cause);
         }
-        let observed = observed.filter(|_| !mirror.is_offline && !mirror.is_seeding())?;
         let is_unusable = matches!(observed.status.disk, DiskState::Inconsistent | DiskState::Outdated);
-        let problem = if !observed.storage_usable {
+        let problem = if mirror.is_offline || mirror.is_seeding() {
+            return None;
+        } else if !observed.storage_usable {
             "its storage is full or has failed"
         } else if observed.status.primary && observed.attachment.is_none() {
             "its storage has reported an error"
-        } else if peer.state == CopyState::Dropped && is_unusable {
-            "the files are incomplete or outdated, although the cluster recorded them as the only current copy"
+        } else if (peer.state == CopyState::Dropped || mirror.record.clean) && is_unusable {
+            "the files are incomplete or outdated, although the cluster recorded them as current"
         } else if self.rejections >= REJECTIONS
             && own.state == CopyState::Unverified
             && peer.state == own.state
@@ -202,6 +244,19 @@ impl Memory {
         };
         Some(problem.to_owned())
     }
+
+    /// Why this node cannot replicate, although its own copy is usable.
+    pub fn obstacle(&self, observed: &Observed, now: Instant) -> Option<String> {
+        let unreached = self.unreached.filter(|(since, _)| now - *since >= CONNECT_LIMIT * 2).map(|(_, remote)| {
+            format!("DRBD cannot connect to the other node at {remote}. Check the link and the firewalls between the nodes")
+        });
+        self.attaching.lasting().filter(|_| is_serving(observed)).or(self.connecting.lasting()).or(unreached)
+    }
+}
+
+/// Whether the disks that a guest uses are intact. A failed attach then concerns only a new disk.
+fn is_serving(observed: &Observed) -> bool {
+    observed.status.primary && observed.has_attached_disk && observed.storage_usable
 }
 
 fn new_ticket() -> Ticket {

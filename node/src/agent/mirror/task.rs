@@ -75,7 +75,7 @@ impl Task {
             Ok(observed) => observed,
             Err(cause) => {
                 tracing::warn!(vm = %self.vm, cause, "cannot observe the DRBD resource of a VM");
-                self.memory.fail(&cause);
+                self.memory.fail_to_observe(&cause);
                 self.report_problem(local, mirror, None).await;
                 return Some(IDLE);
             }
@@ -94,7 +94,7 @@ impl Task {
                 .peer
                 .as_ref()
                 .is_some_and(|peer| layout::is_outdated(&self.app, state, peer)),
-            ..self.memory.observe(local, mirror, &observed, Instant::now())
+            ..self.memory.observe(local, state, mirror, &observed, Instant::now())
         };
         let view = View { state, vm: record, observed: &observed, local };
         let action = view.decide();
@@ -285,6 +285,10 @@ impl Task {
         if problem.as_ref() != mirror.problems.get(&local.me) {
             // The next pass repeats a report that was lost.
             let _ = self.report(MirrorReport::Problem(problem)).await;
+        }
+        let obstacle = observed.and_then(|observed| self.memory.obstacle(observed, Instant::now()));
+        if obstacle.as_ref() != mirror.obstacles.get(&local.me) {
+            let _ = self.report(MirrorReport::Obstacle(obstacle)).await;
         }
     }
 

@@ -5,8 +5,10 @@ use holm_api::{DiskCopy, NodeReplication, Replication, Verification};
 use holm_model::State;
 use holm_model::disk_snapshot::Snapshot;
 use holm_model::mirror::Mirror;
+use holm_model::mirror::MirrorWork;
 use holm_model::mirror::record::{CopyState, Member};
 use holm_model::node::Node;
+use holm_model::operation::{OperationState, Work};
 use holm_model::replication::{self, ProtectionState, Transport};
 use holm_model::vm::Vm;
 use holm_wording::Worded;
@@ -20,7 +22,8 @@ pub fn of_vm(state: &State, vm: &Vm) -> Option<Replication> {
     let verification = |mirror: &Mirror| {
         let last = mirror.verification?;
         // The record's own flag ends when the repair begins.
-        let needs_repair = last.differing_bytes > 0 && (mirror.needs_repair || !mirror.is_redundant());
+        let is_repaired = || mirror.is_redundant() || has_resynchronised_since(state, vm, last.at);
+        let needs_repair = last.differing_bytes > 0 && (mirror.needs_repair || !is_repaired());
         Some(Verification { at: timestamp(last.at), differing_bytes: last.differing_bytes, needs_repair })
     };
     let name = match protection.state {
@@ -56,7 +59,7 @@ pub fn copies(state: &State, vm: &Vm) -> Vec<DiskCopy> {
             node_up: node.up,
             state: name.to_owned(),
             is_primary: vm.claim.as_ref().is_some_and(|claim| claim.node == node.id),
-            problem: mirror.problems.get(&node.id).cloned(),
+            problem: mirror.problems.get(&node.id).or(mirror.obstacles.get(&node.id)).cloned(),
             behind_since: behind_since.copied().map(timestamp),
         })
     };
@@ -97,4 +100,13 @@ pub fn of_node(state: &State, node: &Node) -> Option<NodeReplication> {
 pub fn snapshot_holders(state: &State, snapshot: &Snapshot) -> Option<Vec<String>> {
     let holders = state.vms.get(&snapshot.vm)?.mirror.as_ref()?.snapshots.get(&snapshot.id)?;
     Some(holders.iter().map(|node| node_name(state, *node)).collect())
+}
+
+fn has_resynchronised_since(state: &State, vm: &Vm, at: holm_model::Timestamp) -> bool {
+    state.operations.values().any(|operation| {
+        operation.vm() == Some(vm.id)
+            && matches!(operation.work, Work::Mirror(MirrorWork::Resync(_)))
+            && operation.started_at >= at
+            && operation.state() == OperationState::Succeeded
+    })
 }

@@ -89,6 +89,7 @@ pub fn with_copies(states: [CopyState; 2]) -> State {
         checked_at: Timestamp(0),
         behind_since: Default::default(),
         problems: Default::default(),
+        obstacles: Default::default(),
         refusal: None,
         snapshots: Default::default(),
         charged: Default::default(),

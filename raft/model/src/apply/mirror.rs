@@ -144,6 +144,10 @@ impl Cx<'_> {
                     self.event(Kind::Vm, vm.id, &vm.name, "copy-failed", message);
                 }
             }
+            MirrorReport::Obstacle(None) => drop(mirror.obstacles.remove(&c.node)),
+            MirrorReport::Obstacle(Some(obstacle)) => {
+                drop(mirror.obstacles.insert(c.node, limits::clip(obstacle)))
+            }
             MirrorReport::HasSnapshot(id) => {
                 mirror.snapshots.get_mut(id).ok_or(Reason::StaleReport)?.insert(c.node);
             }

@@ -43,6 +43,8 @@ pub struct ReportMirror {
 pub enum MirrorReport {
     /// Why the node cannot use its copy, or None when it can again.
     Problem(Option<String>),
+    /// Why the node cannot replicate although its copy is usable, or None when it can again.
+    Obstacle(Option<String>),
     /// The node durably holds the files of a snapshot.
     HasSnapshot(SnapshotId),
     /// The node no longer finds the files of a snapshot.

@@ -59,6 +59,9 @@ pub struct Mirror {
     pub behind_since: BTreeMap<NodeId, Timestamp>,
     /// Why a member cannot use its copy, as it has reported.
     pub problems: BTreeMap<NodeId, String>,
+    /// Why a member whose own copy is usable cannot keep the other one equal, as it has reported.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub obstacles: BTreeMap<NodeId, String>,
     /// Why no node was found for a missing copy.
     pub refusal: Option<Message>,
     /// The members that hold the files of each ready snapshot.

@@ -84,6 +84,8 @@ pub fn check_node(state: &State, vm: &Vm, node: &Node) -> Result<(), Message> {
     match mirror.record.pair(node.id) {
         _ if mirror.record.in_doubt => Err(codes::copy_in_doubt()),
         None => Err(codes::no_copy_here()),
+        // Such a copy can run the VM only after the whole resynchronisation, and the other one at once.
+        Some((own, _)) if own.state == CopyState::Joining => Err(codes::copy_catching_up()),
         Some(_) if mirror.record.eligible(node.id) => Ok(()),
         Some((own, _)) if own.state != CopyState::Dropped && own.attachment.is_none() => {
             Err(codes::copy_not_attached())

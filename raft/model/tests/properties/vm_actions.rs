@@ -69,6 +69,7 @@ proptest! {
             next.proposal.actor = actor_of(n);
             apply(&mut state, &next);
             let as_released = state.vms.values().filter(|vm| vm.operation.is_none() && !vm.metadata.protected);
+            let as_released = as_released.filter(|vm| state.cloning_of(vm).is_none());
             for (vm, (action, command)) in as_released.flat_map(|vm| released_commands(vm.id).map(|pair| (vm, pair))) {
                 if actions::allowed(&state, vm).all(|allowed| allowed != action) {
                     let reply = apply(&mut state.clone(), &Entry { rules: 6, ..entry(command, None, n, state.revision) }).reply;

@@ -70,7 +70,9 @@ impl Cx<'_> {
             return self.check_two_copies(vm);
         }
         let Some(mirror) = vm.mirror.as_deref() else { return Ok(()) };
-        match mirror.record.owner.is_some_and(|owner| mirror.stands_alone(owner)) {
+        let own = mirror.members().find(|member| Some(member.node) == mirror.record.owner);
+        let is_usable = |own| !mirror.is_established || self.state.is_copy_available(mirror, own);
+        match own.is_some_and(|own| mirror.stands_alone(own.node) && is_usable(own)) {
             true => Ok(()),
             false => Err(wrong_state(codes::one_copy_needs_current(&name))),
         }
@@ -105,7 +107,9 @@ impl Cx<'_> {
         let needed = self.state.mirrors_on(node.id).filter(|(_, mirror)| {
             let (own, other) = mirror.record.pair(node.id).expect("the node is a member");
             own.state != CopyState::Dropped
-                && !(self.state.nodes.contains_key(&other.node) && mirror.stands_alone(other.node))
+                && !(self.state.nodes.contains_key(&other.node)
+                    && mirror.stands_alone(other.node)
+                    && !mirror.problems.contains_key(&other.node))
         });
         let needed: Vec<&Vm> = needed.map(|(vm, _)| vm).collect();
         if let Some(vm) = needed.iter().find(|vm| self.state.is_protected(vm)) {

@@ -60,6 +60,7 @@ impl Cx<'_> {
             checked_at: self.at,
             behind_since: BTreeMap::new(),
             problems: BTreeMap::new(),
+            obstacles: BTreeMap::new(),
             refusal: None,
             snapshots: BTreeMap::new(),
             charged: BTreeMap::new(),
@@ -139,6 +140,7 @@ impl Cx<'_> {
         let members: Vec<_> = mirror.members().filter(|it| self.state.nodes.contains_key(&it.node)).collect();
         let is_member = |node: &NodeId| members.iter().any(|member| member.node == *node);
         mirror.problems.retain(|node, _| is_member(node));
+        mirror.obstacles.retain(|node, _| is_member(node));
         mirror.snapshots.values_mut().for_each(|holders| holders.retain(is_member));
         let behind = members.iter().filter(|member| member.state != CopyState::Verified);
         let since = |node: NodeId| (node, mirror.behind_since.get(&node).copied().unwrap_or(self.at));

@@ -69,6 +69,9 @@ fn weakness(state: &State, vm: &Vm, mirror: &Mirror) -> Option<(ProtectionState,
     if let Some(reason) = mirror.record.members.iter().find_map(|member| absence(state, mirror, *member)) {
         return Some((Degraded, reason));
     }
+    if let Some(reason) = obstacle(state, mirror) {
+        return Some((Degraded, reason));
+    }
     if !mirror.is_redundant() || mirror.needs_repair || !state.unmirrored_disks_of(vm).is_empty() {
         let rank = |member: &Member| (member.state.rank(), Some(member.node) == mirror.record.owner);
         let behind = mirror.members().min_by_key(rank)?;
@@ -99,6 +102,11 @@ fn absence(state: &State, mirror: &Mirror, member: Member) -> Option<Message> {
     }
 }
 
+fn obstacle(state: &State, mirror: &Mirror) -> Option<Message> {
+    let (node, obstacle) = mirror.obstacles.first_key_value()?;
+    Some(codes::cannot_replicate(&node_name(state, *node), obstacle))
+}
+
 /// Why `vm` cannot run although one of its copies may exist, with the command that starts it anyway.
 pub fn waiting_reason(state: &State, vm: &Vm) -> Option<Message> {
     let mirror = vm.mirror.as_deref()?;
@@ -112,9 +120,20 @@ pub fn waiting_reason(state: &State, vm: &Vm) -> Option<Message> {
     {
         return None;
     }
+    // An owner whose guest runs is primary, and so has every write although the other copy is still joining.
+    let is_running = matches!(vm.status, VmStatus::Active | VmStatus::Paused) && vm.task_state.is_none();
+    if is_running && mirror.members().any(|it| Some(it.node) == mirror.record.owner && is_available(&it)) {
+        return None;
+    }
     // A node that is up and has not reported a problem is about to attach its copy.
     let mut needed = mirror.members().filter(|member| member.state != CopyState::Dropped);
-    let (missing, cause) = needed.find_map(|member| Some((member, absence(state, mirror, member)?)))?;
+    let Some((missing, cause)) = needed.find_map(|member| Some((member, absence(state, mirror, member)?)))
+    else {
+        let best =
+            mirror.members().max_by_key(|it| (it.state.rank(), Some(it.node) == mirror.record.owner))?;
+        let cause = obstacle(state, mirror)?;
+        return Some(codes::waits_for_comparison(&name, &cause, &node_name(state, best.node)));
+    };
     let cause = if state.nodes.contains_key(&missing.node) { cause } else { codes::copy_node_removed() };
     let other = mirror.other_than(missing.node).filter(|other| state.nodes.contains_key(&other.node));
     Some(match other {

@@ -25,6 +25,7 @@ codes! {
     copy_node_removed();
     copy_node_down(node);
     copy_unusable(node, problem);
+    cannot_replicate(node, obstacle);
     copies_in_doubt(vm, nodes);
     waits_for_only_copy(vm, cause);
     waits_for_comparison(vm, cause, node);
