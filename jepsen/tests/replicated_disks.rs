@@ -26,7 +26,7 @@ impl Shop {
         let shop = Self(Site::start(scratch, 2, &reports).await?);
         shop.0.hosts[0].run("holmd test-guest --variant banner /run/guest.elf").await?;
         shop.holm("cluster policy set --resync-bandwidth 1G").await?;
-        shop.holm("image import guest /run/guest.elf --kind kernel").await?;
+        shop.holm("image import /run/guest.elf --name guest --kind kernel").await?;
         shop.holm(&format!("vm create db --image guest --memory 64M --disk 1G {options}")).await?;
         Ok(Some(shop))
     }
