@@ -34,11 +34,15 @@ fn impossible_copies_are_refused_and_the_policy_is_merged() {
     let kept = "replace-copy-after never, verify-copies-every 30d, resync-bandwidth 8.0 MiB/s, trusted-link 10.9.0.0/24";
     assert_eq!(changed, format!("the policy was changed to {kept}\n"));
     let cleared = good("cluster policy set --trusted-link none");
-    assert!(cleared.contains("8.0 MiB/s, trusted-link none\nreplication now uses the peer addresses"), "{cleared}");
+    assert!(
+        cleared.contains("8.0 MiB/s, trusted-link none\nreplication now uses the peer addresses"),
+        "{cleared}"
+    );
 }
 
 fn replicated(state: &str, reason: Option<&str>) -> Value {
-    let copy = |node: &str| json!({"node": node, "node_up": true, "state": "current", "is_primary": node == "n1"});
+    let copy =
+        |node: &str| json!({"node": node, "node_up": true, "state": "current", "is_primary": node == "n1"});
     let mut vm = vm("ACTIVE", None);
     vm["copies"] = json!(2);
     vm["replication"] = json!({
@@ -60,7 +64,9 @@ async fn creation_succeeds_only_when_the_vm_is_protected() {
             false => Act::json(200, &later),
         })
         .await;
-        let line = format!("vm create web --image guest --flavor small --copies 2 --timeout {timeout} --endpoint {endpoint}");
+        let line = format!(
+            "vm create web --image guest --flavor small --copies 2 --timeout {timeout} --endpoint {endpoint}"
+        );
         let (code, stdout, stderr) = outcome(&line.split(' ').collect::<Vec<_>>()).await;
         assert_eq!(code, exit_code, "{stderr}");
         assert!(stdout.contains(expected) || stderr.contains(expected), "{stdout}{stderr}");

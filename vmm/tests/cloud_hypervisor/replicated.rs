@@ -94,7 +94,11 @@ async fn shim_steps_down_only_for_a_replicated_run() {
     let file = LeaseFile::open_or_create(&rig.path().join("lease")).expect("lease file");
     file.grant(LeaseId(1), u64::MAX / 2).expect("granted");
     let lease = Some(Lease { file: file.path().to_owned(), id: LeaseId(1) });
-    let specs = [false, true].map(|is_replicated| StartSpec { is_replicated, lease: lease.clone(), ..rig.spec(Variant::Banner) });
+    let specs = [false, true].map(|is_replicated| StartSpec {
+        is_replicated,
+        lease: lease.clone(),
+        ..rig.spec(Variant::Banner)
+    });
     for spec in &specs {
         rig.driver.start(spec.clone()).await.expect("started");
     }

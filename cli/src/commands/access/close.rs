@@ -3,7 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::{AccessMode, AccessRole, AccessStatus, Code, CreateAccessToken, ListQuery, Node, SetAccess, WhoAmI};
+use holm_api::{
+    AccessMode, AccessRole, AccessStatus, Code, CreateAccessToken, ListQuery, Node, SetAccess, WhoAmI,
+};
 use hyper::Method;
 use tokio::time::sleep;
 
@@ -57,7 +59,8 @@ pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
 async fn replication_warnings(cx: &Context) -> Vec<String> {
     let nodes: Vec<Node> = cx.client.list("/v1/nodes", &ListQuery::default()).await.unwrap_or_default();
     let warning = |node: &Node| {
-        let facts = node.replication.as_ref().filter(|of| !of.vms.is_empty() && of.trusted_address.is_none())?;
+        let facts =
+            node.replication.as_ref().filter(|of| !of.vms.is_empty() && of.trusted_address.is_none())?;
         Some(format!(
             "in a closed cluster, {} cannot replicate {} until it can use WireGuard: {}",
             node.name,

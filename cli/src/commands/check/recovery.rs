@@ -30,7 +30,9 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
         };
         findings.push(Finding::new(CHECK, Level::Wrong, format!("{number} cannot start {why}: {names}")));
     }
-    if let Some((number, names)) = vms(&|vm| vm.node_up == Some(false) && !is_blocked(vm) && vm.replication.is_none()) {
+    if let Some((number, names)) =
+        vms(&|vm| vm.node_up == Some(false) && !is_blocked(vm) && vm.replication.is_none())
+    {
         let message = format!(
             "{number} cannot start on a node that is down: {names}. If the machine is permanently off, run `holm vm evacuate \
              NAME --confirm-node-off`, which starts the VM elsewhere with a new disk"

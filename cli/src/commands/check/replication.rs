@@ -23,8 +23,9 @@ pub fn all(vms: &[Vm], nodes: &[Node], policy: Option<&ClusterPolicy>) -> Vec<Fi
     findings.extend(replicated.iter().filter_map(|(vm, of)| differences(vm, of)));
     findings.extend(replicated.first().and_then(|(_, of)| plain_text(&of.transport)));
     let lacks_node = replicated.iter().any(|(_, of)| of.refusal.is_some() && !has_two_live_nodes(of));
-    let needs_wireguard =
-        policy.and_then(|policy| policy.replication.as_ref()).is_some_and(|of| of.transport == transport::WIREGUARD);
+    let needs_wireguard = policy
+        .and_then(|policy| policy.replication.as_ref())
+        .is_some_and(|of| of.transport == transport::WIREGUARD);
     findings.extend(prerequisites(nodes, lacks_node, needs_wireguard));
     findings
 }
@@ -49,8 +50,12 @@ fn next_step(replication: &Replication) -> &'static str {
     let copies = &replication.copies;
     match () {
         () if replication.state != state::DEGRADED => "",
-        () if copies.iter().any(|copy| !copy.node_up) => "Start that node, or replace it if it is permanently lost. ",
-        () if copies.iter().any(|copy| copy.problem.is_some()) => "Fix that, and Holm then repairs the copy. ",
+        () if copies.iter().any(|copy| !copy.node_up) => {
+            "Start that node, or replace it if it is permanently lost. "
+        }
+        () if copies.iter().any(|copy| copy.problem.is_some()) => {
+            "Fix that, and Holm then repairs the copy. "
+        }
         () if replication.refusal.is_some() => "Fix that on one node, or add a node. ",
         () => "",
     }
@@ -61,9 +66,15 @@ fn differences(vm: &Vm, replication: &Replication) -> Option<Finding> {
     let (name, bytes) = (&vm.name, text::bytes(last.differing_bytes));
     let (level, next) = match last.needs_repair {
         true => (Level::Wrong, "The repair has not finished".to_owned()),
-        false => (Level::Note, format!("Holm has repaired them. Run `holm vm copies verify {name}` to compare them again")),
+        false => (
+            Level::Note,
+            format!("Holm has repaired them. Run `holm vm copies verify {name}` to compare them again"),
+        ),
     };
-    Some(finding(level, format!("the copies of VM {name} differed in {bytes} at their latest verification. {next}")))
+    Some(finding(
+        level,
+        format!("the copies of VM {name} differed in {bytes} at their latest verification. {next}"),
+    ))
 }
 
 fn plain_text(name: &str) -> Option<Finding> {
@@ -89,7 +100,9 @@ fn prerequisites(nodes: &[Node], lacks_node: bool, needs_wireguard: bool) -> Vec
     }
     let line = |((is_needed, cause), names): ((bool, &str), Vec<&str>)| match is_needed {
         true => finding(Level::Wrong, format!("replicated VMs cannot use {}: {cause}", listed(&names))),
-        false => finding(Level::Note, format!("`--copies 2` is not available on {}: {cause}", listed(&names))),
+        false => {
+            finding(Level::Note, format!("`--copies 2` is not available on {}: {cause}", listed(&names)))
+        }
     };
     by_cause.into_iter().map(line).collect()
 }
@@ -127,7 +140,8 @@ mod tests {
             lines(&[replicated("protected", None, "current")], &[]),
             [(Level::Ok, "1 replicated VM would survive the failure of a node".into())]
         );
-        let message = "VM web would not survive the failure of a node: why. `holm vm copies show web` has the details";
+        let message =
+            "VM web would not survive the failure of a node: why. `holm vm copies show web` has the details";
         for (state, level) in [
             ("resynchronising", Level::Note),
             ("degraded", Level::Wrong),
@@ -136,14 +150,16 @@ mod tests {
         ] {
             assert_eq!(lines(&[replicated(state, Some("why"), "outdated")], &[]), [(level, message.into())]);
         }
-        let down = changed(replicated("degraded", Some("why"), "outdated"), |of| of.copies[1].node_up = false);
+        let down =
+            changed(replicated("degraded", Some("why"), "outdated"), |of| of.copies[1].node_up = false);
         assert!(lines(&[down], &[])[0].1.contains("why. Start that node"));
         assert_eq!(lines(&[replicated("removing", Some("why"), "outdated")], &[]), []);
     }
 
     #[test]
     fn missing_drbd_is_wrong_only_if_a_vm_needs_it() {
-        let note = (Level::Note, "`--copies 2` is not available on n2: run `apt install drbd-utils`".to_owned());
+        let note =
+            (Level::Note, "`--copies 2` is not available on n2: run `apt install drbd-utils`".to_owned());
         let wrong = (Level::Wrong, "replicated VMs cannot use n2: run `apt install drbd-utils`".to_owned());
         assert_eq!(lines(&[active()], &[without_drbd(&[])]), [note]);
         assert_eq!(lines(&[], &[without_drbd(&["web"])]).last(), Some(&wrong));
@@ -158,13 +174,17 @@ mod tests {
     fn differences_and_plain_text_are_reported() {
         for (needs_repair, level) in [(true, Level::Wrong), (false, Level::Note)] {
             let vm = changed(replicated("protected", None, "current"), |of| {
-                of.verification = Some(Verification { at: at("11:00:00"), differing_bytes: 4096, needs_repair });
+                of.verification =
+                    Some(Verification { at: at("11:00:00"), differing_bytes: 4096, needs_repair });
                 of.transport = "plain".into();
             });
             let found = lines(&[vm], &[]);
             assert_eq!((found[1].0, found[2].0), (level, Level::Note));
             assert!(found[1].1.starts_with("the copies of VM web differed in 4.0 KiB"), "{found:?}");
-            assert!(found[2].1.ends_with("in plain text. To encrypt them, run `holm access close`"), "{found:?}");
+            assert!(
+                found[2].1.ends_with("in plain text. To encrypt them, run `holm access close`"),
+                "{found:?}"
+            );
         }
     }
 }

@@ -47,7 +47,8 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
             migration_limits(&policy)
         ));
     }
-    let has_number = typed.replace_copy_after.or(typed.verify_copies_every).or(typed.resync_bandwidth).is_some();
+    let has_number =
+        typed.replace_copy_after.or(typed.verify_copies_every).or(typed.resync_bandwidth).is_some();
     if let Some(replication) = &policy.replication {
         if has_number || typed.trusted_link.is_some() {
             sentences.push(format!("the policy was changed to {}", replication_settings(replication)));

@@ -53,7 +53,9 @@ fn has_copy_elsewhere(vm: &Vm) -> bool {
 async fn volumes_on(cx: &Context, node: &str) -> Result<Vec<String>, Error> {
     let query = ProjectListQuery { all_projects: true, ..ProjectListQuery::default() };
     let mut volumes: Vec<Volume> = cx.client.list("/v1/volumes", &query).await?;
-    volumes.retain(|volume| volume.node.is_some() && volume.status != status::DELETING && volume.copies.len() < 2);
+    volumes.retain(|volume| {
+        volume.node.is_some() && volume.status != status::DELETING && volume.copies.len() < 2
+    });
     if !volumes.is_empty() {
         let node: Node = cx.client.get(&path::of("nodes", node, "")?).await?;
         volumes.retain(|volume| volume.node.as_ref() == Some(&node.name));

@@ -29,7 +29,8 @@ pub async fn run(cx: &Context, verb: &Verb) -> Result<(), Error> {
 async fn show(cx: &Context, name: &str) -> Result<(), Error> {
     let vm: Vm = cx.client.get(&path::of("vms", name, "")?).await?;
     if let (Some(cell), Some(false)) = (&vm.cell, vm.cell_up) {
-        let detail = format!("the copies of VM `{name}` are unknown, because its cell {cell} is disconnected");
+        let detail =
+            format!("the copies of VM `{name}` are unknown, because its cell {cell} is disconnected");
         return Err(Error::Failed { detail, hint: Some("run the command in that cell".to_owned()) });
     }
     match (vm.replication.as_deref(), vm.copies) {
@@ -65,7 +66,9 @@ async fn verify(cx: &Context, typed: &Verify) -> Result<(), Error> {
     let (name, replication) = (vm.name, vm.replication);
     let found = replication.and_then(|of| Some((of.verification.as_ref()?.differing_bytes, *of)));
     let Some((differing_bytes, replication)) = found else {
-        return Err(Error::failed(format!("VM `{name}` lost its second copy before the result could be read")));
+        return Err(Error::failed(format!(
+            "VM `{name}` lost its second copy before the result could be read"
+        )));
     };
     if differing_bytes > 0 {
         return Err(Error::Failed {
@@ -93,6 +96,7 @@ async fn keep(cx: &Context, typed: &Keep) -> Result<(), Error> {
         return cx.output.done(&vm, &format!("{kept} ({})", vm.status));
     };
     let vm = until(cx, vm, Goal::Running, limit).await.map_err(|error| error.about(&kept))?;
-    let sentence = format!("{kept}. It is {} on {}. `{look}` shows when it is protected again", vm.status, place(&vm));
+    let sentence =
+        format!("{kept}. It is {} on {}. `{look}` shows when it is protected again", vm.status, place(&vm));
     cx.output.done(&vm, &sentence)
 }

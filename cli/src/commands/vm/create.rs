@@ -139,7 +139,8 @@ fn sentence(vm: &Vm, took: Duration) -> String {
         true => format!(", with {}", text::sizes(of.vcpus, of.memory_mib, of.disk_gib)),
         false => String::new(),
     };
-    let copies = vm.replication.as_ref().map(|of| format!(". It is protected by copies on {}", copy_nodes(of)));
+    let copies =
+        vm.replication.as_ref().map(|of| format!(". It is protected by copies on {}", copy_nodes(of)));
     let copies = copies.unwrap_or_default();
     format!("VM {} is {} on {node}{note} after {}{sizes}{copies}", vm.name, vm.status, text::short(took))
 }

@@ -48,7 +48,9 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let vm = Vm { closed_ports, ..vm };
     output::warn(&vm.warnings);
     match (before.filter(|before| before.copies > Some(1)), body.copies) {
-        (Some(before), _) => cx.output.done_with_losses(&vm, &with_one_copy(&vm), &deleted_copies(&before, &vm)),
+        (Some(before), _) => {
+            cx.output.done_with_losses(&vm, &with_one_copy(&vm), &deleted_copies(&before, &vm))
+        }
         (None, Some(COPIES)) => cx.output.done(&vm, &with_two_copies(&vm)),
         (None, _) => cx.output.done(&vm, &sentence(&vm)),
     }

@@ -1,5 +1,7 @@
 //! Fixed records for tests.
 
+mod replication;
+
 use std::collections::BTreeMap;
 
 use holm_api::vm::{
@@ -14,6 +16,7 @@ use holm_api::{
 };
 use uuid::Uuid;
 
+pub use self::replication::replicated;
 use crate::output::text::Now;
 
 /// 2026-11-30T12:00:00Z
@@ -469,30 +472,6 @@ pub fn drain() -> DrainProgress {
 
 pub fn laggard() -> UpgradeBlocker {
     UpgradeBlocker { node: "n3".into(), message: "n3 runs an older release: upgrade it".into() }
-}
-
-/// The VM of [`active`] with copies on n1 and n2, in the given states.
-pub fn replicated(state: &str, reason: Option<&str>, second_copy: &str) -> Vm {
-    let copy = |node: &str, state: &str| holm_api::DiskCopy {
-        node: node.into(),
-        node_up: true,
-        state: state.into(),
-        is_primary: node == "n1",
-        problem: None,
-        behind_since: (state != "current").then(|| at("11:55:00")),
-    };
-    let replication = holm_api::Replication {
-        survives_failure: reason.is_none(),
-        state: state.into(),
-        reason: reason.map(Into::into),
-        transport: "wireguard".into(),
-        copies: vec![copy("n1", "current"), copy("n2", second_copy)],
-        refusal: None,
-        port: Some(17_000),
-        operation: None,
-        verification: None,
-    };
-    Vm { availability: Availability::Failover, copies: Some(2), replication: Some(Box::new(replication)), ..active() }
 }
 
 pub fn cluster_policy() -> ClusterPolicy {

@@ -109,7 +109,11 @@ fn replication_rows(policy: &ReplicationPolicy) -> [[String; 4]; 4] {
             policy.replace_copy_after_ms,
             "a copy that is unavailable for this long is replaced on another node",
         ),
-        period("verify-copies-every", policy.verify_copies_every_ms, "the copies of a VM are compared this often"),
+        period(
+            "verify-copies-every",
+            policy.verify_copies_every_ms,
+            "the copies of a VM are compared this often",
+        ),
         [
             "resync-bandwidth".into(),
             text::rate(rate.value),

@@ -32,7 +32,9 @@ impl Record for Report {
 
     fn detail(&self, now: Now) -> String {
         let of = &self.replication;
-        let work = |work: &Operation| format!("{}: {} (operation {})", work.description, progress(work), short_id(work));
+        let work = |work: &Operation| {
+            format!("{}: {} (operation {})", work.description, progress(work), short_id(work))
+        };
         let fields = table::fields(&[
             field("VM", &self.vm),
             field("State", state_in_words(of)),
@@ -41,7 +43,10 @@ impl Record for Report {
             optional("Progress", self.work.as_ref().map(work)),
             field("Transport", transport_in_words(&of.transport)),
             optional("TCP port", of.port),
-            field("Verified", of.verification.as_ref().map_or("never".to_owned(), |last| verified(last, now))),
+            field(
+                "Verified",
+                of.verification.as_ref().map_or("never".to_owned(), |last| verified(last, now)),
+            ),
         ]);
         if of.copies.is_empty() {
             return fields;
@@ -119,7 +124,8 @@ pub fn summary(replication: &Replication) -> String {
 
 /// The line below a list for a VM that should be protected and is not.
 pub fn notice(vm: &Vm) -> Option<String> {
-    let replication = vm.replication.as_deref().filter(|of| !of.survives_failure && of.state != state::REMOVING)?;
+    let replication =
+        vm.replication.as_deref().filter(|of| !of.survives_failure && of.state != state::REMOVING)?;
     Some(format!("VM {} would not survive the failure of a node: {}", vm.name, reason(replication)))
 }
 
@@ -150,10 +156,16 @@ pub fn with_two_copies(vm: &Vm) -> String {
 pub fn with_one_copy(vm: &Vm) -> String {
     match vm.availability {
         holm_api::Availability::Pinned => {
-            format!("VM {} has one copy and is now pinned. If its node fails, the VM waits for that node", vm.name)
+            format!(
+                "VM {} has one copy and is now pinned. If its node fails, the VM waits for that node",
+                vm.name
+            )
         }
         holm_api::Availability::Failover => {
-            format!("VM {} has one copy. If its node fails, the VM restarts without the data of its root disk", vm.name)
+            format!(
+                "VM {} has one copy. If its node fails, the VM restarts without the data of its root disk",
+                vm.name
+            )
         }
     }
 }

@@ -73,7 +73,8 @@ impl Record for Vm {
             optional("Copies", self.replication.as_deref().map(super::replication::summary)),
             optional(
                 "Disk loss",
-                Some(self.disk_loss.as_str()).filter(|_| self.flavor.disk_gib > 0 && self.replication.is_none()),
+                Some(self.disk_loss.as_str())
+                    .filter(|_| self.flavor.disk_gib > 0 && self.replication.is_none()),
             ),
             field("Restarts", restarts(self, now)),
             optional("Start order", start_order(self)),

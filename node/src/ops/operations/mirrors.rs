@@ -7,7 +7,9 @@ use crate::ops::node_name;
 
 pub fn description(state: &State, work: MirrorWork, vm: &str) -> String {
     match work {
-        MirrorWork::Resync(node) => format!("Resynchronise the copy of VM {vm} on {}", node_name(state, node)),
+        MirrorWork::Resync(node) => {
+            format!("Resynchronise the copy of VM {vm} on {}", node_name(state, node))
+        }
         MirrorWork::Verify => format!("Compare the copies of VM {vm}"),
     }
 }

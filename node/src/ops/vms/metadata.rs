@@ -53,7 +53,9 @@ pub fn to_change(body: &PatchVm) -> Option<Box<MetadataChange>> {
 
 /// A warning if the VM is protected, but its owner has also allowed Holm to recreate its disk.
 pub fn protection_warning(vm: &Vm) -> Option<String> {
-    let loses_disk = vm.spec.size.disk_gib > 0 && vm.spec.policies.disk_loss == DiskLoss::Recreate && !vm.spec.policies.is_replicated;
+    let loses_disk = vm.spec.size.disk_gib > 0
+        && vm.spec.policies.disk_loss == DiskLoss::Recreate
+        && !vm.spec.policies.is_replicated;
     (vm.metadata.protected && loses_disk).then(|| {
         format!(
             "VM `{}` is protected, but its disk loss is `recreate`. It still loses its root disk when it moves to another node",

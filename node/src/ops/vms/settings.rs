@@ -43,7 +43,8 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
     }
     if body.copies.is_some() {
         let state = &admitted.accepted.published.state;
-        let warning = metadata::changed_vm(&admitted).and_then(|vm| replication::plain_text_warning(state, vm));
+        let warning =
+            metadata::changed_vm(&admitted).and_then(|vm| replication::plain_text_warning(state, vm));
         admitted.warnings.extend(warning);
     }
     Ok(admitted)

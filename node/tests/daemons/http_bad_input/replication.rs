@@ -36,7 +36,13 @@ pub fn cases() -> Vec<Case> {
         Case::post(keep, json!({"node": "n1", "accept_data_loss": true}), 409, "wrong_state", None),
         Case::post(keep, json!({}), 422, "missing_field", Some("node")),
         Case::post(keep, json!({"node": "n9"}), 422, "unknown_reference", Some("node")),
-        Case::post(keep, json!({"node": "n1", "accept_data_loss": 1}), 422, "invalid_field", Some("accept_data_loss")),
+        Case::post(
+            keep,
+            json!({"node": "n1", "accept_data_loss": 1}),
+            422,
+            "invalid_field",
+            Some("accept_data_loss"),
+        ),
         Case::post(keep, json!({"node": "n1", "force": true}), 422, "unknown_field", Some("force")),
     ];
     for path in ["/v1/vms", "/v1/vms?dry_run=true"] {

@@ -28,7 +28,6 @@ mod volumes;
 
 pub use self::actions::*;
 pub use self::copies::*;
-#[allow(unused_imports)]
 pub use self::copy_placement::*;
 pub use self::destinations::*;
 pub use self::disks::*;

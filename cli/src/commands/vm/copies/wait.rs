@@ -74,7 +74,9 @@ async fn follow(cx: &Context, vm: &mut Vm) -> Result<(), Error> {
         if progress.is_shown() {
             let work = running_work(cx, vm, replication).await.and_then(|work| work.progress);
             match work.and_then(|now| Some((now.done_bytes, now.total_bytes?))) {
-                Some((done, total)) => progress.bar(&format!("{}: filling the second copy", vm.name), done, total),
+                Some((done, total)) => {
+                    progress.bar(&format!("{}: filling the second copy", vm.name), done, total)
+                }
                 None => progress.step(&format!("{line}: {}", reason(replication))),
             }
         } else if !is_announced && begun.elapsed() >= ANNOUNCE_AFTER {

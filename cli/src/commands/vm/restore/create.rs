@@ -44,7 +44,9 @@ pub async fn run(
             false => volumes::refuse_untracked(backup).map(|()| Default::default())?,
         };
         if !is_tracked && body.copies.is_some() {
-            warn(&format!("VM {name} is restored as a pinned VM with one copy, because two copies need cluster version 6"));
+            warn(&format!(
+                "VM {name} is restored as a pinned VM with one copy, because two copies need cluster version 6"
+            ));
             Setting::Copies.remove(&mut body, 0);
         }
         let origin = identity::for_new_vm(kept, &body, here, is_copy);
@@ -113,7 +115,15 @@ async fn request(
         Some(node) => Some(node.clone()),
         None => node_that_is_up(cx, backup.vm.node.as_deref()).await?,
     };
-    Ok(CreateVm { name: name.to_owned(), image, kernel: images.next(), node, copies: backup.copies, off: true, ..backup.vm.clone() })
+    Ok(CreateVm {
+        name: name.to_owned(),
+        image,
+        kernel: images.next(),
+        node,
+        copies: backup.copies,
+        off: true,
+        ..backup.vm.clone()
+    })
 }
 
 /// The only node on which the VM ran, unless that is down: it may be the reason for the restore.

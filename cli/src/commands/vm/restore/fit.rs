@@ -58,7 +58,9 @@ impl Setting {
             Self::Node => named("its binding to node", &body.node),
             Self::Zone => named("zone", &body.availability_zone),
             Self::Group => named("server group", &body.group),
-            Self::Failover if body.availability == Some(Availability::Failover) => vec!["failover".to_owned()],
+            Self::Failover if body.availability == Some(Availability::Failover) => {
+                vec!["failover".to_owned()]
+            }
             Self::Copies if body.copies > Some(1) => vec!["its second copy".to_owned()],
             Self::Failover | Self::Copies => Vec::new(),
             Self::DifferentHost => named("--different-host", &body.different_host),
@@ -123,8 +125,8 @@ impl Setting {
 /// Names the settings in `saved` that `vm` does not have. The record of a VM does not show its keys.
 pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
     use Setting::{
-        Address, Copies, DifferentHost, Failover, Flavor, Group, Mac, Network, Node, PublishedPort, SameHost, Volume,
-        Zone,
+        Address, Copies, DifferentHost, Failover, Flavor, Group, Mac, Network, Node, PublishedPort, SameHost,
+        Volume, Zone,
     };
     let port = |port: &holm_api::Port| PortRequest {
         network: port.network.clone(),
@@ -199,7 +201,8 @@ mod tests {
     #[test]
     fn vm_without_its_second_copy_is_pinned() {
         for setting in [Setting::Copies, Setting::Failover] {
-            let mut replicated = CreateVm { availability: Some(Availability::Failover), copies: Some(2), ..body() };
+            let mut replicated =
+                CreateVm { availability: Some(Availability::Failover), copies: Some(2), ..body() };
             assert_eq!(Setting::Copies.items(&replicated), ["its second copy"]);
             setting.remove(&mut replicated, 0);
             assert_eq!(replicated, body());

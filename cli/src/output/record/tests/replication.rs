@@ -10,7 +10,8 @@ use crate::output::record::replication::{Report, deleted_copies, with_one_copy, 
 fn report_shows_each_copy_and_the_reason() {
     let mut replication = *replicated("degraded", Some("node n2 is down"), "outdated").replication.unwrap();
     (replication.copies[1].node_up, replication.copies[1].problem) = (false, Some("the disk is full".into()));
-    replication.verification = Some(Verification { at: at("11:50:00"), differing_bytes: 0, needs_repair: false });
+    replication.verification =
+        Some(Verification { at: at("11:50:00"), differing_bytes: 0, needs_repair: false });
     let expected = "\
 VM:                  web
 State:               degraded
@@ -29,8 +30,10 @@ n2 (down)  secondary  outdated  5m          the disk is full
 
 #[test]
 fn list_names_only_unprotected_vms() {
-    let (protected, degraded) =
-        (replicated("protected", None, "current"), replicated("degraded", Some("node n2 is down"), "outdated"));
+    let (protected, degraded) = (
+        replicated("protected", None, "current"),
+        replicated("degraded", Some("node n2 is down"), "outdated"),
+    );
     assert!(protected.detail(NOW).contains("protected. The VM would survive the failure of a node\n"));
     assert!(degraded.detail(NOW).contains("current on n1, outdated on n2\n"));
     assert_eq!(
