@@ -31,6 +31,13 @@
 //! | `resume` | The counter | `found`, the highest number on the disk, and `missing`, the blocks up to it that are outdated |
 //! | `boot` | The counter, which continues from `found` | `found` and `missing` |
 
+/// Writes a line to the log. Like the real VMM, the stand-in continues when the log's disk is full.
+macro_rules! log {
+    ($($argument:tt)*) => {{
+        let _ = std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{}\n", format_args!($($argument)*)));
+    }};
+}
+
 mod api;
 mod blocks;
 mod guest;

@@ -28,11 +28,11 @@ pub fn send(vmm: &Vmm, request: &Value) {
     let mut machine = vmm.machine.lock();
     machine.emit("migration-failed");
     if let Some(fatal) = machine.fatal {
-        eprintln!("Error: Cloud Hypervisor exited with the following chain of errors:");
-        eprintln!("  0: VMM thread exited with error\n  1: {fatal}\n  2: {MIGRATING}");
+        log!("Error: Cloud Hypervisor exited with the following chain of errors:");
+        log!("  0: VMM thread exited with error\n  1: {fatal}\n  2: {MIGRATING}");
         std::process::exit(1);
     }
-    eprintln!("Migration failed: {error:#}");
+    log!("Migration failed: {error:#}");
     if machine.sending_since.take() != Some(machine.state) && machine.resume().is_err() {
         std::process::exit(1);
     }
@@ -101,7 +101,7 @@ pub fn receive(machine: &mut Machine, request: &Value) -> Result<()> {
         let (command, length) = read_header(socket)?;
         let outcome = receiver.step(socket, command, &read(socket, length)?);
         if let Err(error) = &outcome {
-            eprintln!("{error:#}");
+            log!("{error:#}");
         }
         write_header(socket, if outcome.is_ok() { OK } else { ERROR }, 0)?;
         ensure!(outcome.is_ok(), "Migration was aborted");
@@ -156,7 +156,7 @@ impl Receiver<'_> {
 
     fn misbehave(&self, step: &str) -> Result<()> {
         if self.options.text("hang") == Some(step) {
-            eprintln!("the stand-in hangs at the {step}");
+            log!("the stand-in hangs at the {step}");
             hang();
         }
         ensure!(self.options.text("refuse") != Some(step), "the stand-in refuses the {step}");

@@ -45,7 +45,7 @@ impl Vmm {
         let mut machine = self.machine.lock();
         if name.ends_with("-migration") {
             // A test compares these with the API description. The shim quotes no line of this level.
-            eprintln!("cloud-hypervisor: <vmm> INFO: -- {name} {body}");
+            log!("cloud-hypervisor: <vmm> INFO: -- {name} {body}");
         }
         match name {
             "vm.info" => return Ok(machine.info()),
@@ -104,7 +104,7 @@ impl Vmm {
             && machine.fatal.is_none()
             && let Err(error) = step(&mut machine)
         {
-            eprintln!("the guest has failed: {error:#}");
+            log!("the guest has failed: {error:#}");
             std::process::exit(1);
         }
         MutexGuard::unlock_fair(machine);
@@ -121,7 +121,7 @@ impl Machine {
     /// Ends the guest with `error` if it is being sent, and returns whether it did.
     fn end_if_sending(&mut self, error: &'static str) -> bool {
         self.fatal = self.sending_since.map(|_| error);
-        self.fatal.inspect(|_| eprintln!("the guest has ended during a migration")).is_some()
+        self.fatal.inspect(|_| log!("the guest has ended during a migration")).is_some()
     }
 
     fn info(&self) -> Value {
