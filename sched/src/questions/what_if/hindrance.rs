@@ -1,10 +1,12 @@
-//! Finds causes that keep VMs from coming back by themselves, whatever room there is: no majority to decide it, or no
-//! fence to free them. Judged by the nodes that are up as far as the state tells, and by the voters, if they are known.
+//! Finds causes that keep VMs from coming back by themselves, even with enough capacity: the cluster has no majority, no
+//! fence frees them, or their other copy is not current. The state tells which nodes are up, and the caller which ones vote.
 
 use std::collections::BTreeSet;
 
 use holm_model::feasible::may_be_fenced;
+use holm_model::names::qualified_name;
 use holm_model::node::Node;
+use holm_model::vm::Vm;
 use holm_model::{NodeId, State};
 use holm_wording::Worded;
 
@@ -82,5 +84,24 @@ pub fn hindrances_of_any_loss(state: &State, voters: &Voters) -> Vec<String> {
         )
     });
     let up = state.nodes.values().filter(|node| node.up);
-    majority.into_iter().chain(up.filter_map(|node| without_fence(state, node))).collect()
+    let unfenced = up.filter_map(|node| without_fence(state, node));
+    majority.into_iter().chain(unfenced).chain(without_redundancy(state)).collect()
+}
+
+/// A sentence about the replicated VMs whose data depends on one node, if there are any.
+fn without_redundancy(state: &State) -> Option<String> {
+    let depends_on_a_node = |vm: &&Vm| {
+        let members = vm.mirror.iter().flat_map(|mirror| mirror.members());
+        let mut nodes = members.map(|member| member.node).peekable();
+        moves_by_itself(vm)
+            && vm.spec.policies.is_replicated
+            && (nodes.peek().is_none() || nodes.any(|node| !state.survives_loss_of(vm, node)))
+    };
+    let mut vms = state.vms.values().filter(depends_on_a_node);
+    let first = vms.next().map(|vm| qualified_name(&vm.project, &vm.name))?;
+    let subject = match vms.count() {
+        0 => format!("VM `{first}` does"),
+        more => format!("VM `{first}` and {more} more do"),
+    };
+    Some(format!("{subject} not have two current copies. To see why, run `holm vm copies show {first}`"))
 }

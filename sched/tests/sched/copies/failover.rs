@@ -6,7 +6,7 @@ use holm_model::vm::{Availability, DiskLoss};
 use holm_model::{Actor, NodeId, VmId};
 use holm_sched::admission::objections;
 use holm_sched::explain::Verdict;
-use holm_sched::what_if::{LostCopy, Voters};
+use holm_sched::what_if::{LostCopy, Voters, hindrances_of_any_loss};
 use holm_sched::{NPlusOneChecker, Policy, WhatIf, explain, n_plus_one, n_plus_one_by_placing, what_if};
 use holm_wording::Worded;
 
@@ -102,6 +102,21 @@ fn what_if_follows_the_present_state_of_the_copy() {
     cluster.confirm(vm);
     let late = without(&cluster, 1);
     assert_eq!((late.moves[0].to, late.moves[0].by_itself, late.stuck.len()), (NodeId(3), true, 0));
+}
+
+#[test]
+fn any_node_may_be_lost_only_while_both_copies_are_current() {
+    let mut cluster = Cluster::with_drbd(&[MEDIUM; 3]);
+    let about_copies = |cluster: &Cluster| {
+        hindrances_of_any_loss(&cluster.state, &Voters::All).into_iter().find(|it| it.contains("copies"))
+    };
+    let sentence = "VM `vm1` does not have two current copies. To see why, run `holm vm copies show vm1`";
+    let vm = cluster.joining_on(1, 3, Size { disk_gib: 100, ..DB });
+    assert_eq!(about_copies(&cluster).as_deref(), Some(sentence));
+    cluster.confirm(vm);
+    assert_eq!(about_copies(&cluster), None);
+    cluster.drop_copy(vm, 1);
+    assert_eq!(about_copies(&cluster).as_deref(), Some(sentence));
 }
 
 #[test]
