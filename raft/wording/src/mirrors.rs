@@ -48,7 +48,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("other_node_cannot_run", "node `{node}` has a current copy, but could not run the VM: {reason}"),
     ("no_node_for_copy", "no node can take the second copy: {reason}"),
     ("copy_node_removed", "the node of a current copy was removed from the cluster"),
-    ("copy_node_down", "node `{node}` is down"),
+    ("copy_node_down", "node `{node}` is down, or the leader cannot reach it"),
     ("copy_unusable", "node `{node}` cannot use its copy: {problem}"),
     ("cannot_replicate", "node `{node}` cannot replicate: {obstacle}"),
     (
@@ -128,8 +128,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "detach_needs_current",
-        "VM `{vm}` cannot give up its volumes until one of its copies is known to be current. `holm vm copies show \
-         {vm}` shows their state and the next step",
+        "VM `{vm}` cannot give up its volumes until one of its copies is known to be current. Try again when \
+         `holm vm copies show {vm}` shows a current copy",
     ),
     (
         "node_has_needed_copies",

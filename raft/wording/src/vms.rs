@@ -37,7 +37,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     (
         "failover_needs_disk_loss",
         "must be `recreate` for a failover VM with a local disk. After a failover, Holm recreates the disk from the \
-         image, and the guest's data is lost",
+         image, and the guest's data is lost. To keep the data, use `--copies 2` instead",
     ),
     ("one_node", "one node"),
     (

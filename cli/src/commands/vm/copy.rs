@@ -12,6 +12,7 @@ use crate::client::path;
 use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output::record::operation::accepted;
+use crate::output::record::replication::notice;
 use crate::output::record::vm::place;
 use crate::output::{text, warn};
 
@@ -65,10 +66,12 @@ pub async fn rebuild(cx: &Context, typed: &typed::WithImage) -> Result<(), Error
 /// Reads the VM at `target`, and waits until it runs if it should be on. `done` describes the work that has succeeded.
 async fn started(cx: &Context, target: &str, limit: Duration, done: &str) -> Result<Vm, Error> {
     let vm: Vm = cx.client.get(target).await?;
-    match vm.power {
-        Power::On => wait::until(cx, vm, Goal::Running, limit).await.map_err(|error| error.about(done)),
-        Power::Off => Ok(vm),
-    }
+    let vm = match vm.power {
+        Power::On => wait::until(cx, vm, Goal::Running, limit).await.map_err(|error| error.about(done))?,
+        Power::Off => vm,
+    };
+    warn(notice(&vm).as_slice());
+    Ok(vm)
 }
 
 fn state(vm: &Vm, start: Instant) -> String {

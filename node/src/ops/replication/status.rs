@@ -53,7 +53,9 @@ pub fn copies(state: &State, vm: &Vm) -> Vec<DiskCopy> {
     let Some(mirror) = vm.mirror.as_deref() else { return Vec::new() };
     let shown = |member: Member| {
         let (node, name) = (state.nodes.get(&member.node)?, state_of(mirror, member));
-        let behind_since = mirror.behind_since.get(&node.id).filter(|_| name != copy_state::CURRENT);
+        let is_source = mirror.other_than(node.id).is_some_and(|other| other.state == CopyState::Joining);
+        let is_behind = name != copy_state::CURRENT && !is_source;
+        let behind_since = mirror.behind_since.get(&node.id).filter(|_| is_behind);
         Some(DiskCopy {
             node: node.name.clone(),
             node_up: node.up,
