@@ -11,7 +11,7 @@ const NAME: &str = "runs-once";
 /// Checks the stints of all VMs.
 pub fn check(stints: &[Stint]) -> Verdict {
     // The current and the previous process of each VM. Older ones are not kept, because pids are reused.
-    let mut latest = BTreeMap::<_, (&Stint, Option<(&str, u32)>)>::new();
+    let mut latest = BTreeMap::<_, (&Stint, Option<(&str, u32, u64)>)>::new();
     let mut violations = BTreeSet::new();
     for stint in stints {
         let (current, previous) = latest.entry(stint.vm).or_insert((stint, None));
@@ -54,6 +54,12 @@ mod tests {
     fn equal_pids_on_two_hosts_are_two_processes() {
         let on_other_host = Stint { pid: 1, ..stint(2, booted(5), 7) };
         assert!(!check(&[stint(1, booted(0), 5), on_other_host, stint(1, Start::Interleaved, 6)]).is_valid());
+    }
+
+    #[test]
+    fn equal_pids_in_two_boots_are_two_processes() {
+        let after_reboot = Stint { since_ns: 9, ..stint(1, resumed(7), 9) };
+        assert!(check(&[stint(1, booted(0), 5), stint(2, booted(5), 7), after_reboot]).is_valid());
     }
 
     #[test]

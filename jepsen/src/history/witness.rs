@@ -15,15 +15,18 @@ pub struct Stint {
     pub vm: Uuid,
     pub node: String,
     pub pid: u32,
+    /// When the process first reported, by the clock of its host.
+    #[serde(default)]
+    pub since_ns: u64,
     pub start: Start,
     /// The number of the last block that was synced in this stint.
     pub synced: Option<u64>,
 }
 
 impl Stint {
-    /// Identifies the process. Emulated hosts number their processes independently.
-    pub fn process(&self) -> (&str, u32) {
-        (&self.node, self.pid)
+    /// Identifies the process. Emulated hosts number their processes independently, and use the same numbers after a reboot.
+    pub fn process(&self) -> (&str, u32, u64) {
+        (&self.node, self.pid, self.since_ns)
     }
 }
 
@@ -54,6 +57,8 @@ pub struct Disk {
 struct Line {
     event: Event,
     pid: u32,
+    #[serde(default)]
+    since_ns: u64,
     #[serde(default)]
     host: String,
     disk: PathBuf,
@@ -131,9 +136,12 @@ impl Witness {
             Event::Resume => (Start::Resumed { disk: line.contents, counter: line.number }, None),
             Event::Write => (Start::Interleaved, Some(line.number)),
         };
+        let Line { pid, since_ns, .. } = *line;
         match self.stints.iter_mut().rfind(|stint| stint.vm == vm) {
-            Some(last) if synced.is_some() && last.process() == (&*node, line.pid) => last.synced = synced,
-            _ => self.stints.push(Stint { vm, node, pid: line.pid, start, synced }),
+            Some(last) if synced.is_some() && last.process() == (&*node, pid, since_ns) => {
+                last.synced = synced
+            }
+            _ => self.stints.push(Stint { vm, node, pid, since_ns, start, synced }),
         }
         Some(())
     }
@@ -149,7 +157,7 @@ pub mod tests {
 
     /// A stint of the process `pid` on the node `n<pid>`.
     pub fn stint(pid: u32, start: Start, synced: u64) -> Stint {
-        Stint { vm: VM, node: format!("n{pid}"), pid, start, synced: Some(synced) }
+        Stint { vm: VM, node: format!("n{pid}"), pid, since_ns: 0, start, synced: Some(synced) }
     }
 
     pub fn booted(found: u64) -> Start {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -105,10 +106,14 @@ impl Guest {
         (line["time_ns"], line["pid"], line["disk"]) =
             (json!(time_ns), json!(std::process::id()), json!(path));
         (line["event"], line["number"]) = (json!(event), json!(self.counter));
+        line["since_ns"] = json!(FIRST_REPORT_NS.get_or_init(|| time_ns));
         line["host"] = json!(nix::unistd::gethostname()?.to_string_lossy());
         Ok((&*witness).write_all(format!("{line}\n").as_bytes())?)
     }
 }
+
+/// Distinguishes this process from others that had its pid.
+static FIRST_REPORT_NS: OnceLock<u64> = OnceLock::new();
 
 fn now_ns() -> Result<u64> {
     Ok(Duration::from(clock_gettime(ClockId::CLOCK_MONOTONIC)?).as_nanos().try_into()?)

@@ -22,7 +22,7 @@
 //! | `refuse`, `hang` | A receiver refuses, or never answers, `config` or `state`. Only in the file. | |
 //!
 //! Each block holds its number, counted from 1. The counter is part of the migrated state. The witness gets one JSON
-//! object per line, with `time_ns` (`CLOCK_MONOTONIC`), `host`, `pid`, `disk` (the path), `event` and `number`:
+//! object per line, with `time_ns` (`CLOCK_MONOTONIC`), `host`, `pid`, `since_ns`, `disk` (the path), `event` and `number`:
 //!
 //! | `event` | `number` | Also |
 //! | --- | --- | --- |
