@@ -156,3 +156,21 @@ async fn existing_vm_keeps_its_data_through_two_copies_a_blackout_and_one_copy()
     assert_eq!(shop.words(&copy).await?, ["none", "none"]);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+async fn vm_leaves_a_disk_to_which_nothing_can_be_written() -> Result<()> {
+    let Some(shop) = Shop::start("--copies 2").await? else { return Ok(()) };
+    let (vm, first) = (shop.id("vms/db").await?, shop.primary().await?);
+    shop.0.hosts[first].fail_disk().await?;
+    shop.write_disk(&vm, "late").await?;
+    let has_moved = || async {
+        let record = shop.get("vms/db").await?;
+        Ok((record["status"] == "ACTIVE" && shop.primary().await? != first).then_some(()))
+    };
+    wait_patiently("the VM to run on its other copy", LIMIT, has_moved).await?;
+    let read =
+        format!("dd if=/dev/holm/{vm}/{vm} bs=4k skip=9 count=1 iflag=direct status=none | tr -d '\\0\\n'");
+    assert_eq!(shop.0.hosts[1 - first].run(&read).await?, "late");
+    Ok(())
+}

@@ -36,7 +36,7 @@ impl Executor {
             Step::Disarm => Ok(hypervisor.disarm(vm).await?),
             Step::Release(epoch) => {
                 self.until_transfers_end(vm).await;
-                self.mark_released(vm, *epoch).await
+                self.release(vm, *epoch).await
             }
             Step::GiveUp { epoch, run, reason } => self.give_up(vm, *epoch, *run, reason, retry).await,
             Step::FinishDelete(epoch) => {

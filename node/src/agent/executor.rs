@@ -82,6 +82,25 @@ impl Executor {
         Ok(self.app.hypervisor.release(vm, epoch).await?)
     }
 
+    /// Marks `epoch` as released. A failover VM that must leave does so without the mark if its disk has failed (FENCING.md,
+    /// rule 2).
+    pub(super) async fn release(&self, vm: VmId, epoch: Epoch) -> Result<(), Failure> {
+        let is_leaving = |record: &Vm| {
+            record.claim.as_ref().is_some_and(|claim| claim.epoch == epoch)
+                && record.status != VmStatus::Deleting
+                && record.recovery.vacate.is_some()
+                && record.is_failover_in_force()
+        };
+        let needs_no_mark = self.app.raft.state().state.vms.get(&vm).is_some_and(is_leaving);
+        match self.mark_released(vm, epoch).await {
+            Err(Failure::Hypervisor(error @ Error::Io { .. })) if needs_no_mark => {
+                tracing::warn!(%vm, %error, "a VM leaves this node although its disk cannot be written");
+                self.released(vm, epoch, ReleaseCause::Vacated).await
+            }
+            result => result,
+        }
+    }
+
     pub(super) async fn released(&self, vm: VmId, epoch: Epoch, cause: ReleaseCause) -> Result<(), Failure> {
         let node = self.app.raft.node_id();
         let command = Command::Released(Released { node, vm, epoch, cause });

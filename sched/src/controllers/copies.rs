@@ -1,4 +1,4 @@
-//! Keeps replicated VMs protected. It chooses nodes for missing copies, begins scheduled verifications, and migrates a VM
+//! Keeps replicated VMs protected. It chooses nodes for missing copies, begins scheduled verifications, and moves a VM
 //! away from a disk that has failed. In a cluster without replicated VMs it rests until the first mirror appears.
 
 mod failed_disk;
@@ -36,7 +36,7 @@ impl Controller for Copies {
             return Vec::new();
         }
         let mut commands = placements(state, &mirrors, facts, leadership.revision);
-        commands.extend(failed_disk::next_migration(state, &mirrors, facts, leadership.revision));
+        commands.extend(failed_disk::next_move(state, &mirrors, facts, leadership.revision));
         commands.extend(verification::due(state, &mirrors, facts));
         commands
     }

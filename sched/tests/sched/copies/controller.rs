@@ -187,3 +187,19 @@ fn vm_leaves_its_failed_disk_and_pauses_between_attempts() {
     cluster.complete(vm);
     assert_eq!((cluster.node_of(vm), cluster.tend_copies()), (2, 0));
 }
+
+#[test]
+fn vm_restarts_on_its_other_copy_after_two_failed_migrations() {
+    let mut cluster = Cluster::with_drbd(&[MEDIUM; 3]);
+    let vm = cluster.protected_on(1, 2, DB);
+    cluster.drop_copy(vm, 1);
+    for _ in 0..2 {
+        cluster.now.0 += MIGRATION_PAUSE_MS;
+        assert_eq!(cluster.tend_copies(), 1);
+        assert!(cluster.record(vm).recovery.vacate.is_none());
+        cluster.control();
+        cluster.give_up(vm);
+    }
+    assert_eq!([cluster.tend_copies(), cluster.tend_copies()], [1, 0]);
+    assert!(cluster.record(vm).recovery.vacate.is_some());
+}
