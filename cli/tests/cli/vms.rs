@@ -22,7 +22,7 @@ async fn create_waits_and_prints_no_progress_into_a_pipe() {
     let body: Value = serde_json::from_slice(&server.got()[0].body).unwrap();
     assert_eq!(
         body,
-        json!({"name": "web", "flavor": "small", "image": "guest", "on_no_host": "queue", "availability": "pinned"})
+        json!({"name": "web", "flavor": "small", "image": "guest", "on_no_host": "queue"})
     );
     let output = run(&[&create[..], &["--no-wait", "-o", "name"]].concat()).await;
     assert_eq!(stdout(&output), "web\n");
