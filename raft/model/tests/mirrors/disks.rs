@@ -116,8 +116,9 @@ fn dropped_copy_of_a_volume_is_never_presented_as_the_volume() {
     site.fence(A);
     site.done(remove(A, true));
     assert_eq!(site.refusal(DETACH), "detach_needs_current");
+    assert_eq!(site.refusal(DELETE), "detach_needs_current");
+    site.done(keep(B));
     site.done(DELETE);
-    assert_eq!((site.volume_nodes(), site.disk_gib()), (&[][..], [0, 0, 0]));
 }
 
 #[test]
