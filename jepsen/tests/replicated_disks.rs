@@ -23,7 +23,9 @@ impl Shop {
         let scratch = Scratch::new()?;
         let reports = scratch.path().join("reports");
         std::fs::write(&reports, "")?;
+        let cli = scratch.path().join("bin/holm");
         let shop = Self(Site::start(scratch, 2, &reports).await?);
+        binary::copy(&binary::holmd()?.with_file_name("holm"), &cli)?;
         shop.0.hosts[0].run("holmd test-guest --variant banner /run/guest.elf").await?;
         shop.holm("cluster policy set --resync-bandwidth 1G").await?;
         shop.holm("image import /run/guest.elf --name guest --kind kernel").await?;
@@ -33,7 +35,7 @@ impl Shop {
 
     async fn holm(&self, words: &str) -> Result<String> {
         let host = self.0.hosts.iter().find(|host| host.has_power()).context("a host is on")?;
-        host.run(&format!("{} {words} 2>&1", binary::holmd()?.with_file_name("holm").display())).await
+        host.run(&format!("holm {words} 2>&1")).await
     }
 
     async fn get(&self, path: &str) -> Result<Value> {
