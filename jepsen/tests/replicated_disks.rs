@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use holm_jepsen::harness::client::Call;
 use holm_jepsen::harness::site::Site;
 use holm_jepsen::harness::uml::{self, VM_ROOT};
 use holm_jepsen::harness::wait::wait_patiently;
 use holm_jepsen::harness::{Scratch, binary};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -27,6 +28,10 @@ impl Shop {
         let shop = Self(Site::start(scratch, 2, &reports).await?);
         binary::copy(&binary::holmd()?.with_file_name("holm"), &cli)?;
         shop.0.hosts[0].run("holmd test-guest --variant banner /run/guest.elf").await?;
+        let all_free = json!({"inventory": {"DISK_GB": {"reserved": 0}, "MEMORY_MB": {"reserved": 0}, "VCPU": {"reserved": 0}}});
+        for host in &shop.0.hosts {
+            shop.0.client().raw(Call::patch(format!("/v1/nodes/{}", host.name), &all_free)).await?;
+        }
         shop.holm("cluster policy set --resync-bandwidth 1G").await?;
         shop.holm("image import /run/guest.elf --name guest --kind kernel").await?;
         shop.holm(&format!("vm create db --image guest --memory 64M --disk 1G {options}")).await?;

@@ -1,6 +1,7 @@
 //! State that the parts of the daemon share, such as the Raft handle, the hypervisor and the image store.
 
 pub mod imports;
+pub mod mirrored_files;
 pub mod mirrors;
 pub mod networks;
 pub mod replication_links;

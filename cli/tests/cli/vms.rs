@@ -20,10 +20,7 @@ async fn create_waits_and_prints_no_progress_into_a_pipe() {
     assert_eq!((code(&output), stderr(&output)), (0, String::new()));
     assert!(stdout(&output).starts_with("VM web is ACTIVE on n1 after "), "{}", stdout(&output));
     let body: Value = serde_json::from_slice(&server.got()[0].body).unwrap();
-    assert_eq!(
-        body,
-        json!({"name": "web", "flavor": "small", "image": "guest", "on_no_host": "queue"})
-    );
+    assert_eq!(body, json!({"name": "web", "flavor": "small", "image": "guest", "on_no_host": "queue"}));
     let output = run(&[&create[..], &["--no-wait", "-o", "name"]].concat()).await;
     assert_eq!(stdout(&output), "web\n");
 }

@@ -40,7 +40,7 @@ pub fn command(step: MirrorStep, state: &State, now: Timestamp) -> Command {
     let Some(vm) = targets.get(usize::from(n) % targets.len().max(1)) else { return create_replicated(0) };
     let command = match action {
         None => healthy::next_command(state, vm, now)
-            .or_else(|| advance_operation(state, vm).filter(|_| variant % 2 == 0))
+            .or_else(|| advance_operation(state, vm).filter(|_| variant.is_multiple_of(2)))
             .or_else(|| repair(state, vm, variant)),
         Some(action @ 0..14) => of_member(vm, action, variant),
         Some(action @ 14..22) => Some(of_cluster(state, vm, action - 14, variant)),
@@ -68,7 +68,7 @@ fn repair(state: &State, vm: &Vm, variant: u8) -> Option<Command> {
             found: 0,
         }),
         _ if !record.up => Command::SetNodeUp(SetNodeUp { leadership: leadership(state), node, up: true }),
-        _ if record.replication_facts().is_none() || variant % 4 == 0 => good_report(state, node),
+        _ if record.replication_facts().is_none() || variant.is_multiple_of(4) => good_report(state, node),
         _ if state.nodes.len() < 4 => {
             let node = state.last_node_id.0 + 1;
             let (peer_addr, api_addr) = (format!("h{node}:1"), format!("h{node}:2"));
@@ -110,16 +110,16 @@ fn of_member(vm: &Vm, action: u8, variant: u8) -> Option<Command> {
     let planned = |planned| change(MirrorChange::Planned(planned));
     let report = |report| Some(Command::ReportMirror(ReportMirror { vm: vm.id, node, report }));
     match action {
-        0 | 1 => planned(Change::Report(node, (variant % 3 > 0).then_some(attachment))),
+        0 | 1 => planned(Change::Report(node, (!variant.is_multiple_of(3)).then_some(attachment))),
         2 | 3 => planned(Change::Drop(subject)),
         4 => planned(Change::Admit(subject, Ticket(2))),
         5 => planned([Change::Confirm, Change::RecordStop, Change::RecordStart][usize::from(variant % 3)]),
         6 => planned([Change::EndClaim, Change::HandOver, Change::Place(node)][usize::from(variant % 3)]),
         7 => change(MirrorChange::Seeded { attachment, pristine: vec![vm.id.into()] }),
         8 => change(MirrorChange::SetDisks),
-        9 => change(if variant % 3 == 0 { MirrorChange::Dissolve } else { MirrorChange::GoOffline }),
+        9 => change(if variant.is_multiple_of(3) { MirrorChange::Dissolve } else { MirrorChange::GoOffline }),
         10 => report(MirrorReport::Problem(Some("full".into()))),
-        11 if variant % 3 == 0 => report(MirrorReport::LacksSnapshot(*vm.snapshots.ids.first()?)),
+        11 if variant.is_multiple_of(3) => report(MirrorReport::LacksSnapshot(*vm.snapshots.ids.first()?)),
         11 => report(MirrorReport::HasSnapshot(*vm.snapshots.ids.first()?)),
         _ => report(MirrorReport::Verified {
             operation: mirror.operation?,
@@ -139,11 +139,11 @@ fn of_cluster(state: &State, vm: &Vm, action: u8, variant: u8) -> Command {
     match action {
         0 | 1 => Command::FenceNode(FenceNode { leadership, node }),
         2 => Command::SetNodeUp(SetNodeUp { leadership, node, up: false }),
-        3 => Command::RemoveNode(RemoveNode { node, confirm_node_off: variant % 3 > 0 }),
-        4 if variant % 7 == 0 => place(CopyChoice::Refused("full".into())),
+        3 => Command::RemoveNode(RemoveNode { node, confirm_node_off: !variant.is_multiple_of(3) }),
+        4 if variant.is_multiple_of(7) => place(CopyChoice::Refused("full".into())),
         4 => place(CopyChoice::Node(any)),
-        5 | 6 => keep(if variant % 3 == 0 { any } else { node }),
-        _ if variant % 2 == 0 => {
+        5 | 6 => keep(if variant.is_multiple_of(3) { any } else { node }),
+        _ if variant.is_multiple_of(2) => {
             let (vms, stop) = (vec![vm.id], StopMode::Force);
             Command::VacateVms(VacateVms { leadership, vms, reason: "drain".into(), stop })
         }
@@ -164,7 +164,7 @@ fn of_user(record: &Vm, action: u8, variant: u8) -> Command {
             Command::SetVmPower(SetVmPower {
                 vm,
                 want,
-                reboot: variant % 3 == 0 && is_odd,
+                reboot: variant.is_multiple_of(3) && is_odd,
                 stop,
                 admitted,
                 expected,
@@ -172,9 +172,9 @@ fn of_user(record: &Vm, action: u8, variant: u8) -> Command {
         }
         2 | 3 => Command::SetVmPolicies(SetVmPolicies {
             vm,
-            is_replicated: Some(variant % 3 > 0),
-            availability: (variant % 5 == 0).then_some(Availability::Failover),
-            disk_loss: (variant % 4 == 0).then_some(vm::DiskLoss::Recreate),
+            is_replicated: Some(!variant.is_multiple_of(3)),
+            availability: (variant.is_multiple_of(5)).then_some(Availability::Failover),
+            disk_loss: (variant.is_multiple_of(4)).then_some(vm::DiskLoss::Recreate),
             restart_policy: None,
             start_order: None,
             start_delay_s: None,
@@ -213,7 +213,7 @@ fn of_user(record: &Vm, action: u8, variant: u8) -> Command {
                 expected,
             })
         }
-        16 if variant % 3 == 0 => Command::DeleteVm(DeleteVm { vm, expected }),
+        16 if variant.is_multiple_of(3) => Command::DeleteVm(DeleteVm { vm, expected }),
         _ => create_replicated(variant % 3),
     }
 }
