@@ -78,9 +78,8 @@ impl Shop {
 
     /// The word in this file below the VMs' directory on each host, or `none`.
     async fn words(&self, file: &str) -> Result<Vec<String>> {
-        let read =
-            format!("dd if={VM_ROOT}/{file} bs=4k skip=9 count=1 iflag=direct status=none | tr -d '\\0\\n'");
-        let script = format!("if [ -e {VM_ROOT}/{file} ]; then {read}; else printf none; fi");
+        let read = "dd if=$1 bs=4k skip=9 count=1 iflag=direct status=none | tr -d '\\0\\n'";
+        let script = format!("set -- {VM_ROOT}/{file}; if [ -e $1 ]; then {read}; else printf none; fi");
         futures::future::try_join_all(self.0.hosts.iter().map(|host| host.run(&script))).await
     }
 
