@@ -47,9 +47,9 @@ pub struct AdviceCollector {
 }
 
 impl AdviceCollector {
-    /// Adds the advice about `host`, if it refuses `request`.
+    /// Adds the advice about `host`, if it refuses `request`. A witness is meant to refuse every VM, and gets none.
     pub fn add(&mut self, policy: &Policy, request: &Request<'_>, host: &Host<'_>) {
-        let Some(filter) = policy.refusing(request, host) else { return };
+        let Some(filter) = policy.refusing(request, host).filter(|_| !host.node.witness) else { return };
         let (by, fix, node) = (filter.name(), filter.fix(request, host), host.id());
         match self.advice.iter_mut().find(|advice| advice.by == by && advice.fix == fix) {
             Some(advice) => match advice.nodes.binary_search(&node) {

@@ -254,3 +254,11 @@ fn a_record_is_advised_about_the_hosts_it_names() {
     named.iter().for_each(|node| cluster.state.nodes.get_mut(node).expect("it exists").enabled = true);
     assert_eq!(advise(&cluster.state, &policy, cluster.record(vm)), []);
 }
+
+#[test]
+fn witness_gets_no_advice() {
+    let advice = after(1, |cluster| {
+        cluster.state.nodes.get_mut(&NodeId(1)).expect("it exists").witness = true;
+    });
+    assert_eq!(advice, [""; 0]);
+}
