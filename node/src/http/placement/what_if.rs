@@ -145,20 +145,49 @@ fn stay(how: what_if::StayReason) -> StayReason {
 }
 
 fn summary(forecast: &what_if::WhatIf) -> String {
-    let (fits, stranded, stays) = (forecast.moves.len(), forecast.stuck.len(), forecast.stays.len());
-    let room = match (fits, stranded) {
-        (0, 0) if stays > 0 => "no VM would move".to_owned(),
+    let last_copies: BTreeSet<_> =
+        forecast.lost_copies.iter().filter(|lost| lost.is_last).map(|lost| lost.vm).collect();
+    // More capacity would not help these VMs.
+    let without_copy = forecast.stuck.iter().filter(|stuck| last_copies.contains(&stuck.vm)).count();
+    let (fits, stays) = (forecast.moves.len(), forecast.stays.len());
+    let room = match (fits, forecast.stuck.len() - without_copy) {
+        (0, 0) if stays + without_copy > 0 => "no VM would move".to_owned(),
+        (fits, 0) if without_copy > 0 => format!("{fits} would fit elsewhere"),
         (0, 0) => "these nodes have no VMs".to_owned(),
         (fits, 0) => format!("all {fits} VMs would fit elsewhere"),
         (fits, stranded) => format!("{stranded} of {} VMs would not fit on any node", fits + stranded),
     };
     let stay = (stays > 0).then(|| format!("{stays} would stay on their node"));
+    let wait = (without_copy > 0).then(|| format!("{without_copy} would wait for a current copy"));
     let degraded: BTreeSet<_> = forecast.lost_copies.iter().map(|lost| lost.vm).collect();
     let copies = match degraded.len() {
         0 => None,
         1 => Some("1 replicated VM would lose a copy of its disks".to_owned()),
         vms => Some(format!("{vms} replicated VMs would lose a copy of their disks")),
     };
-    let parts = forecast.hindrances.iter().cloned().chain([room]).chain(stay).chain(copies);
+    let parts = forecast.hindrances.iter().cloned().chain([room]).chain(stay).chain(wait).chain(copies);
     parts.collect::<Vec<_>>().join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use holm_model::{NodeId, VmId};
+
+    use super::*;
+
+    #[test]
+    fn missing_copy_is_not_blamed_on_capacity() {
+        let (vm, from) = (VmId(uuid::Uuid::from_u128(1)), NodeId(1));
+        let (refusals, counts) = Default::default();
+        let forecast = what_if::WhatIf {
+            stuck: vec![what_if::StuckVm { vm, name: "db".into(), from, refusals, counts, by_itself: true }],
+            lost_copies: vec![what_if::LostCopy { vm, node: from, is_last: true }],
+            ..Default::default()
+        };
+        assert_eq!(
+            summary(&forecast),
+            "no VM would move; 1 would wait for a current copy; 1 replicated VM would lose a copy of its \
+             disks"
+        );
+    }
 }
