@@ -9,7 +9,7 @@ use holm_model::access::AccessRole;
 use holm_model::mirror::Mirror;
 use holm_model::replication::{Transport, transport, waiting_reason};
 use holm_model::reply::Kind;
-use holm_model::vm::Vm;
+use holm_model::vm::{DiskLoss, Vm};
 use holm_model::{Command, NodeId, State, command};
 use holm_wording::Worded;
 
@@ -64,6 +64,17 @@ pub fn plain_text_warning(state: &State, vm: &Vm) -> Option<String> {
         Transport::Plain => "because the cluster is open. To encrypt them, run `holm access close`",
     };
     Some(format!("the disks of replicated VMs are sent between the nodes in plain text, {route}"))
+}
+
+/// A warning if `vm` has a setting that does not apply to a replicated VM.
+pub fn disk_loss_warning(vm: &Vm) -> Option<String> {
+    let policies = &vm.spec.policies;
+    (policies.is_replicated && policies.disk_loss == DiskLoss::Recreate).then(|| {
+        format!(
+            "the disk loss `recreate` has no effect while VM `{}` has two copies. Without a current copy, the VM waits",
+            vm.name
+        )
+    })
 }
 
 /// Begins the operation that compares the copies of the VM `name`.

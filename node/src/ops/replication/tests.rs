@@ -140,3 +140,16 @@ fn removal_of_the_current_copy_names_the_command_that_keeps_the_other() {
     assert!(second.starts_with("VM db has lost its copy on n2. It has only the copy on n1"), "{second}");
     assert_eq!(third, "");
 }
+
+#[test]
+fn recreated_disk_is_reported_as_ineffective_only_with_two_copies() {
+    let warning = |state: State, disk_loss| {
+        let mut vm = state.vms[&DB].clone();
+        vm.spec.policies.disk_loss = disk_loss;
+        disk_loss_warning(&vm)
+    };
+    let replicated = || with_copies([CopyState::Verified; 2]);
+    assert!(warning(replicated(), DiskLoss::Recreate).unwrap().contains("has no effect"));
+    assert_eq!(warning(replicated(), DiskLoss::Refuse), None);
+    assert_eq!(warning(cluster(), DiskLoss::Recreate), None);
+}

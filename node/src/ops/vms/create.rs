@@ -131,6 +131,7 @@ async fn admit(
         warnings.extend(names::odd_host_name(state, vm));
         warnings.extend(guest::login_warning(state, vm));
         warnings.extend(metadata::protection_warning(vm));
+        warnings.extend(replication::disk_loss_warning(vm));
         warnings.extend(replication::plain_text_warning(state, vm));
     }
     Ok(Created { warnings, ..created })

@@ -41,6 +41,10 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
         let warning = metadata::changed_vm(&admitted).and_then(metadata::protection_warning);
         admitted.warnings.extend(warning);
     }
+    if body.disk_loss.is_some() {
+        let warning = metadata::changed_vm(&admitted).and_then(replication::disk_loss_warning);
+        admitted.warnings.extend(warning);
+    }
     if body.copies.is_some() {
         let state = &admitted.accepted.published.state;
         let warning =
