@@ -51,7 +51,7 @@ fn next_step(replication: &Replication) -> &'static str {
     match () {
         () if replication.state != state::DEGRADED => "",
         () if copies.iter().any(|copy| !copy.node_up) => {
-            "Start that node, or replace it if it is permanently lost. "
+            "Start that node or repair its network link. Replace it if it is permanently lost. "
         }
         () if copies.iter().any(|copy| copy.problem.is_some()) => {
             "Fix that, and Holm then repairs the copy. "
