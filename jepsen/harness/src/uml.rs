@@ -125,7 +125,8 @@ impl Host {
             .args([format!("uml_dir={site}/{name}"), format!("init={site}/bin/init")])
             .args([format!("ubd0={}", data.display()), format!("ubd1={}", vms.display())])
             .args([format!("site={site}"), format!("name={name}"), format!("address={}", self.address)])
-            .arg(format!("vec0:transport=tap,ifname={TAP},mac=02:00:00:00:00:{:02x}", self.node + 1))
+            // Without `gro=1`, the kernel truncates the large TCP segments of other hosts, and DRBD stalls for many seconds.
+            .arg(format!("vec0:transport=tap,ifname={TAP},gro=1,mac=02:00:00:00:00:{:02x}", self.node + 1))
             .args(["root=/dev/root", "rootfstype=hostfs", "ro", "printk.time=1"])
             .args(["con=null", "ssl=null", "con0=null,fd:1", "con1=null,fd:0"])
             .stdin(append(reports)?)
