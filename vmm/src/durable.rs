@@ -17,7 +17,8 @@ pub const FORMAT: u32 = 1;
 pub enum Sync {
     /// The write waits: the content survives a power cut.
     Yes,
-    /// The write does not wait: the content survives the death of this process only.
+    /// The write does not wait: the content survives the death of this process only. A power cut can lose both the old and
+    /// the new content, so read such a file with [`read_unsynced_json`].
     No,
 }
 
@@ -52,6 +53,19 @@ pub fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(e) => Err(e),
     }
+}
+
+/// Reads a file that may have been written with [`Sync::No`]. After a power cut, XFS leaves such a file empty or filled with
+/// zeros, which counts as missing.
+pub fn read_unsynced_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
+    match read_json(path) {
+        Err(error) if error.kind() == io::ErrorKind::InvalidData && is_blank(path) => Ok(None),
+        result => result,
+    }
+}
+
+fn is_blank(path: &Path) -> bool {
+    std::fs::read(path).is_ok_and(|bytes| bytes.iter().all(|byte| *byte == 0))
 }
 
 /// Makes entries of the directory that holds `path` durable.

@@ -101,7 +101,7 @@ mod tests {
     use holm_model::Revision;
 
     use super::*;
-    use crate::durable::{FORMAT, Sync};
+    use crate::durable::FORMAT;
     use crate::host::ProcessId;
     use crate::vm_dir::ExitRecord;
 
@@ -125,7 +125,7 @@ mod tests {
             cgroup: None,
             can_arm: true,
         };
-        dir.set_shim(&record, Sync::No).expect("shim.json");
+        dir.set_shim(&record).expect("shim.json");
     }
 
     fn ended(dir: &VmDir, run: u64, boot_id: BootId, cause: ExitCause) {
@@ -152,6 +152,20 @@ mod tests {
         assert_eq!(state(&dir), InstanceState::Ended(ExitCause::HostLost), "no exit in an earlier boot");
         dir.set_epoch(Epoch(Revision(8)), false).expect("marked");
         assert_eq!(state(&dir), InstanceState::Prepared, "what an older epoch did is not this one's");
+    }
+
+    #[test]
+    fn record_that_a_power_cut_has_blanked_does_not_block_the_vm() {
+        let root = tempfile::tempdir().expect("temporary directory");
+        let dir = VmDir::at(root.path().join("vm"));
+        dir.set_epoch(EPOCH, false).expect("marked");
+        for blank in [&[][..], &[0; 400]] {
+            std::fs::write(dir.file("shim.json"), blank).expect("shim.json");
+            assert_eq!(state(&dir), InstanceState::Prepared);
+            assert_eq!(may_begin(&dir, EPOCH, 1, boot(1), false).expect("readable"), Ok(()));
+        }
+        std::fs::write(dir.file("shim.json"), "{}").expect("shim.json");
+        assert!(dir.shim().is_err(), "other damage may hide a guest that runs");
     }
 
     #[test]

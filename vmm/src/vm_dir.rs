@@ -333,14 +333,14 @@ impl VmDir {
         durable::sync_parent(&self.file(SEAL))
     }
 
-    /// The latest run.
+    /// The latest run. The shims of earlier releases do not sync this record.
     pub fn shim(&self) -> io::Result<Option<ShimRecord>> {
-        durable::read_json(&self.file("shim.json"))
+        durable::read_unsynced_json(&self.file("shim.json"))
     }
 
-    /// Writes the latest run.
-    pub fn set_shim(&self, record: &ShimRecord, sync: Sync) -> io::Result<()> {
-        durable::write_json(&self.file("shim.json"), record, sync)
+    /// Records the latest run durably.
+    pub fn set_shim(&self, record: &ShimRecord) -> io::Result<()> {
+        durable::write_json(&self.file("shim.json"), record, Sync::Yes)
     }
 
     /// How the latest ended run ended.

@@ -30,7 +30,7 @@ impl ArmedRecord {
 
     /// The record in `run_dir`, if there is one.
     pub fn read(run_dir: &Path) -> io::Result<Option<Self>> {
-        durable::read_json(&path(run_dir))
+        durable::read_unsynced_json(&path(run_dir))
     }
 
     /// Writes the record into `run_dir`.

@@ -20,7 +20,7 @@ use super::setup::{self, note};
 use super::vmm_log::VmmLog;
 use super::{API_SOCKET, CONSOLE_SOCKET, CONTROL_SOCKET, Refusal, ShimResources};
 use crate::bounded_log::BoundedLog;
-use crate::durable::{FORMAT, Sync};
+use crate::durable::FORMAT;
 use crate::host::{self, ProcessId};
 use crate::hypervisor::ExitCause;
 use crate::lease::{ArmedRecord, Lease};
@@ -68,7 +68,7 @@ impl Run {
         // A run that was lost with its host may begin again under the same number.
         dir.clear_exit().map_err(|e| format!("cannot remove exit.json: {e}"))?;
         // From here on the run counts as begun.
-        dir.set_shim(&record, Sync::Yes).map_err(|e| format!("cannot write shim.json: {e}"))?;
+        dir.set_shim(&record).map_err(|e| format!("cannot write shim.json: {e}"))?;
 
         let listeners = Listeners { api, console };
         let launched = launch(&dir, &spec, listeners, &lock, &mut lease).and_then(|launched| {
@@ -204,7 +204,7 @@ fn tell_of_vmm(
         let armed = ArmedRecord::new(record.boot_id, lease.clone(), record.shim, vmm);
         armed.write(run_dir).map_err(|e| format!("cannot write armed.json: {e}"))?;
     }
-    if let Err(e) = dir.set_shim(record, Sync::No) {
+    if let Err(e) = dir.set_shim(record) {
         note(&format!("cannot record the VMM process in shim.json: {e}"));
     }
     Ok(())

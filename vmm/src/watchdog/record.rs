@@ -44,7 +44,7 @@ impl Record {
     /// # Errors
     /// When the file cannot be read.
     pub fn read(run_dir: &Path) -> io::Result<Option<Self>> {
-        let Some(record) = durable::read_json::<Self>(&path(run_dir))? else { return Ok(None) };
+        let Some(record) = durable::read_unsynced_json::<Self>(&path(run_dir))? else { return Ok(None) };
         let lives = host::process_start_ticks(record.process.pid) == Some(record.process.start_ticks);
         Ok((lives && record.boot_id == host::boot_id()?).then_some(record))
     }
