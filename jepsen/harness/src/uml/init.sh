@@ -30,7 +30,8 @@ mount -n -t ext4 /dev/ubda /var/lib/holm
 export DM_DISABLE_UDEV=1
 dmsetup create vms --table "0 $(cat /sys/block/ubdb/size) linear /dev/ubdb 0"
 mkdir -p /var/lib/holm/vms
-mount -n -t ext4 /dev/mapper/vms /var/lib/holm/vms
+# Without this option, ext4 hides a missing fsync before a rename, which XFS does not.
+mount -n -t ext4 -o noauto_da_alloc /dev/mapper/vms /var/lib/holm/vms
 
 # Guests report to this terminal, which appends to a file outside the host. It keeps its settings while it is open.
 exec 3>/dev/tty1
