@@ -9,7 +9,7 @@ const MODULES: &str = "/lib/modules/$(uname -r)/modules.dep";
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
 async fn impossible_copies_are_refused_with_the_reason() -> Result<()> {
-    let Some(shop) = Shop::without_vm().await? else { return Ok(()) };
+    let Some(shop) = Shop::without_vm(2).await? else { return Ok(()) };
     let (two, host) = (format!("{CREATE} --copies 2"), &shop.0.hosts[1]);
     assert!(shop.refusal(&format!("{CREATE} --copies 3")).await?.contains("between only two nodes"));
     assert!(shop.refusal(&two.replace("1G", "50G")).await?.contains("a copy needs 50 GiB"));

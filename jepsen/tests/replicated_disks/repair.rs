@@ -3,7 +3,7 @@
 use anyhow::Result;
 use holm_jepsen::harness::wait::wait_patiently;
 
-use crate::shop::{LIMIT, Shop};
+use crate::shop::{CREATE, LIMIT, Shop};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
@@ -65,4 +65,25 @@ async fn vm_stays_off_after_a_recovery_until_a_copy_is_chosen() -> Result<()> {
     shop.until_printed("vm list", "ACTIVE").await?;
     assert_eq!(shop.read_disk(1 - first, &vm).await?, "flushed");
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+async fn third_host_replaces_a_copy_that_stays_away() -> Result<()> {
+    let Some(mut shop) = Shop::without_vm(3).await? else { return Ok(()) };
+    shop.holm("cluster policy set --replace-copy-after 10s").await?;
+    shop.holm(&format!("{CREATE} --copies 2")).await?;
+    let (vm, first) = (shop.id("vms/db").await?, shop.primary().await?);
+    let file = format!("copies/{vm}/root.img");
+    shop.write_disk(&vm, "kept").await?;
+    let words = shop.words(&file).await?;
+    let second = (0..3).find(|host| *host != first && words[*host] == "kept").expect("a second copy");
+
+    shop.0.power_off(&[second])?;
+    shop.until("degraded").await?;
+    shop.until("protected").await?;
+    shop.0.power_on(&[second]).await?;
+    let mut expected = ["kept"; 3];
+    expected[second] = "none";
+    shop.until_words(&file, expected).await
 }

@@ -15,17 +15,17 @@ pub const CREATE: &str = "vm create db --image guest --memory 64M --disk 1G";
 /// Prints the word that [`Shop::write`] has put into the file `$1`.
 const READ: &str = "dd if=$1 bs=4k skip=9 count=1 iflag=direct status=none | tr -d '\\0\\n'";
 
-/// Two hosts and a witness, and the VM `db`.
+/// Hosts and a witness, and usually the VM `db`.
 pub struct Shop(pub Site);
 
 impl Shop {
     pub async fn start(options: &str) -> Result<Option<Self>> {
-        let Some(shop) = Self::without_vm().await? else { return Ok(None) };
+        let Some(shop) = Self::without_vm(2).await? else { return Ok(None) };
         shop.holm(&format!("{CREATE} {options}")).await?;
         Ok(Some(shop))
     }
 
-    pub async fn without_vm() -> Result<Option<Self>> {
+    pub async fn without_vm(hosts: usize) -> Result<Option<Self>> {
         if let Some(reason) = uml::missing() {
             println!("SKIPPED: replicated_disks: {reason}");
             return Ok(None);
@@ -34,7 +34,7 @@ impl Shop {
         let reports = scratch.path().join("reports");
         std::fs::write(&reports, "")?;
         let cli = scratch.path().join("bin/holm");
-        let shop = Self(Site::start(scratch, 2, &reports).await?);
+        let shop = Self(Site::start(scratch, hosts, &reports).await?);
         binary::copy(&binary::holmd()?.with_file_name("holm"), &cli)?;
         shop.0.hosts[0].run("holmd test-guest --variant banner /run/guest.elf").await?;
         for host in &shop.0.hosts {
@@ -125,7 +125,7 @@ impl Shop {
         futures::future::try_join_all(self.0.hosts.iter().map(|host| host.run(&script))).await
     }
 
-    pub async fn until_words(&self, file: &str, expected: [&str; 2]) -> Result<()> {
+    pub async fn until_words<const N: usize>(&self, file: &str, expected: [&str; N]) -> Result<()> {
         let has_words = || async { Ok((self.words(file).await? == expected).then_some(())) };
         wait_patiently(&format!("{file} to contain {expected:?}"), LIMIT, has_words).await
     }
