@@ -1,0 +1,55 @@
+import type { ProblemDocument } from './types';
+
+/** The codes of the API, and those of failures for which there is no response. */
+export type ProblemCode = ProblemDocument['code'] | 'no_response' | 'in_page';
+
+/** A failure with its cause and the next step. */
+export class Problem extends Error {
+  constructor(
+    readonly code: ProblemCode,
+    detail: string,
+    readonly hint?: string,
+    readonly response?: Response,
+  ) {
+    super(detail);
+  }
+
+  /** Whether the same request can succeed later. */
+  get isTemporary(): boolean {
+    return this.isOutcomeUnknown || this.code === 'unavailable' || this.code === 'too_many_requests';
+  }
+
+  /** Whether a write may have taken effect. */
+  get isOutcomeUnknown(): boolean {
+    return this.code === 'no_response' || this.code === 'outcome_unknown';
+  }
+}
+
+export function noResponse(): Problem {
+  return new Problem(
+    'no_response',
+    `There is no response from ${location.host}.`,
+    'Check your network. If you opened this page with `holm ui`, check that the command is still running.',
+  );
+}
+
+export async function problemOf(response: Response): Promise<Problem> {
+  const body: Partial<ProblemDocument> | null = await response.json().catch(() => null);
+  if (body?.code && body.detail) return new Problem(body.code, body.detail, body.hint ?? undefined, response);
+  // A reverse proxy in front of the node can send any body.
+  return new Problem(
+    response.status >= 500 ? 'no_response' : 'in_page',
+    `${location.host} responded with HTTP status ${response.status}.`,
+    'Check the proxy between your browser and the node.',
+    response,
+  );
+}
+
+export function asProblem(error: unknown): Problem {
+  if (error instanceof Problem) return error;
+  return new Problem(
+    'in_page',
+    error instanceof Error ? error.message : String(error),
+    'Reload the page and try again.',
+  );
+}

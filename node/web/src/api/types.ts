@@ -1,0 +1,35 @@
+// Short names for the generated types of the REST API.
+
+import type { components } from '../../generated/api';
+
+type Schemas = components['schemas'];
+
+export type AccessRole = Schemas['AccessRole'];
+export type AccessStatus = Schemas['AccessStatus'];
+export type AccessToken = Schemas['AccessToken'];
+export type Advice = Schemas['Advice'];
+export type AuditRecord = Schemas['AuditRecord'];
+export type Cell = Schemas['Cell'];
+export type Cluster = Schemas['Cluster'];
+export type CreateVm = Schemas['CreateVm'];
+export type DrainNode = Schemas['DrainNode'];
+export type DrainProgress = Schemas['DrainProgress'];
+export type Explanation = Schemas['Explanation'];
+export type HostVerdict = Schemas['HostVerdict'];
+export type Image = Schemas['Image'];
+export type ImageKind = Schemas['ImageKind'];
+export type Keypair = Schemas['Keypair'];
+export type LeftVm = Schemas['LeftVm'];
+export type Move = Schemas['Move'];
+export type NPlusOneVerdict = Schemas['NPlusOneVerdict'];
+export type Network = Schemas['Network'];
+export type ClusterNode = Schemas['Node'];
+export type Operation = Schemas['Operation'];
+export type Snapshot = Schemas['Snapshot'];
+export type UsageHistory = Schemas['UsageHistory'];
+export type Vm = Schemas['Vm'];
+export type Volume = Schemas['Volume'];
+export type WhatIf = Schemas['WhatIf'];
+export type WhoAmI = Schemas['WhoAmI'];
+export type ClusterEvent = Schemas['Event'];
+export type ProblemDocument = Schemas['Problem'];
