@@ -1,0 +1,35 @@
+// The rights that the page's controls require. A test compares this table with the OpenAPI document.
+
+import type { AccessRole, WhoAmI } from '../api/types';
+
+/** `cluster` routes refuse tokens that are limited to one project. */
+type Scope = 'project' | 'cluster';
+
+export const RIGHTS = {
+  'GET /v1/access-tokens': ['administrator', 'cluster'],
+  'GET /v1/audit': ['administrator', 'cluster'],
+  'GET /v1/cells': ['reader', 'cluster'],
+  'GET /v1/nodes': ['reader', 'cluster'],
+  'GET /v1/projects': ['reader', 'cluster'],
+  'GET /v1/vms/{vm}/console': ['operator', 'project'],
+  'GET /v1/what-if': ['reader', 'cluster'],
+  'PATCH /v1/nodes/{node}': ['administrator', 'cluster'],
+  'PATCH /v1/vms/{vm}': ['operator', 'project'],
+  'POST /v1/images': ['operator', 'project'],
+  'POST /v1/join-tokens': ['administrator', 'cluster'],
+  'POST /v1/keypairs': ['operator', 'project'],
+  'POST /v1/networks': ['operator', 'project'],
+  'POST /v1/nodes/{node}/drain': ['administrator', 'cluster'],
+  'POST /v1/operations/{operation}/cancel': ['operator', 'project'],
+  'POST /v1/vms': ['operator', 'project'],
+  'POST /v1/volumes': ['operator', 'project'],
+} as const satisfies Record<string, [AccessRole, Scope]>;
+
+export type Guarded = keyof typeof RIGHTS;
+
+const ROLES: AccessRole[] = ['reader', 'operator', 'administrator'];
+
+export function isAllowed(user: WhoAmI, route: Guarded): boolean {
+  const [role, scope] = RIGHTS[route];
+  return ROLES.indexOf(user.role) >= ROLES.indexOf(role) && (scope === 'project' || !user.project);
+}

@@ -1,0 +1,99 @@
+// Who is signed in. The token itself is never stored, only the secret of its session.
+
+import { signal } from '@preact/signals';
+import { read } from '../api/client';
+import { asProblem, type Problem } from '../api/problem';
+import { send, sendForJson, sessionRefusal, sessionSecret, storeSessionSecret } from '../api/transport';
+import type { WhoAmI } from '../api/types';
+import { tokenOf } from './login';
+import { type Guarded, isAllowed } from './rights';
+
+export type Session =
+  | { state: 'starting' }
+  | { state: 'unreachable'; problem: Problem }
+  /** `needsLink` is true behind `holm ui`, which does not accept pasted logins. */
+  | { state: 'signed-out'; needsLink: boolean; reason?: Problem }
+  /** Every read of this session is at least as new as `revision`, so events are followed from there. */
+  | { state: 'signed-in'; user: WhoAmI; revision: number };
+
+export const session = signal<Session>({ state: 'starting' });
+
+sessionRefusal.subscribe((refusal) => {
+  if (!refusal || session.peek().state !== 'signed-in') return;
+  signedOut(refusal, refusal);
+});
+
+function signedOut(refusal: Problem, reason?: Problem): void {
+  storeSessionSecret(null);
+  const needsLink = refusal.response?.headers.get('Holm-Sign-In') === 'link';
+  session.value = { state: 'signed-out', needsLink, reason };
+}
+
+async function createSession(authorization: string): Promise<void> {
+  const request = { method: 'POST', headers: { Authorization: authorization } };
+  storeSessionSecret((await sendForJson<{ secret: string }>('/v1/sessions', request)).secret);
+}
+
+/** Uses the link in the URL or the stored session. An open cluster needs neither. */
+export async function resumeSession(): Promise<void> {
+  const link = /^#link=(.+)$/.exec(location.hash)?.[1];
+  let linkProblem: Problem | undefined;
+  if (link) {
+    session.value = { state: 'starting' };
+    history.replaceState(null, '', location.pathname + location.search);
+    linkProblem = await createSession(`Link ${link}`).then(() => undefined, asProblem);
+  }
+  try {
+    const [user, cluster] = await Promise.all([
+      read('/v1/whoami'),
+      // This must work without a leader, because consoles matter most then.
+      read('/v1/cluster', { query: { consistency: 'stale' } }),
+    ]);
+    session.value = { state: 'signed-in', user, revision: cluster.revision };
+  } catch (error) {
+    const problem = asProblem(error);
+    if (problem.response?.status === 401) signedOut(problem, linkProblem);
+    else session.value = { state: 'unreachable', problem };
+  }
+}
+
+export async function signIn(pastedLogin: string): Promise<void> {
+  await createSession(`Bearer ${tokenOf(pastedLogin)}`);
+  await resumeSession();
+}
+
+export function canSignOut(): boolean {
+  return sessionSecret() !== null;
+}
+
+export async function signOut(): Promise<void> {
+  await send('/v1/sessions/current', { method: 'DELETE' });
+  storeSessionSecret(null);
+  session.value = { state: 'starting' };
+  await resumeSession();
+}
+
+export function currentUser(): WhoAmI {
+  const current = session.value;
+  return current.state === 'signed-in' ? current.user : { name: '', role: 'reader' };
+}
+
+export function may(route: Guarded): boolean {
+  return isAllowed(currentUser(), route);
+}
+
+/** The project in which forms create records, unless the user chooses another. */
+export function homeProject(): string {
+  return currentUser().project ?? 'default';
+}
+
+/** Whether the user can change the records of `project`. A limited token also sees some records of `default`. */
+export function ownsProject(project: string): boolean {
+  return (currentUser().project ?? project) === project;
+}
+
+/** The options with which a list covers every project that the user can see. */
+export function everyProject(): { project?: string; query: { all_projects?: boolean } } {
+  const { project } = currentUser();
+  return project ? { project, query: {} } : { query: { all_projects: true } };
+}
