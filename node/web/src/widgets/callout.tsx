@@ -1,0 +1,42 @@
+import type { ComponentChildren, VNode } from 'preact';
+import type { Problem } from '../api/problem';
+import { Icon } from './icon';
+import { Prose } from './prose';
+
+interface CalloutProps {
+  tone: 'good' | 'info' | 'warn' | 'bad';
+  title?: string;
+  /** One paragraph, or several. Empty ones are left out. */
+  text?: string | (string | null | undefined | false)[];
+  children?: ComponentChildren;
+}
+
+export function Callout({ tone, title, text, children }: CalloutProps): VNode {
+  const lines = [text].flat().flatMap((line) => line || []);
+  return (
+    <div class={`callout ${tone}`}>
+      <Icon name={tone} />
+      <div>
+        {title && (
+          <p class="strong">
+            <Prose text={title} />
+          </p>
+        )}
+        {lines.map((line) => (
+          <p key={line}>
+            <Prose text={line} />
+          </p>
+        ))}
+        {children}
+      </div>
+    </div>
+  );
+}
+
+export function ProblemCallout({ problem, title }: { problem: Problem; title?: string }): VNode {
+  return (
+    <div role="alert">
+      <Callout tone="bad" title={title} text={[problem.message, problem.hint]} />
+    </div>
+  );
+}

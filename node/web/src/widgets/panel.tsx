@@ -1,0 +1,123 @@
+// Forms open in a panel at the side of the page. Confirmations open in its middle.
+
+import type { ComponentChildren, VNode } from 'preact';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { asProblem, type Problem } from '../api/problem';
+import { notifyProblem } from '../shell/notices';
+import { closePanel } from '../shell/router';
+import { ProblemCallout } from './callout';
+import { Copyable } from './copyable';
+import { Icon } from './icon';
+
+interface DialogProps {
+  title: string;
+  isConfirmation?: boolean;
+  children: ComponentChildren;
+}
+
+function Dialog({ title, isConfirmation, children }: DialogProps): VNode {
+  const id = useId();
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const opener = document.activeElement;
+    dialog.current?.showModal();
+    return () => queueMicrotask(() => opener instanceof HTMLElement && opener.focus({ preventScroll: true }));
+  }, []);
+  return (
+    <dialog ref={dialog} class={isConfirmation ? 'panel centred' : 'panel'} aria-labelledby={id} onClose={closePanel}>
+      <div class="panel-head">
+        <h2 id={id} class="grow">
+          {title}
+        </h2>
+        <button type="button" class="icon-button" aria-label="Close" onClick={closePanel}>
+          <Icon name="close" />
+        </button>
+      </div>
+      {children}
+    </dialog>
+  );
+}
+
+/** A panel that only shows something, such as a result or a new secret. */
+export function InfoPanel({ children, ...dialog }: DialogProps): VNode {
+  return (
+    <Dialog {...dialog}>
+      <div class="panel-body">{children}</div>
+      <div class="panel-foot">
+        <button type="button" class="button" onClick={closePanel}>
+          Done
+        </button>
+      </div>
+    </Dialog>
+  );
+}
+
+interface FormPanelProps extends DialogProps {
+  /** The equivalent command line. */
+  command: string;
+  submitLabel: string;
+  isDestructive?: boolean;
+  isBlocked?: boolean;
+  /** The panel closes afterwards, unless this throws or returns `stay`. */
+  onSubmit: () => Promise<'stay' | undefined>;
+}
+
+export function FormPanel({
+  command,
+  submitLabel,
+  isDestructive,
+  isBlocked,
+  onSubmit,
+  children,
+  ...dialog
+}: FormPanelProps): VNode {
+  const [isBusy, setBusy] = useState(false);
+  const [problem, setProblem] = useState<Problem>();
+  const isOpen = useRef(true);
+  useLayoutEffect(
+    () => () => {
+      isOpen.current = false;
+    },
+    [],
+  );
+
+  async function submit(event: Event): Promise<void> {
+    event.preventDefault();
+    if (isBusy || isBlocked) return;
+    setBusy(true);
+    setProblem(undefined);
+    const url = location.href;
+    try {
+      if ((await onSubmit()) !== 'stay' && location.href === url) closePanel();
+    } catch (error) {
+      // Closing the panel does not withdraw the request, so its failure must still be seen.
+      if (isOpen.current) setProblem(asProblem(error));
+      else notifyProblem(`${dialog.title}: the request failed.`, asProblem(error));
+    }
+    setBusy(false);
+  }
+
+  return (
+    <Dialog {...dialog}>
+      <form onSubmit={submit}>
+        <div class="panel-body">{children}</div>
+        <div class="panel-foot">
+          {problem && <ProblemCallout problem={problem} />}
+          <Copyable label="Equivalent command" text={command} />
+          <button type="button" class="button" onClick={closePanel}>
+            {isBusy ? 'Close' : 'Cancel'}
+          </button>
+          <button
+            type="submit"
+            class={isDestructive ? 'button danger' : 'button primary'}
+            disabled={isBlocked}
+            aria-disabled={isBusy}
+            aria-busy={isBusy}
+          >
+            {submitLabel}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
