@@ -1,0 +1,99 @@
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { Vm } from '../api/types';
+import { notify, notifyFailure } from '../shell/notices';
+import { closePanel } from '../shell/router';
+import { count, listed, number } from '../text/units';
+import { Callout } from '../widgets/callout';
+import { CheckField } from '../widgets/fields';
+import { FormPanel } from '../widgets/panel';
+import { bulkCommand, deletionCost, POWER_ACTIONS, type PowerAction, request, requestAll, skipReason } from './bulk';
+
+interface BulkPanelProps {
+  action: PowerAction;
+  vms: Vm[];
+  onDone?: () => void;
+}
+
+function skippedLines(action: PowerAction, vms: Vm[]): string[] {
+  const byReason = Map.groupBy(vms, (vm) => skipReason(action, vm));
+  return [...byReason].flatMap(([reason, some]) => (reason ? `${listed(some.map((vm) => vm.name))}: ${reason}.` : []));
+}
+
+export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VNode | null {
+  // The user confirms exactly what is on the screen, so the list does not follow later changes.
+  const [vms] = useState(selected);
+  const [isForced, setForced] = useState(false);
+  const [done, setDone] = useState<number>();
+  // A selection does not survive a reload.
+  useEffect(() => (vms.length === 0 ? closePanel() : undefined), []);
+  if (vms.length === 0) return null;
+
+  const { label, progressive, forceFlag } = POWER_ACTIONS[action];
+  const targets = vms.filter((vm) => !skipReason(action, vm));
+  const skipped = skippedLines(action, vms);
+  const subject = vms.length === 1 ? vms[0]?.name : count(targets.length, 'VM');
+
+  async function submit(): Promise<undefined> {
+    const { accepted, failed, unsent, warnings } = await requestAll(
+      targets,
+      (vm) => request(action, vm, isForced),
+      setDone,
+    );
+    setDone(undefined);
+    if (vms.length === 1 && failed[0]) throw failed[0].problem;
+    if (accepted.length === vms.length) notify(`${progressive} ${subject}.`, warnings);
+    else {
+      notifyFailure(
+        `${progressive} only ${number(accepted.length)} of ${count(vms.length, 'selected VM')}.`,
+        ...skipped.map((line) => `Skipped ${line}`),
+        ...failed.map(({ vm, problem }) => `${vm.name}: ${problem.message}${problem.hint ? ` (${problem.hint})` : ''}`),
+        unsent.length > 0
+          ? `No request was sent for ${listed(unsent.map((vm) => vm.name))}, because the cluster is unavailable. Try again later.`
+          : null,
+        ...warnings,
+      );
+    }
+    onDone?.();
+  }
+
+  return (
+    <FormPanel
+      title={`${label} ${subject}?`}
+      isConfirmation
+      command={bulkCommand(action, targets.length > 0 ? targets : vms, isForced)}
+      submitLabel={done === undefined ? `${label} ${subject}` : `${number(done)} of ${number(targets.length)} sent`}
+      isDestructive={action === 'delete' || isForced}
+      isBlocked={targets.length === 0}
+      onSubmit={submit}
+    >
+      {vms.length > 1 && targets.length > 0 && (
+        <p class="strong">
+          {listed(
+            targets.map((vm) => vm.name),
+            20,
+          )}
+        </p>
+      )}
+      {action === 'delete' && targets.length > 0 && <Callout tone="bad" text={deletionCost(targets)} />}
+      {action === 'start' && <p>Each VM boots on its node.</p>}
+      {forceFlag && (
+        <>
+          <p>
+            Holm asks the guest to shut down, and powers it off if it takes too long. Its services are unavailable until
+            it has started again. Its disks are kept.
+          </p>
+          <CheckField
+            label="Power off immediately"
+            help="The guest loses any data that it has not yet written to its disks."
+            value={isForced}
+            onChange={setForced}
+          />
+        </>
+      )}
+      {skipped.length > 0 && (
+        <Callout tone="warn" title={`${count(vms.length - targets.length, 'VM')} will be skipped`} text={skipped} />
+      )}
+    </FormPanel>
+  );
+}

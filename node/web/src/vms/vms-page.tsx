@@ -1,0 +1,134 @@
+import type { VNode } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import type { Vm } from '../api/types';
+import { vmStore } from '../live/vm-store';
+import { may } from '../session/session';
+import { here, panelHref, param, setParams } from '../shell/router';
+import { count, number } from '../text/units';
+import { Icon } from '../widgets/icon';
+import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
+import { isPowerAction, POWER_ACTIONS } from './bulk';
+import { BulkPanel } from './bulk-panel';
+import { CreateVmPanel } from './create-panel';
+import { filterVms, locationOf, sortVms } from './filter';
+import { statusOf } from './vm-state';
+import { VmTable } from './vm-table';
+
+const NO_VMS: Vm[] = [];
+
+export function VmsPage(): VNode {
+  const store = vmStore.value;
+  const all = store.data ?? NO_VMS;
+  const canChange = may('POST /v1/vms');
+  const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
+  const filter = { search: param('q'), status: param('status'), node: param('node'), project: param('project') };
+  const sorted = useMemo(() => sortVms(all, param('sort')), [all, param('sort')]);
+  const shown = useMemo(() => filterVms(sorted, filter), [sorted, ...Object.values(filter)]);
+  // An action never reaches a selected VM that the filter hides.
+  const selected = ids.size > 0 ? shown.filter((vm) => ids.has(vm.id)) : NO_VMS;
+  const panel = canChange ? param('do') : '';
+  const create = canChange && <CreateLink href={panelHref('create')} label="Create VM" />;
+  const amount =
+    shown.length === all.length ? count(all.length, 'VM') : `${number(shown.length)} of ${count(all.length, 'VM')}`;
+
+  return (
+    <Page title="VMs" actions={create}>
+      <Loaded query={store}>
+        {() =>
+          all.length === 0 ? (
+            <Empty
+              icon="vm"
+              title="No VMs yet"
+              text={
+                canChange
+                  ? 'Create a VM from an image. Holm chooses a node for it.'
+                  : 'Your role can view VMs, but not create them.'
+              }
+            />
+          ) : (
+            <>
+              <div class="row">
+                <Filters vms={all} />
+                <span class="muted amount" role="status">
+                  {store.isComplete ? amount : `${amount}, loading more…`}
+                </span>
+              </div>
+              {shown.length > 0 ? (
+                <VmTable vms={shown} selection={canChange ? { ids, set: setIds } : undefined} />
+              ) : (
+                <Empty
+                  icon="search"
+                  title="No VM matches"
+                  text="The search covers names, descriptions, tags, addresses, images and nodes."
+                  action={
+                    <a class="button" href={here({ q: '', status: '', node: '', project: '' })}>
+                      Clear the filters
+                    </a>
+                  }
+                />
+              )}
+            </>
+          )
+        }
+      </Loaded>
+      {selected.length > 0 && (
+        <section class="card bulk-bar row" aria-label="Selected VMs">
+          <span class="strong">{number(selected.length)} selected</span>
+          {Object.entries(POWER_ACTIONS).map(([action, { label }]) => (
+            <a key={action} class="button small" href={panelHref(action)}>
+              {label}
+            </a>
+          ))}
+          <button type="button" class="icon-button" aria-label="Clear the selection" onClick={() => setIds(new Set())}>
+            <Icon name="close" />
+          </button>
+        </section>
+      )}
+      {panel === 'create' && <CreateVmPanel />}
+      {isPowerAction(panel) && <BulkPanel key={panel} action={panel} vms={selected} onDone={() => setIds(new Set())} />}
+    </Page>
+  );
+}
+
+function Filters({ vms }: { vms: Vm[] }): VNode {
+  const [statuses, nodes, projects] = useMemo(() => {
+    const distinct = (of: (vm: Vm) => string): string[] => [...new Set(vms.map(of))].filter(Boolean).sort();
+    return [distinct((vm) => statusOf(vm).label), distinct(locationOf), distinct((vm) => vm.project)];
+  }, [vms]);
+  return (
+    <>
+      <label class="search">
+        <Icon name="search" />
+        <input
+          type="search"
+          aria-label="Search VMs"
+          placeholder="Search by name, tag or address"
+          value={param('q')}
+          onInput={(event) => setParams({ q: event.currentTarget.value })}
+        />
+      </label>
+      <FilterSelect name="status" values={statuses} />
+      <FilterSelect name="node" values={nodes} />
+      {(projects.length > 1 || param('project')) && <FilterSelect name="project" values={projects} />}
+    </>
+  );
+}
+
+function FilterSelect({ name, values }: { name: string; values: string[] }): VNode {
+  const chosen = param(name);
+  const choices = chosen && !values.includes(chosen) ? [...values, chosen] : values;
+  return (
+    <select
+      aria-label={`Filter by ${name}`}
+      value={chosen}
+      onChange={(event) => setParams({ [name]: event.currentTarget.value })}
+    >
+      <option value="">Any {name}</option>
+      {choices.map((value) => (
+        <option key={value} value={value}>
+          {value}
+        </option>
+      ))}
+    </select>
+  );
+}
