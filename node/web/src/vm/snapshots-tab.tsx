@@ -1,0 +1,91 @@
+import type { VNode } from 'preact';
+import { list } from '../api/client';
+import type { Snapshot, Vm } from '../api/types';
+import { useQuery } from '../live/query';
+import { may } from '../session/session';
+import { panelHref, param } from '../shell/router';
+import { bytes, duration, moment } from '../text/units';
+import { allows } from '../vms/vm-state';
+import { Badge } from '../widgets/badge';
+import { Callout } from '../widgets/callout';
+import { Empty, Loaded, Section } from '../widgets/page';
+import { Time } from '../widgets/prose';
+import { RowAction, Table } from '../widgets/table';
+import { DeleteSnapshotPanel, RestorePanel } from './snapshot-panels';
+
+export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
+  const query = useQuery(vm.id, (signal) => list('/v1/vms/{vm}/snapshots', { path: { vm: vm.id }, signal }));
+  const canChange = may('PATCH /v1/vms/{vm}');
+  const target = canChange ? query.data?.find((snapshot) => snapshot.id === param('on')) : undefined;
+  const schedule = vm.snapshot_schedule;
+  const actions = ({ id, name, state }: Snapshot): VNode | null =>
+    state === 'ready' ? (
+      <>
+        {allows(vm, 'restore-snapshot') && (
+          <RowAction verb="Restore" name={name} href={panelHref('restore-snapshot', id)} />
+        )}
+        <RowAction verb="Delete" name={name} href={panelHref('delete-snapshot', id)} />
+      </>
+    ) : null;
+
+  return (
+    <Section
+      title="Snapshots"
+      actions={
+        canChange &&
+        allows(vm, 'snapshot') && (
+          <a class="button" href={panelHref('snapshot')}>
+            Take snapshot
+          </a>
+        )
+      }
+    >
+      {schedule && (
+        <Callout
+          tone={schedule.failure ? 'bad' : 'info'}
+          text={[
+            `Holm takes a snapshot every ${duration(schedule.every_s * 1000)} and keeps the latest ${schedule.keep}. The next one is due on ${moment(schedule.next_at)}.`,
+            schedule.failure,
+          ]}
+        />
+      )}
+      <Loaded query={query}>
+        {(snapshots) =>
+          snapshots.length === 0 ? (
+            <Empty
+              icon="camera"
+              title="No snapshots"
+              text="A snapshot lets you return the VM's disks to this moment, for example before an upgrade."
+            />
+          ) : (
+            <Table
+              label="Snapshots"
+              rows={snapshots.toReversed()}
+              rowKey={(snapshot) => snapshot.id}
+              columns={[
+                {
+                  title: 'Name',
+                  cell: (snapshot) => (
+                    <>
+                      <span class="name">{snapshot.name}</span>
+                      {snapshot.scheduled && <span class="tag">scheduled</span>}
+                    </>
+                  ),
+                },
+                {
+                  title: 'State',
+                  cell: ({ state }) => <Badge label={state} tone={state === 'ready' ? 'good' : 'info'} />,
+                },
+                { title: 'Taken', cell: (snapshot) => <Time at={snapshot.created_at} /> },
+                { title: 'Data', cell: (snapshot) => bytes(snapshot.data_bytes) },
+                canChange && { title: '', cell: actions },
+              ]}
+            />
+          )
+        }
+      </Loaded>
+      {target && param('do') === 'restore-snapshot' && <RestorePanel vm={vm} snapshot={target} />}
+      {target && param('do') === 'delete-snapshot' && <DeleteSnapshotPanel vm={vm} snapshot={target} />}
+    </Section>
+  );
+}
