@@ -1,0 +1,86 @@
+import type { VNode } from 'preact';
+import { list, write } from '../api/client';
+import type { Image } from '../api/types';
+import { useQuery } from '../live/query';
+import { everyProject, may, ownsProject } from '../session/session';
+import { href, panelHref, panelTarget, param } from '../shell/router';
+import { holm } from '../text/command';
+import { bytes, listed } from '../text/units';
+import { DeletePanel } from '../widgets/delete-panel';
+import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
+import { Time } from '../widgets/prose';
+import { projectColumn, RowAction, Table } from '../widgets/table';
+import { UploadPanel } from './upload-panel';
+
+export function ImagesPage(): VNode {
+  const query = useQuery('images', (signal) => list('/v1/images', { ...everyProject(), signal }));
+  const canChange = may('POST /v1/images');
+  const doomed = canChange && panelTarget('delete', query.data);
+  return (
+    <Page
+      title="Images"
+      summary="The disks and kernels that VMs boot from"
+      actions={canChange && <CreateLink href={panelHref('upload')} label="Upload image" />}
+    >
+      <Loaded query={query}>
+        {(images) =>
+          images.length === 0 ? (
+            <Empty
+              icon="image"
+              title="No images yet"
+              text="Upload a cloud image, or run `holm image catalog` to see the distributions that Holm can download."
+            />
+          ) : (
+            <Table
+              label="Images"
+              rows={images}
+              rowKey={(image) => image.id}
+              columns={[
+                { title: 'Name', cell: (image) => <span class="name">{image.name}</span> },
+                projectColumn(images),
+                {
+                  title: 'Kind',
+                  cell: ({ kind, disk }) =>
+                    kind === 'kernel' ? 'Kernel' : `Disk${disk ? ` of ${bytes(disk.size_bytes)}` : ''}`,
+                },
+                { title: 'File size', cell: (image) => bytes(image.size_bytes) },
+                {
+                  title: 'Stored on',
+                  cell: (image) =>
+                    listed(
+                      image.holders.map((node) => node.name),
+                      4,
+                    ),
+                },
+                { title: 'Imported', cell: (image) => <Time at={image.created_at} /> },
+                canChange && { title: '', cell: (image) => <Actions image={image} /> },
+              ]}
+            />
+          )
+        }
+      </Loaded>
+      {canChange && param('do') === 'upload' && <UploadPanel />}
+      {doomed && (
+        <DeletePanel
+          noun="image"
+          name={doomed.name}
+          cost={`This permanently removes ${bytes(doomed.size_bytes)} from every node. To use the image again, you must upload it again.`}
+          command={holm('image delete', [doomed.name], { project: doomed.project })}
+          request={() => write('delete', '/v1/images/{image}', { path: { image: doomed.id }, project: doomed.project })}
+        />
+      )}
+    </Page>
+  );
+}
+
+function Actions({ image: { id, name, project } }: { image: Image }): VNode {
+  const create = href(['vms'], { do: 'create', on: name, project: project === 'default' ? undefined : project });
+  return (
+    <>
+      <a class="button small" href={create} aria-label={`Create VM from ${name}`}>
+        Create VM
+      </a>
+      {ownsProject(project) && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />}
+    </>
+  );
+}

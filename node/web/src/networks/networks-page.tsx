@@ -1,0 +1,106 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { list, write } from '../api/client';
+import { useQuery } from '../live/query';
+import { everyProject, homeProject, may, ownsProject } from '../session/session';
+import { notify } from '../shell/notices';
+import { panelHref, panelTarget, param } from '../shell/router';
+import { holm } from '../text/command';
+import { number } from '../text/units';
+import { DeletePanel } from '../widgets/delete-panel';
+import { NameField, TextField } from '../widgets/fields';
+import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
+import { FormPanel } from '../widgets/panel';
+import { ProjectField } from '../widgets/project-field';
+import { Prose } from '../widgets/prose';
+import { projectColumn, RowAction, Table } from '../widgets/table';
+
+export function NetworksPage(): VNode {
+  const query = useQuery('networks', (signal) => list('/v1/networks', { ...everyProject(), signal }));
+  const canChange = may('POST /v1/networks');
+  const doomed = canChange && panelTarget('delete', query.data);
+  return (
+    <Page
+      title="Networks"
+      summary="Private networks for VMs, and connections to your LAN"
+      actions={canChange && <CreateLink href={panelHref('create')} label="Create network" />}
+    >
+      <Loaded query={query}>
+        {(networks) =>
+          networks.length === 0 ? (
+            <Empty icon="network" title="No networks" text="VMs need a network to reach each other and the internet." />
+          ) : (
+            <Table
+              label="Networks"
+              rows={networks}
+              rowKey={(network) => network.id}
+              columns={[
+                { title: 'Name', cell: (network) => <span class="name">{network.name}</span> },
+                projectColumn(networks),
+                {
+                  title: 'Kind',
+                  cell: ({ kind, device, vlan }) =>
+                    kind === 'nat' ? 'Private, with NAT' : `LAN on ${device}${vlan ? `, VLAN ${vlan}` : ''}`,
+                },
+                { title: 'Subnet', cell: (network) => <span class="mono">{network.subnet}</span> },
+                { title: 'Gateway', cell: (network) => <span class="mono">{network.gateway}</span> },
+                { title: 'VMs', cell: (network) => number(network.vm_count) },
+                canChange && {
+                  title: '',
+                  cell: ({ id, name, project, vm_count }) =>
+                    vm_count === 0 &&
+                    ownsProject(project) && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />,
+                },
+              ]}
+            />
+          )
+        }
+      </Loaded>
+      {canChange && param('do') === 'create' && <CreateNetworkPanel />}
+      {doomed && (
+        <DeletePanel
+          noun="network"
+          name={doomed.name}
+          cost="New VMs can no longer connect to this network. No VM uses it now."
+          command={holm('network delete', [doomed.name], { project: doomed.project })}
+          request={() =>
+            write('delete', '/v1/networks/{network}', { path: { network: doomed.id }, project: doomed.project })
+          }
+        />
+      )}
+    </Page>
+  );
+}
+
+function CreateNetworkPanel(): VNode {
+  const [name, setName] = useState('');
+  const [subnet, setSubnet] = useState('');
+  const [project, setProject] = useState(homeProject());
+
+  async function submit(): Promise<undefined> {
+    const { warnings } = await write('post', '/v1/networks', { project, body: { name, subnet: subnet || undefined } });
+    notify(`Created network ${name}.`, warnings);
+  }
+
+  return (
+    <FormPanel
+      title="Create a private network"
+      command={holm('network create', [name || 'NAME'], { subnet, project })}
+      submitLabel="Create network"
+      onSubmit={submit}
+    >
+      <NameField value={name} onChange={setName} />
+      <ProjectField value={project} onChange={setProject} />
+      <TextField
+        label="Subnet"
+        value={subnet}
+        onChange={(text) => setSubnet(text.trim())}
+        placeholder="Choose a free subnet"
+        help="For example, `10.90.0.0/16`."
+      />
+      <p class="muted">
+        <Prose text="To connect VMs directly to your LAN, run `holm network create` with `--device`." />
+      </p>
+    </FormPanel>
+  );
+}
