@@ -1,0 +1,74 @@
+import type { ComponentChildren, VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { asProblem, type Problem } from '../api/problem';
+import { Callout, ProblemCallout } from '../widgets/callout';
+import { TextField } from '../widgets/fields';
+import { Logo } from '../widgets/icon';
+import { resumeSession, signIn } from './session';
+
+function Entrance({ title, children }: { title: string; children: ComponentChildren }): VNode {
+  useEffect(() => {
+    document.title = title;
+  }, [title]);
+  return (
+    <main class="entrance">
+      <div class="card padded stack">
+        <Logo />
+        <h1>{title}</h1>
+        {children}
+      </div>
+    </main>
+  );
+}
+
+export function SignIn({ needsLink, reason }: { needsLink: boolean; reason?: Problem }): VNode {
+  const [login, setLogin] = useState('');
+  const [problem, setProblem] = useState<Problem>();
+  const [isBusy, setBusy] = useState(false);
+
+  async function submit(event: Event): Promise<void> {
+    event.preventDefault();
+    setBusy(true);
+    setProblem(await signIn(login).then(() => undefined, asProblem));
+    setBusy(false);
+  }
+
+  return (
+    <Entrance title="Sign in to Holm">
+      {reason && !problem && <ProblemCallout title="You are signed out" problem={reason} />}
+      {needsLink ? (
+        <Callout tone="info" text="Open the link that `holm ui` printed in your terminal." />
+      ) : (
+        <form class="stack" onSubmit={submit}>
+          <TextField
+            label="Login"
+            type="password"
+            value={login}
+            onChange={setLogin}
+            placeholder="holm-login-1.…"
+            help="Paste the login that `holm access token create` printed. If you are logged in with `holm`, you can run `holm ui` instead."
+            required
+            isFirst
+          />
+          {problem && <ProblemCallout problem={problem} />}
+          <button type="submit" class="button primary" disabled={isBusy}>
+            Sign in
+          </button>
+        </form>
+      )}
+    </Entrance>
+  );
+}
+
+export function Unreachable({ problem }: { problem: Problem }): VNode {
+  useEffect(() => {
+    const timer = setTimeout(resumeSession, 3000);
+    return () => clearTimeout(timer);
+  }, [problem]);
+  return (
+    <Entrance title="Cannot reach the cluster">
+      <ProblemCallout problem={problem} />
+      <p class="muted">This page keeps trying.</p>
+    </Entrance>
+  );
+}

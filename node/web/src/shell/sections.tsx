@@ -1,0 +1,65 @@
+import type { VNode } from 'preact';
+import { AccessPage } from '../access/access-page';
+import { CellsPage } from '../cells/cells-page';
+import { WhatIfPage } from '../failures/what-if-page';
+import { ImagesPage } from '../images/images-page';
+import { NetworksPage } from '../networks/networks-page';
+import { NodePage } from '../nodes/node-page';
+import { NodesPage } from '../nodes/nodes-page';
+import { OperationsPage } from '../operations/operations-page';
+import { OverviewPage } from '../overview/overview-page';
+import type { Guarded } from '../session/rights';
+import { VmPage } from '../vm/vm-page';
+import { VmsPage } from '../vms/vms-page';
+import { VolumesPage } from '../volumes/volumes-page';
+import type { IconName } from '../widgets/icon';
+
+/** An entry of the navigation, and the pages below its path. */
+export interface Section {
+  path: string;
+  label: string;
+  icon: IconName;
+  group?: 'Resources' | 'Cluster';
+  requires?: Guarded;
+  page: (rest: string[]) => VNode;
+}
+
+export const SECTIONS: Section[] = [
+  { path: '', label: 'Overview', icon: 'overview', page: () => <OverviewPage /> },
+  {
+    path: 'vms',
+    label: 'VMs',
+    icon: 'vm',
+    group: 'Resources',
+    page: ([vm, tab = '']) => (vm ? <VmPage key={vm} nameOrId={vm} tab={tab} /> : <VmsPage />),
+  },
+  { path: 'images', label: 'Images', icon: 'image', group: 'Resources', page: () => <ImagesPage /> },
+  { path: 'volumes', label: 'Volumes', icon: 'volume', group: 'Resources', page: () => <VolumesPage /> },
+  { path: 'networks', label: 'Networks', icon: 'network', group: 'Resources', page: () => <NetworksPage /> },
+  {
+    path: 'nodes',
+    label: 'Nodes',
+    icon: 'node',
+    group: 'Cluster',
+    requires: 'GET /v1/nodes',
+    page: ([node]) => (node ? <NodePage key={node} name={node} /> : <NodesPage />),
+  },
+  {
+    path: 'what-if',
+    label: 'What if',
+    icon: 'branch',
+    group: 'Cluster',
+    requires: 'GET /v1/what-if',
+    page: () => <WhatIfPage />,
+  },
+  {
+    path: 'cells',
+    label: 'Cells',
+    icon: 'cell',
+    group: 'Cluster',
+    requires: 'GET /v1/cells',
+    page: () => <CellsPage />,
+  },
+  { path: 'operations', label: 'Operations', icon: 'activity', group: 'Cluster', page: () => <OperationsPage /> },
+  { path: 'access', label: 'Access', icon: 'key', group: 'Cluster', page: () => <AccessPage /> },
+];

@@ -1,0 +1,108 @@
+import type { VNode } from 'preact';
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { asProblem } from '../api/problem';
+import { Connection, staleness } from '../live/connection';
+import { VmFollower } from '../live/vm-store';
+import { OperationsTray } from '../operations/tray';
+import { may } from '../session/session';
+import { Callout, ProblemCallout } from '../widgets/callout';
+import { Empty, Page } from '../widgets/page';
+import { clearNotices, Notices } from './notices';
+import { href, segments } from './router';
+import { SECTIONS } from './sections';
+import { Sidebar } from './sidebar';
+
+export function Shell({ revision }: { revision: number }): VNode {
+  const main = useRef<HTMLElement>(null);
+  const record = segments().slice(0, 2).join('/');
+
+  useLayoutEffect(() => {
+    const followers = [new Connection(revision), new VmFollower()];
+    return () => {
+      for (const follower of followers) follower.close();
+      clearNotices();
+    };
+  }, []);
+
+  // A link that leads to another page often disappears, and the keyboard would lose its place.
+  useEffect(() => {
+    if (history.length > 1 && document.activeElement === document.body) main.current?.focus({ preventScroll: true });
+  }, [record]);
+
+  return (
+    <div class="shell">
+      <a class="skip" href="#content">
+        Skip to the content
+      </a>
+      <Sidebar />
+      <main id="content" ref={main} tabIndex={-1} class={staleness.value ? 'stale' : undefined}>
+        <StaleBanner />
+        <CurrentPage key={record} />
+        <OperationsTray />
+      </main>
+      <Notices />
+    </div>
+  );
+}
+
+function StaleBanner(): VNode | null {
+  if (!staleness.value) return null;
+  const { problem, since } = staleness.value;
+  const age = since ? `It was last current at ${since.toLocaleTimeString()}.` : '';
+  const cause =
+    problem.code === 'unavailable'
+      ? 'The cluster has no leader or cannot be reached, so changes must wait. VMs that are pinned to a node keep running. If this lasts, run `holm check`.'
+      : `${problem.message} ${problem.hint ?? ''}`;
+  return (
+    <div class="stale-banner" role="alert">
+      <Callout
+        tone="warn"
+        title={`This data may be out of date. ${age}`}
+        text={`${cause} The page reconnects automatically.`}
+      />
+    </div>
+  );
+}
+
+function CurrentPage(): VNode {
+  const [error] = useErrorBoundary();
+  const [path = '', ...rest] = segments();
+  const section = SECTIONS.find((candidate) => candidate.path === path);
+  const overview = (
+    <a class="button" href={href([])}>
+      Go to the overview
+    </a>
+  );
+  if (error) {
+    return (
+      <Page title="This page cannot be shown">
+        <ProblemCallout problem={asProblem(error)} />
+      </Page>
+    );
+  }
+  if (!section) {
+    return (
+      <Page title="Page not found">
+        <Empty
+          icon="search"
+          title="There is no page at this address"
+          text="Check the address, or use the navigation."
+          action={overview}
+        />
+      </Page>
+    );
+  }
+  if (section.requires && !may(section.requires)) {
+    return (
+      <Page title={section.label}>
+        <Empty
+          icon="key"
+          title="Your token is limited to one project"
+          text="This page shows the whole cluster. Ask an administrator for a token without `--project`."
+          action={overview}
+        />
+      </Page>
+    );
+  }
+  return section.page(rest);
+}

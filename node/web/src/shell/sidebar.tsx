@@ -1,0 +1,81 @@
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { read } from '../api/client';
+import { asProblem } from '../api/problem';
+import { staleness } from '../live/connection';
+import { useQuery } from '../live/query';
+import { canSignOut, currentUser, may, signOut } from '../session/session';
+import { Icon, Logo } from '../widgets/icon';
+import { notifyProblem } from './notices';
+import { href, segments } from './router';
+import { SECTIONS } from './sections';
+import { theme, toggleTheme } from './theme';
+
+export function Sidebar(): VNode {
+  const cluster = useQuery('cluster', (signal) => read('/v1/cluster', { signal }));
+  const [isOpen, setOpen] = useState(false);
+  const [active = ''] = segments();
+  useEffect(() => setOpen(false), [active]);
+  const sections = SECTIONS.filter(({ requires }) => !requires || may(requires));
+
+  return (
+    <header class={isOpen ? 'sidebar open' : 'sidebar'}>
+      <div class="brand">
+        <Logo />
+        <div class="grow">
+          <strong>Holm</strong>
+          <span class="muted">{cluster.data?.name}</span>
+        </div>
+        <span class={staleness.value ? 'liveness warn' : 'liveness good'} role="status">
+          {staleness.value ? 'Stale' : 'Live'}
+        </span>
+        <button
+          type="button"
+          class="icon-button menu-toggle"
+          aria-label="Menu"
+          aria-expanded={isOpen}
+          onClick={() => setOpen(!isOpen)}
+        >
+          <Icon name={isOpen ? 'close' : 'menu'} />
+        </button>
+      </div>
+      <nav aria-label="Main">
+        {sections.map(({ path, label, icon, group }, index) => [
+          group !== sections[index - 1]?.group && (
+            <p key={group} class="label">
+              {group}
+            </p>
+          ),
+          <a key={path} href={href([path])} aria-current={path === active ? 'page' : undefined}>
+            <Icon name={icon} />
+            {label}
+          </a>,
+        ])}
+      </nav>
+      <Account />
+    </header>
+  );
+}
+
+function Account(): VNode {
+  const { name, role, project } = currentUser();
+  const themeLabel = `Switch to the ${theme.value === 'dark' ? 'light' : 'dark'} theme`;
+  const leave = (): Promise<void> =>
+    signOut().catch((error) => notifyProblem('You are still signed in.', asProblem(error)));
+  return (
+    <div class="account">
+      <div class="grow">
+        <strong>{name}</strong>
+        <span class="muted">{project ? `${role} of ${project}` : role}</span>
+      </div>
+      <button type="button" class="icon-button" aria-label={themeLabel} title={themeLabel} onClick={toggleTheme}>
+        <Icon name="theme" />
+      </button>
+      {canSignOut() && (
+        <button type="button" class="icon-button" aria-label="Sign out" title="Sign out" onClick={leave}>
+          <Icon name="leave" />
+        </button>
+      )}
+    </div>
+  );
+}
