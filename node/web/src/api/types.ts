@@ -20,6 +20,7 @@ export type Image = Schemas['Image'];
 export type ImageKind = Schemas['ImageKind'];
 export type Keypair = Schemas['Keypair'];
 export type LeftVm = Schemas['LeftVm'];
+export type LostCopy = Schemas['LostCopy'];
 export type Move = Schemas['Move'];
 export type NPlusOneVerdict = Schemas['NPlusOneVerdict'];
 export type Network = Schemas['Network'];

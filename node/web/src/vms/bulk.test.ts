@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { Problem, type ProblemCode } from '../api/problem';
+import type { Vm } from '../api/types';
+import { bulkCommand, requestAll } from './bulk';
+
+const vms = ['a', 'b', 'c', 'd', 'e'].map((name) => ({ name, project: name === 'b' ? 'shop' : 'default' }) as Vm);
+
+async function outcome(code: ProblemCode, failing: string): Promise<string[]> {
+  const send = async (vm: Vm): Promise<object> => {
+    if (failing.includes(vm.name)) throw new Problem(code, 'refused');
+    return {};
+  };
+  const { accepted, failed, unsent } = await requestAll(vms, send, () => undefined);
+  return [accepted, failed.map(({ vm }) => vm), unsent].map((some) => some.map((vm) => vm.name).join(''));
+}
+
+test('a refusal does not stop the other VMs', async () => {
+  expect(await outcome('wrong_state', 'a')).toEqual(['bcde', 'a', '']);
+});
+
+test('an unavailable cluster leaves the rest unsent', async () => {
+  expect(await outcome('unavailable', 'abcde')).toEqual(['', 'abc', 'de']);
+});
+
+test('each project gets its own command', () => {
+  expect(bulkCommand('reboot', vms.slice(0, 3), true)).toBe(
+    'holm vm reboot a c --hard\nholm vm reboot b --hard --project shop',
+  );
+});
