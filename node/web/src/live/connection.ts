@@ -27,6 +27,11 @@ export const staleness = signal<Staleness | undefined>(undefined);
 /** Receives new events, or `unknown` if events may have been missed. An event can arrive twice. */
 export type Listener = (events: ClusterEvent[] | 'unknown') => void;
 
+/** Nodes report their inventory from time to time, which changes no VM and is no news. */
+export function isRoutine(event: ClusterEvent): boolean {
+  return event.kind === 'node' && event.what === 'reported';
+}
+
 const listeners = new Set<Listener>();
 
 export function onEvents(listener: Listener): () => void {

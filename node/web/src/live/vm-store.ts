@@ -5,7 +5,7 @@ import { read } from '../api/client';
 import { asProblem } from '../api/problem';
 import type { ClusterEvent, Vm } from '../api/types';
 import { everyProject } from '../session/session';
-import { onEvents } from './connection';
+import { isRoutine, onEvents } from './connection';
 import type { Query } from './query';
 import { Refresher } from './refresher';
 
@@ -18,6 +18,10 @@ const RETRY_MS = 2000;
 
 /** `isComplete` is false while the later pages of the first read are under way. */
 export const vmStore = signal<Query<Vm[]> & { isComplete: boolean }>({ isComplete: false });
+
+function affectsManyVms(event: ClusterEvent): boolean {
+  return (event.kind === 'node' && !isRoutine(event)) || event.what.startsWith('cell ');
+}
 
 export class VmFollower {
   private vms = new Map<string, Vm>();
@@ -37,7 +41,7 @@ export class VmFollower {
   }
 
   private note(events: ClusterEvent[] | 'unknown'): void {
-    if (events === 'unknown' || events.some((event) => event.kind === 'node' || event.what.startsWith('cell '))) {
+    if (events === 'unknown' || events.some(affectsManyVms)) {
       this.relistAtMs = 0;
     } else {
       // The event of an operation has the name of its VM, but not the id.

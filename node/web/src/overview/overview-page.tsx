@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { isQuorumLost, list, read } from '../api/client';
 import type { ClusterEvent, ClusterNode, Vm } from '../api/types';
+import { isRoutine } from '../live/connection';
 import { useHistory } from '../live/history';
 import { useQuery } from '../live/query';
 import { vmStore } from '../live/vm-store';
@@ -155,7 +156,7 @@ function Findings({ all, isPartial }: { all: Finding[]; isPartial: boolean }): V
 }
 
 function RecentEvents(): VNode {
-  const history = useHistory({ key: 'recent', matches: () => true, limit: 5, revisions: 200 });
+  const history = useHistory({ key: 'recent', matches: (event) => !isRoutine(event), limit: 5, revisions: 20 });
   const subject = ({ kind, id, name }: ClusterEvent): VNode =>
     kind === 'vm' ? (
       <a class="name" href={href(['vms', id])}>
