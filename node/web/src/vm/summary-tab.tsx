@@ -75,8 +75,12 @@ function Attention({ vm }: { vm: Vm }): VNode {
   const { pending, replication } = vm;
   return (
     <>
-      {vm.fault && (
-        <Callout tone="bad" title="This VM has failed" text={vm.fault.message}>
+      {vm.fault && !isWaiting(vm) && (
+        <Callout
+          tone="bad"
+          title={vm.status === 'ERROR' ? 'This VM has failed' : 'This VM had a failure'}
+          text={vm.fault.message}
+        >
           {why}
         </Callout>
       )}
