@@ -113,7 +113,7 @@ function Prediction({ prediction }: { prediction: WhatIf }): VNode {
           )}
         </Callout>
       )}
-      <AdviceList advice={prediction.advice} />
+      {prediction.vms.some((move) => move.by_itself && !move.to) && <AdviceList advice={prediction.advice} />}
       <Copyable label="Equivalent command" text={holm('cluster what-if', [], { lose, drain })} />
     </>
   );

@@ -58,8 +58,8 @@ export function AddNodePanel({ nodes }: { nodes: ClusterNode[] }): VNode {
       <Loaded query={access}>
         {() => (
           <>
-            <p>Install Holm on the new machine, and run these commands there as root.</p>
-            <Copyable label="Commands for the new machine" text={`${join}\nsystemctl enable --now holmd`} />
+            <p>Install Holm on the new machine, and run this command there as root.</p>
+            <Copyable label="Command for the new machine" text={`${join} --start`} />
             <p class="muted">
               {token
                 ? `The token expires on ${moment(token.expiresAt)}, and is not shown again.`

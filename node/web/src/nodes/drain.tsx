@@ -84,6 +84,9 @@ export function DrainPanel({ node }: { node: ClusterNode }): VNode {
                 text={`${node.name} is down. Its VMs are neither moved nor stopped until it returns.`}
               />
             )}
+            {progress.left.some((vm) => vm.next === 'stuck') && (
+              <Callout tone="warn" text="This drain would not finish, because some VMs cannot move." />
+            )}
             <FateDiagram sources={[{ name: node.name, event: 'is drained' }]} fates={fates ?? []} />
             <StayingVolumes progress={progress} />
           </>

@@ -40,7 +40,7 @@ export function NodePage({ name }: { name: string }): VNode {
             {node.drain && <DrainStatus node={node} />}
             <div class="columns">
               <Section title="Allocated to VMs">
-                <div class="card padded stack">
+                <div class="card padded stack spread">
                   <NodeMeters node={node} />
                 </div>
               </Section>

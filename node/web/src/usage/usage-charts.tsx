@@ -24,7 +24,7 @@ interface ChartSpec {
   format: (value: number) => string;
 }
 
-const cores = (value: number): string => `${Number(value.toFixed(2))} cores`;
+const cores = (value: number): string => `${Number(value.toFixed(2))} ${value === 1 ? 'core' : 'cores'}`;
 const rate = (value: number): string => `${bytes(value)}/s`;
 
 const CHARTS: ChartSpec[] = [

@@ -26,10 +26,10 @@ export function PlacementTab({ vm }: { vm: Vm }): VNode {
     <Loaded query={query}>
       {(explanation) => (
         <>
-          <Callout
-            tone={explanation.node ? 'info' : 'warn'}
-            text={[explanation.summary, ...(explanation.warnings ?? [])]}
-          />
+          {!(explanation.node && explanation.decision?.chosen) && (
+            <Callout tone={explanation.node ? 'info' : 'warn'} text={explanation.summary} />
+          )}
+          {explanation.warnings?.length ? <Callout tone="warn" text={explanation.warnings} /> : null}
           <Decision explanation={explanation} />
           {explanation.cells?.length ? (
             <Section title="Cells">

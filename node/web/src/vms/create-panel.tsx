@@ -7,6 +7,7 @@ import { vmStore } from '../live/vm-store';
 import { homeProject, may } from '../session/session';
 import { notify } from '../shell/notices';
 import { href, navigate, param } from '../shell/router';
+import { count } from '../text/units';
 import { Callout } from '../widgets/callout';
 import { type Choice, choicesOf, NameField, nameError, SelectField, TextField } from '../widgets/fields';
 import { CreateLink, Empty, Loaded } from '../widgets/page';
@@ -134,7 +135,7 @@ export function CreateVmPanel(): VNode {
               value={draft.protection}
               choices={PROTECTIONS}
               help={PROTECTION_HELP[draft.protection]}
-              onChange={(protection) => edit({ protection })}
+              onChange={(protection) => edit({ protection, node: '' })}
             />
             <details class="more">
               <summary>Network, node and description</summary>
@@ -145,9 +146,10 @@ export function CreateVmPanel(): VNode {
                   choices={[['', 'The default network'], ...choicesOf(networks)]}
                   onChange={(network) => edit({ network })}
                 />
-                {nodes.length > 0 && (
+                {nodes.length > 0 && draft.protection === 'pinned' && (
                   <SelectField
                     label="Node"
+                    help={draft.node && 'The VM is then tied to this node. A drain does not move it.'}
                     value={draft.node}
                     choices={[['', 'Let the scheduler choose'], ...choicesOf(nodes)]}
                     onChange={(node) => edit({ node })}
@@ -174,13 +176,14 @@ function PlacementPreview({ plan: { data, problem } }: { plan: Query<Explanation
   if (problem) return <Callout tone="warn" text={[problem.message, problem.hint]} />;
   if (!data) return null;
   const warnings = data.warnings ?? [];
-  const fits = data.hosts.some((host) => host.verdict !== 'refuses') || data.cells?.some((cell) => cell.chosen);
-  const refusals = fits ? [] : data.hosts.slice(0, 3).map((host) => `${host.node}: ${host.message}`);
-  return (
-    <Callout
-      tone={fits && warnings.length === 0 ? 'info' : 'warn'}
-      title="Placement"
-      text={[data.summary, ...refusals, ...warnings]}
-    />
-  );
+  const fitting = data.hosts.filter((host) => host.verdict !== 'refuses');
+  const best = data.cells?.find((cell) => cell.chosen)?.cell ?? fitting[0]?.node;
+  if (!best) {
+    const refusals = data.hosts.slice(0, 3).map((host) => `${host.node}: ${host.message}`);
+    return <Callout tone="warn" title="No node fits, so the VM would wait" text={[...refusals, ...warnings]} />;
+  }
+  const text = data.cells?.length
+    ? `The VM would run in cell ${best}.`
+    : `The VM fits on ${fitting.length} of ${count(data.hosts.length, 'node')}, and ${best} has the best score.`;
+  return <Callout tone={warnings.length > 0 ? 'warn' : 'info'} text={[text, ...warnings]} />;
 }

@@ -55,6 +55,8 @@ export function TextField({
   const id = useId();
   const input = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => input.current?.setCustomValidity(error?.replaceAll('`', '') ?? ''), [error]);
+  // Typing then replaces a suggested value.
+  useLayoutEffect(() => (isFirst ? input.current?.setSelectionRange(0, value.length) : undefined), []);
   return (
     <Field id={id} label={label} help={error ?? help}>
       <input
