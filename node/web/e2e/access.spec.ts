@@ -1,0 +1,123 @@
+import { type AddressInfo, createServer } from 'node:net';
+import type { Page } from '@playwright/test';
+import type { Cluster } from './fixtures/cluster';
+import { button, expectAccessible, field, link, pageHead, row, submit } from './fixtures/page';
+import { expect, test } from './fixtures/test';
+
+// The nodes' certificates come from the cluster's own authority.
+test.use({ ignoreHTTPSErrors: true });
+
+async function signIn(page: Page, login: string): Promise<void> {
+  await page.getByLabel('Login').fill(login);
+  await button(page, 'Sign in').click();
+}
+
+async function closedCluster(cluster: Cluster): Promise<Cluster> {
+  await cluster.createVms({ name: 'web' });
+  await cluster.close();
+  return cluster;
+}
+
+async function freeAddresses(amount: number): Promise<string[]> {
+  const servers = Array.from({ length: amount }, () => createServer());
+  await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))));
+  const addresses = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
+  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  return addresses;
+}
+
+test('each role is offered only its own actions', async ({ page, newCluster }) => {
+  const cluster = await closedCluster(await newCluster(1));
+  await page.goto(cluster.url('vms/web/console'));
+  await signIn(page, 'holm-login-1.cut');
+  await expect(page.getByRole('alert')).toContainText('This login is incomplete.');
+  await expectAccessible(page);
+
+  await signIn(page, await cluster.sh('holm access token create ruth --role reader'));
+  await expect(page.getByText('Holm simulated guest web')).toBeVisible();
+  await expect(page.getByText("Your role can read the console's output, but cannot type.")).toBeVisible();
+  await expect(pageHead(page).getByRole('link')).toHaveText(['VMs']);
+  await link(page, 'Overview').click();
+  await expect(page.getByRole('region', { name: 'Nodes' })).toBeVisible();
+  await expect(link(page, 'Create VM')).toHaveCount(0);
+
+  await cluster.sh('holm access token delete ruth');
+  await expect(page.getByText('You are signed out')).toBeVisible();
+
+  await cluster.sh('holm project create shop');
+  await signIn(page, await cluster.sh('holm access token create ben --role operator --project shop'));
+  const sections = page.getByRole('navigation', { name: 'Main' }).getByRole('link');
+  await expect(sections).toHaveText(['Overview', 'VMs', 'Images', 'Volumes', 'Networks', 'Operations', 'Access']);
+  await link(page, 'Create VM').click();
+  await submit(page, 'Create VM');
+  await link(page, 'Console').click();
+  await expect(page.locator('.xterm-rows')).toContainText('Holm simulated guest vm-1');
+  await link(page.getByRole('main'), 'VMs').click();
+  await expect(page.getByRole('table').getByRole('link')).toHaveText(['shop/vm-1']);
+
+  await button(page, 'Sign out').click();
+  await expect(page.getByLabel('Login')).toBeVisible();
+  await page.reload();
+  await expect(page.getByLabel('Login')).toBeVisible();
+});
+
+test('an administrator follows a link, gives access and adds a node', async ({ page, newCluster }) => {
+  const cluster = await closedCluster(await newCluster(1));
+  await page.goto(await cluster.sh('holm ui --link'));
+  await link(page, 'Access').click();
+  expect(page.url()).not.toContain('link=');
+
+  await link(page, 'Create token').click();
+  await field(page, 'Name').fill('olga');
+  await field(page, 'Role').selectOption('operator');
+  await button(page, 'Create token').click();
+  const login = await page.getByRole('figure', { name: 'Login' }).getByRole('code').innerText();
+  expect(JSON.parse(await cluster.sh(`HOLM_TOKEN=${login} holm whoami -o json`))).toMatchObject({
+    name: 'olga',
+    role: 'operator',
+  });
+  await submit(page, 'Done');
+  await expect(row(page, 'olga')).toBeVisible();
+  await expectAccessible(page);
+  await link(page, 'Delete olga').click();
+  await submit(page, 'Delete token');
+  await expect(link(page, 'Delete olga')).toHaveCount(0);
+
+  await link(page, 'Nodes').click();
+  await link(page, 'Add node').click();
+  await button(page, 'Create join token').click();
+  const join = await page.getByRole('figure', { name: 'Command for the new machine' }).getByRole('code').innerText();
+  // Without `--start`, because the test runs the daemon itself and not through systemd.
+  const [peer, api] = await freeAddresses(2);
+  await cluster.sh(
+    `${join.replace(' --start', '')} --name added --data-dir "$PWD/added" --peer-listen ${peer} --api-listen ${api}`,
+  );
+  cluster.spawn('holmd', [
+    'run',
+    '--data-dir',
+    `${cluster.folder}/added`,
+    '--run-dir',
+    `${cluster.folder}/run`,
+    '--hypervisor',
+    'simulated',
+  ]);
+  await expect(page.getByText('added has joined and is up.')).toBeVisible();
+});
+
+test('a top shows its cell and the VMs in it', async ({ page, newCluster }) => {
+  const [top, cell] = [await newCluster(1), await newCluster(1)];
+  await cell.createVms({ name: 'till' });
+  await Promise.all([top.close(), cell.close()]);
+  await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name harbour --accept-equal-names`);
+
+  const proxy = await top.proxy();
+  await page.goto(proxy.replace(/#.*/, ''));
+  await expect(page.getByText('Open the link that holm ui printed')).toBeVisible();
+  await page.goto(proxy);
+  await link(page, 'Cells').click();
+  await expect(row(page, 'harbour')).toContainText(/connected.*1 of 1 up/);
+  await link(page, 'VMs').click();
+  await expect(row(page, 'till')).toContainText('harbour/n1');
+  await link(page, 'till').click();
+  await expect(page.getByRole('region', { name: 'In the cluster' })).toContainText('harbour');
+});
