@@ -8,5 +8,6 @@ export default defineConfig({
   outputDir: '../../.test-results',
   reporter: 'dot',
   timeout: 30 * 60_000,
+  use: { ...base.use, actionTimeout: 15 * 60_000 },
   expect: { timeout: 15 * 60_000 },
 });

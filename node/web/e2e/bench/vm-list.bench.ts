@@ -1,4 +1,4 @@
-// Measures the list with 10,000 VMs on a real daemon, and prints JSON. No figure makes it fail.
+// Measures the list with 10,000 VMs on a real daemon, and prints one line of JSON per page load. No figure makes it fail.
 // The VMs are placed and powered off. Set HOLM_BENCH_VMS to a multiple of 1,000 for another number.
 
 import type { Page } from '@playwright/test';
@@ -9,15 +9,17 @@ const BATCH = 1000;
 const LOADS = 3;
 const SEARCHES = ['rack', 'rack3', 'rack3-12', '', '-77', 'no such vm', ''];
 
-/** Records, in the page, the time from the start of the navigation to the frames with the first and the last rows. */
+/** Marks, in the page, the frames that show the first rows and the complete list. */
 function markFrames(total: string): void {
-  const check = (): void => {
-    if (document.querySelector('tbody a') && performance.getEntriesByName('first').length === 0)
-      performance.mark('first');
-    if (document.querySelector('.amount')?.textContent === total) performance.mark('all');
-    else requestAnimationFrame(check);
-  };
-  requestAnimationFrame(check);
+  const pending = new Map([
+    ['first', () => document.querySelector('tbody a') !== null],
+    ['all', () => document.querySelector('.amount')?.textContent === total],
+  ]);
+  new MutationObserver(() => {
+    for (const [mark, isReached] of pending) {
+      if (isReached() && pending.delete(mark)) requestAnimationFrame(() => setTimeout(() => performance.mark(mark)));
+    }
+  }).observe(document, { childList: true, characterData: true, subtree: true });
 }
 
 /** The time from an input event to the end of the frame that shows its result. */
@@ -47,22 +49,21 @@ test('the list of VMs', async ({ browser, newCluster }) => {
   }
   await expect.poll(async () => (await cluster.items('/v1/vms?status=BUILD&limit=1')).length).toBe(0);
 
-  const figures = { vms: VMS, first_rows_ms: [] as number[], all_rows_ms: [] as number[], filter_ms: [] as number[] };
   for (let load = 0; load < LOADS; load += 1) {
     // A new context has an empty cache.
     const page = await browser.newPage();
     await page.addInitScript(markFrames, `${VMS.toLocaleString('en')} VMs`);
     await page.goto(cluster.url('vms'));
-    await page.waitForFunction(() => performance.getEntriesByName('all').length > 0);
+    await page.waitForFunction(() => performance.getEntriesByName('all').length > 0, null, { polling: 500 });
     const markMs = (name: string): Promise<number> =>
       page.evaluate((mark) => Math.round(performance.getEntriesByName(mark)[0]?.startTime ?? Number.NaN), name);
-    figures.first_rows_ms.push(await markMs('first'));
-    figures.all_rows_ms.push(await markMs('all'));
+    const filterMs: number[] = [];
     for (const text of SEARCHES) {
-      figures.filter_ms.push(await measureSearch(page, text));
+      filterMs.push(await measureSearch(page, text));
       if (text === 'no such vm') await expect(page.getByText('No VM matches')).toBeVisible();
     }
+    const times = { first_rows_ms: await markMs('first'), all_rows_ms: await markMs('all'), filter_ms: filterMs };
+    console.log(JSON.stringify({ vms: VMS, ...times }));
     await page.close();
   }
-  console.log(JSON.stringify(figures));
 });
