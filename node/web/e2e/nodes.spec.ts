@@ -1,4 +1,4 @@
-import { type Cluster, diskImage } from './fixtures/cluster';
+import type { Cluster } from './fixtures/cluster';
 import { button, command, expectAccessible, field, link, pageHead, row, screenshot, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
@@ -76,20 +76,17 @@ test('a drain states its cost first, and empties the node', async ({ page, clust
 });
 
 test('a running operation is shown on every page, and can be cancelled', async ({ page, cluster }) => {
-  await cluster.api('POST', '/v1/images?name=full&kind=raw-disk', diskImage(24).fill('not zeros', 512));
-  await cluster.createVms({ name: 'slow', image: 'full' });
-  const { node } = await cluster.vm('slow');
-  // At this rate, copying the disk outlasts the test.
-  await cluster.api('POST', '/v1/vms/slow/migrate', { bandwidth_bytes_per_s: 65_536 });
+  await cluster.createVms({ name: 'ledger', off: true });
+  const { id, created_at } = await cluster.vm('ledger');
+  // A restore runs until its disk arrives, and this test sends none.
+  await cluster.api('PUT', '/v1/vms/ledger/restore', { source: id, taken_at: created_at, disk_sha256: 'none' });
   await page.goto(cluster.url('images'));
-  await page
-    .getByRole('region', { name: 'Running operations' })
-    .getByRole('link', { name: /Migrate VM slow/ })
-    .click();
-  await page.getByRole('link', { name: /^Cancel Migrate VM slow/ }).click();
+  const tray = page.getByRole('region', { name: 'Running operations' });
+  await tray.getByRole('link', { name: /ledger/ }).click();
+  await page.getByRole('link', { name: /^Cancel .*ledger/ }).click();
   await submit(page, 'Cancel operation');
-  await expect(page.getByRole('row', { name: /Migrate VM slow/ })).toContainText('cancelled');
-  expect((await cluster.vm('slow')).node).toBe(node);
+  await expect(page.getByRole('row', { name: /ledger/ })).toContainText('cancelled');
+  await expect(tray).toBeHidden();
 });
 
 test('a blocked drain is announced, reported and cancelled', async ({ page, cluster }) => {
