@@ -9,7 +9,7 @@ use serde::Deserialize;
 use crate::process;
 
 /// The arguments of cargo that select the packages of a release.
-pub const SHIPPED: [&str; 4] = ["--package", "holm-node", "--package", "holm"];
+pub const SHIPPED: [&str; 4] = ["--package", "holmd", "--package", "holm"];
 
 /// Cargo's profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,7 +17,7 @@ const LOG_LINES: usize = 8;
 /// The daemon's binary: `$HOLMD`, beside this program, or on PATH.
 pub fn find() -> Result<PathBuf, Error> {
     let missing = |detail: String| {
-        let hint = "build it with `cargo build -p holm-node`, or set the variable HOLMD to its path";
+        let hint = "build it with `cargo build -p holmd`, or set the variable HOLMD to its path";
         Error::Failed { detail, hint: Some(hint.into()) }
     };
     if let Some(named) = std::env::var_os("HOLMD").filter(|name| !name.is_empty()) {

@@ -30,7 +30,7 @@ pub fn history(
 ) -> anyhow::Result<()> {
     let built =
         programs.map(|folder| folder.join("examples").join(EXAMPLE)).filter(|example| example.is_file());
-    let run = ["run", "--quiet", "--release", "--package", "holm-node", "--example", EXAMPLE, "--"];
+    let run = ["run", "--quiet", "--release", "--package", "holmd", "--example", EXAMPLE, "--"];
     for vms in [0, 20, VMS] {
         let mut example = built.as_ref().map_or_else(|| workspace::cargo(&run), Command::new);
         example.arg(parent).arg(vms.to_string()).arg(if quick { "3" } else { "35" });
