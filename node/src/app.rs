@@ -29,6 +29,7 @@ use crate::lease::Current;
 use crate::peer::links::Links;
 use crate::rate_limit::RateLimiter;
 use crate::usage::Usage;
+use crate::web::Web;
 use crate::web_origin::OwnOrigins;
 
 /// State that the daemon's parts share; made once, by the wiring.
@@ -40,6 +41,8 @@ pub struct App {
     pub started_at: Instant,
     /// The origins whose web pages may send requests.
     pub origins: OwnOrigins,
+    /// The web page and the state of its users.
+    pub web: Web,
     /// This node's lease.
     pub lease: Arc<Current>,
     /// Imports that are storing images here.
@@ -94,6 +97,7 @@ impl App {
         audit: Audit,
         run_dir: &Path,
         origins: OwnOrigins,
+        web: Web,
     ) -> Self {
         let drbd = holm_vmm::drbd::Drbd::new(hypervisor.vm_root(), run_dir, crate::hypervisor::vmm_user());
         Self {
@@ -104,6 +108,7 @@ impl App {
             audit,
             started_at: Instant::now(),
             origins,
+            web,
             lease: Arc::new(Current::new(run_dir)),
             imports: Arc::default(),
             networks: HostNetworks::default(),

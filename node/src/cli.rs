@@ -62,6 +62,9 @@ pub enum Command {
     Shim(Shim),
     /// Write the built-in test guest, a kernel image of a few hundred bytes, to a file.
     TestGuest(TestGuest),
+    /// Print the licences of the packages in the web page. Fails if this program does not include the page.
+    #[command(hide = true)]
+    WebLicenses,
     /// Write the manual pages of this program to a directory.
     #[command(hide = true)]
     Manual { folder: PathBuf },

@@ -13,6 +13,7 @@ mod set_address;
 mod test_guest;
 mod units;
 mod watchdog;
+mod web_licenses;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -21,14 +22,15 @@ use anyhow::Context;
 use clap::{CommandFactory, Parser};
 
 use crate::cli::{Cli, Command};
+use crate::web::EmbeddedFiles;
 
 /// Runs the program and returns its exit code.
-pub fn main() -> ExitCode {
+pub fn main(page: EmbeddedFiles) -> ExitCode {
     let result = match Cli::parse().command {
         Command::Init(args) => init::run(args),
         Command::Join(args) => join::run(args),
         Command::InstallHypervisor(args) => install_hypervisor::run(&args),
-        Command::Run(args) => run::run(args),
+        Command::Run(args) => run::run(args, page),
         Command::Recover(args) => recover::run(&args),
         Command::SetAddress(args) => set_address::run(args),
         Command::Reset(args) => reset::run(&args),
@@ -38,6 +40,7 @@ pub fn main() -> ExitCode {
         // The shim stays single-threaded, so it runs before any runtime exists; this call does not return.
         Command::Shim(args) => holm_vmm::shim::main(args.args),
         Command::TestGuest(args) => test_guest::run(&args),
+        Command::WebLicenses => web_licenses::run(page),
         Command::Manual { folder } => {
             clap_mangen::generate_to(Cli::command(), folder).context("cannot write the manual pages")
         }

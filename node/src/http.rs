@@ -14,6 +14,7 @@ mod server;
 mod usage;
 mod vms;
 mod volumes;
+mod web_page;
 
 use std::sync::{Arc, LazyLock};
 
@@ -96,6 +97,7 @@ fn routes() -> Vec<Route> {
         usage::routes(),
         access::routes(),
         cells::routes(),
+        web_page::routes(),
         vec![route!(GET, "/openapi.json", serve_document, Reader, Project)],
     ]
     .concat()

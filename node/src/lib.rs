@@ -27,5 +27,6 @@ pub mod rate_limit;
 pub mod reserved_ports;
 pub mod systemd;
 pub mod usage;
+pub mod web;
 pub mod web_origin;
 pub mod wiring;

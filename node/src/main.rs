@@ -5,6 +5,9 @@ mod allocator;
 #[global_allocator]
 static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
+/// The web page, which `build/main.rs` builds.
+static PAGE: holm_node::web::EmbeddedFiles = include!(concat!(env!("OUT_DIR"), "/page.rs"));
+
 fn main() -> std::process::ExitCode {
-    holm_node::commands::main()
+    holm_node::commands::main(PAGE)
 }

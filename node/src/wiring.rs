@@ -25,6 +25,7 @@ use self::tasks::{essential, essential_until_done};
 use crate::app::{App, Shared};
 use crate::audit::Audit;
 use crate::config::{Config, FILE};
+use crate::web::{Page, Web};
 use crate::{cells, event_log, http, hypervisor, leader, listen, log, systemd};
 
 /// How often the daemon checks whether `holmd recover` has written a plan.
@@ -45,6 +46,7 @@ pub enum End {
 /// When a part cannot be started.
 pub async fn serve(
     config: Config,
+    page: Page,
     data_dir: &Path,
     moved: bool,
     timing: Timing,
@@ -76,8 +78,9 @@ pub async fn serve(
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
     let audit = Audit::start(data_dir, move || clock.now()).context("cannot start the audit log")?;
+    let web = Web { page };
     let app: Shared =
-        Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir, config.own_origins()));
+        Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir, config.own_origins(), web));
     tracing::info!(
         node = %app.raft.node_id(),
         name = config.name,

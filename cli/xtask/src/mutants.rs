@@ -216,6 +216,8 @@ impl Copy {
     fn cargo(&self, words: &[&str]) -> Command {
         let mut command = workspace::cargo(words);
         command.current_dir(&self.tree).env("CARGO_TARGET_DIR", &self.build);
+        // No planted bug is in the web page.
+        command.env("HOLM_WEB", "skip");
         command
     }
 

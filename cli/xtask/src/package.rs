@@ -34,10 +34,15 @@ pub struct Arguments {
 /// Builds the package and prints its path.
 ///
 /// # Errors
-/// When this machine lacks `dpkg-deb`, or a program does not compile.
+/// When this machine lacks `dpkg-deb`, a program does not compile, or `holmd` has no web page.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let architecture = process::capture(Command::new("dpkg").arg("--print-architecture"))
         .context("a package is built with `dpkg-deb`, which Debian and Ubuntu have")?;
+    if arguments.programs.is_none() {
+        // Otherwise a missing Node.js would be reported only after the whole build.
+        process::capture(Command::new("npm").arg("--version"))
+            .context("the package includes the web page. Install Node.js 20.19 or later with npm")?;
+    }
     let programs = workspace::released(arguments.programs.as_deref(), workspace::Profile::Dist)?;
     let version = match &arguments.version {
         Some(version) => version.clone(),
@@ -65,6 +70,8 @@ fn version() -> anyhow::Result<String> {
 
 /// Puts the files to be installed below `tree`.
 fn fill(tree: &Path, programs: &Programs) -> anyhow::Result<()> {
+    let page_notices = process::capture(Command::new(&programs.holmd).arg("web-licenses"))
+        .context("the package must include the web page")?;
     for program in [&programs.holm, &programs.holmd] {
         let name = program.file_name().context("a program has a name")?;
         put(&tree.join("usr/bin").join(name), &fs::read(program)?, PROGRAM)?;
@@ -97,6 +104,7 @@ fn fill(tree: &Path, programs: &Programs) -> anyhow::Result<()> {
         notices::of_dependencies()?.as_bytes(),
         FILE,
     )?;
+    put(&tree.join("usr/share/doc/holm/web-page-notices.txt"), page_notices.as_bytes(), FILE)?;
     put(&tree.join("usr/share/doc/holm/rust-library-notices.html"), &notices::of_standard_library()?, FILE)?;
     put(&tree.join("usr/share/doc/holm/copyright"), &fs::read(workspace::root().join("LICENSE"))?, FILE)
 }

@@ -32,6 +32,9 @@ pub struct Run {
     /// first start after the move.
     #[arg(long)]
     pub moved: bool,
+    /// Serve the web page from this folder instead of the built-in one. For work on the page.
+    #[arg(long, hide = true, env = "HOLMD_WEB_DIR", value_name = "DIR")]
+    pub web_dir: Option<PathBuf>,
     /// Never reboot this host, whatever holmd.toml allows. `holm dev` sets the variable.
     #[arg(long, hide = true, env = "HOLMD_DEVELOPMENT")]
     pub development: bool,

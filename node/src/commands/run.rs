@@ -11,17 +11,19 @@ use crate::cli::Run;
 use crate::config::Config;
 use crate::log;
 use crate::raft_thread::RaftThread;
+use crate::web::{EmbeddedFiles, Page};
 use crate::wiring::{End, LAST_ERROR, serve};
 
 /// `holmd run`: runs until SIGTERM or SIGINT.
 ///
 /// # Errors
 /// When a needed part cannot be started; the message names it and the remedy.
-pub fn run(mut args: Run) -> Result<()> {
+pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     // Shims get these paths, and have another working directory.
     args.data_dir = std::path::absolute(&args.data_dir)?;
     args.run_dir = args.run_dir.map(std::path::absolute).transpose()?;
     let data_dir = args.data_dir.clone();
+    let page = args.web_dir.take().map_or(Page::Embedded(embedded), Page::Folder);
     let moved = args.moved;
     let timing = Timing {
         replace_voter_after: Duration::from_secs(args.replace_voter_after.into()),
@@ -35,7 +37,7 @@ pub fn run(mut args: Run) -> Result<()> {
     let vms = tokio::runtime::Builder::new_multi_thread().thread_name(log::VM_TASKS).enable_all().build()?;
     let raft = RaftThread::start()?;
     let run_dir = config.run_dir.clone();
-    let result = runtime.block_on(serve(config, &data_dir, moved, timing, &raft.runtime, vms.handle()));
+    let result = runtime.block_on(serve(config, page, &data_dir, moved, timing, &raft.runtime, vms.handle()));
     if let Err(error) = &result {
         // `holm` shows it to people who find no daemon here.
         let _ = std::fs::write(run_dir.join(LAST_ERROR), format!("{error:#}\n"));

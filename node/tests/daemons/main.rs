@@ -67,4 +67,5 @@ mod vm_pause;
 mod volumes;
 mod watchdog;
 mod web_origins;
+mod web_page;
 mod wrong_clocks;

@@ -110,7 +110,7 @@ pub const PLANS: &[Plan] = &[
                 "web_origin",
             ],
             &["config", "event_log", "health", "leader", "lease", "peer", "usage"],
-            &["cli", "hypervisor", "log"],
+            &["cli", "hypervisor", "log", "web"],
             &["audit", "raft_thread"],
             &["app", "listen"],
             &["agent", "cells"],
@@ -125,7 +125,7 @@ pub const PLANS: &[Plan] = &[
         module: &["http"],
         layers: &[
             &["server"],
-            &["images", "incoming", "networks", "operations", "placement", "volumes"],
+            &["images", "incoming", "networks", "operations", "placement", "volumes", "web_page"],
             &["nodes"],
             &["access", "cluster", "vms"],
             &["cells", "usage"],

@@ -11,7 +11,7 @@ use crate::ops::{Caller, Failure, Result};
 /// The part of the cluster that a route shows or changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// Only names, versions and a hash. The route needs no credential, even in a closed cluster.
+    /// Only names, versions, a hash and the files of the web page. The route needs no credential, even in a closed cluster.
     Public,
     /// The project of the request, or records that all projects share. A token that is limited to one project can use the route.
     Project,
