@@ -21,6 +21,7 @@ pub mod route;
 pub mod session;
 pub mod traffic;
 pub mod upgrade;
+pub mod websocket;
 
 pub use self::answer::Answer;
 pub use self::extract::{Change, Named, NoBody};

@@ -23,12 +23,14 @@ pub fn require(headers: &HeaderMap, protocol: &'static str, command: &str) -> Re
         .hint(format!("use `{command}`, or send `Connection: upgrade` and `Upgrade: {protocol}`")))
 }
 
-fn asks_for(headers: &HeaderMap, protocol: &str) -> bool {
-    let lists = |name: header::HeaderName, word: &str| {
-        let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-        values.flat_map(|value| value.split(',')).any(|value| value.trim().eq_ignore_ascii_case(word))
-    };
-    lists(header::CONNECTION, "upgrade") && lists(header::UPGRADE, protocol)
+pub(super) fn asks_for(headers: &HeaderMap, protocol: &str) -> bool {
+    lists(headers, header::CONNECTION, "upgrade") && lists(headers, header::UPGRADE, protocol)
+}
+
+/// Whether the header `name`, which is a list, contains `word`.
+pub(super) fn lists(headers: &HeaderMap, name: header::HeaderName, word: &str) -> bool {
+    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).any(|value| value.trim().eq_ignore_ascii_case(word))
 }
 
 /// Joins the client's connection to `guest` as soon as the answer is sent, for as long as the client's credential is valid.

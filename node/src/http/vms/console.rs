@@ -15,6 +15,7 @@ use tokio::net::UnixStream;
 use crate::app::Shared;
 use crate::http::server::framing::{self, GuestError};
 use crate::http::server::proxy::forward;
+use crate::http::server::websocket::Handshake;
 use crate::http::server::{Named, ProjectHeader, Query, Route, route, upgrade};
 use crate::ops::vms::location::{Place, place};
 use crate::ops::{Failure, Project, Result};
@@ -128,12 +129,13 @@ fn overlap(printed: &[u8], live: &[u8]) -> usize {
 
 /// Open the guest's serial console.
 ///
-/// The connection is upgraded to `holm-console`, and then carries raw bytes in both directions.
+/// The connection is upgraded to `holm-console`, and then carries raw bytes in both directions. Browsers use a
+/// WebSocket instead. Its messages carry the same bytes, and a client's message can have up to 64 KiB.
 #[utoipa::path(get, path = "/v1/vms/{vm}/console", tag = "vms",
     params(
         ("vm" = String, Path, description = "Name or id"),
         ProjectHeader,
-        ("Upgrade" = String, Header, description = "`holm-console`"),
+        ("Upgrade" = String, Header, description = "`holm-console` or `websocket`"),
         ("Connection" = String, Header, description = "`upgrade`"),
         ("Holm-Framing" = Option<String>, Header, description = "`1` requests frames with keep-alives and an explicit end"),
     ),
@@ -144,7 +146,10 @@ async fn console(
     Named(name): Named,
     request: Request,
 ) -> Result<Response> {
-    upgrade::require(request.headers(), CONSOLE_PROTOCOL, &format!("holm vm console {name}"))?;
+    let websocket = Handshake::of(request.headers())?;
+    if websocket.is_none() {
+        upgrade::require(request.headers(), CONSOLE_PROTOCOL, &format!("holm vm console {name}"))?;
+    }
     let vm = match place(&app, &project, &name).await? {
         Place::Here(vm) => vm,
         Place::There(node) => return forward(&app, &node, request).await,
@@ -155,7 +160,10 @@ async fn console(
         let refusal = state.vms.get(&vm).and_then(|vm| actions::check(state, VmAction::Console, vm).err());
         refusal.map_or_else(|| refused(error), Failure::from)
     })?;
-    Ok(upgrade::join(request, CONSOLE_PROTOCOL, guest, GuestError::Ends))
+    Ok(match websocket {
+        Some(handshake) => handshake.join(request, guest),
+        None => upgrade::join(request, CONSOLE_PROTOCOL, guest, GuestError::Ends),
+    })
 }
 
 #[cfg(test)]
