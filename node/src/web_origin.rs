@@ -99,6 +99,14 @@ pub struct OwnOrigins {
 }
 
 impl OwnOrigins {
+    /// The origin at which people open this node's page. `is_https` is the scheme that the node serves.
+    pub fn for_links(&self, is_https: bool) -> String {
+        match self.configured.first() {
+            Some(origin) => origin.to_string(),
+            None => format!("{}://{}", if is_https { "https" } else { "http" }, self.advertised),
+        }
+    }
+
     /// Whether `origin` belongs to this node. `is_https` is the scheme that the node serves, and `is_local` tells the addresses of
     /// this host, which matter if the node listens on all of them.
     pub fn contain(&self, origin: &WebOrigin, is_https: bool, is_local: impl Fn(IpAddr) -> bool) -> bool {

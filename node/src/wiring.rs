@@ -78,7 +78,7 @@ pub async fn serve(
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
     let audit = Audit::start(data_dir, move || clock.now()).context("cannot start the audit log")?;
-    let web = Web { page };
+    let web = Web { page, sessions: parking_lot::Mutex::default() };
     let app: Shared =
         Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir, config.own_origins(), web));
     tracing::info!(

@@ -25,7 +25,9 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
                 .collect();
             // An upload is identified by its own id, and each part by its offset; a VM's disk by its digest.
             let is_upload = path.starts_with("/v1/uploads/") || path == "/v1/vms/{vm}/disk";
-            let is_write = method != "get" && !is_upload;
+            // Sessions are not part of the cluster state.
+            let is_session = operation["tags"][0] == "sessions";
+            let is_write = method != "get" && !is_upload && !is_session;
             assert_eq!(names.contains(&"Idempotency-Key"), is_write, "{method} {path}: {names:?}");
             assert!(ids.insert(operation["operationId"].to_string()), "{method} {path}: its id is taken");
         }

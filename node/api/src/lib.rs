@@ -42,6 +42,7 @@ pub mod resize;
 pub mod restore;
 pub mod scheduler;
 pub mod scheduling;
+pub mod session;
 pub mod snapshot;
 pub mod ssh_key;
 pub mod time;

@@ -1,12 +1,20 @@
-//! Access: the mode of the cluster, tokens that admit nodes, tokens of people and programs, and the audit log.
+//! Access: the mode of the cluster, tokens that admit nodes, tokens of people and programs, sessions of browsers, and the audit log.
 
 mod access_tokens;
 mod audit_log;
 mod join_tokens;
+mod sessions;
 mod status;
 
 use crate::http::server::Route;
 
 pub fn routes() -> Vec<Route> {
-    [status::routes(), join_tokens::routes(), access_tokens::routes(), audit_log::routes()].concat()
+    [
+        status::routes(),
+        join_tokens::routes(),
+        access_tokens::routes(),
+        sessions::routes(),
+        audit_log::routes(),
+    ]
+    .concat()
 }

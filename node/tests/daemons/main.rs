@@ -69,4 +69,5 @@ mod watchdog;
 mod web_console;
 mod web_origins;
 mod web_page;
+mod web_sessions;
 mod wrong_clocks;

@@ -13,13 +13,13 @@ use holm_model::{State, Timestamp, limits};
 use holm_raft::Published;
 
 use super::caller::Credential;
-use super::cross_site;
 use super::edge::RequestId;
 use super::extract::drain;
 use super::problem::{method_not_allowed, no_such_route};
 use super::rights::{Rights, Scope};
 use super::route::RightsTable;
 use super::session::Session;
+use super::{browser, cross_site};
 use crate::app::{App, REQUESTS_A_SECOND};
 use crate::audit::{Audit, Record};
 use crate::listen::Origin;
@@ -45,7 +45,7 @@ pub async fn gate<F: Future<Output = Response>>(
     let is_public = rights
         .or_else(|| table.get(&Method::GET, route?))
         .is_some_and(|rights| rights.scope == Scope::Public);
-    let credential = Credential::of(&origin, request.headers());
+    let (mut credential, mut signed_out) = (Credential::of(&origin, request.headers()), None);
     let is_write = route.is_some() && changes_something(request.method(), rights);
     let caller = if is_too_fast(app, &origin) {
         let detail =
@@ -56,7 +56,13 @@ pub async fn gate<F: Future<Output = Response>>(
     } else if is_public {
         Ok(Caller::anonymous())
     } else {
-        identify(app, credential, &origin, request.headers()).await
+        match browser::credential(app, &origin, &request) {
+            Ok(found) => {
+                (credential, signed_out) = found;
+                identify(app, credential, &origin, request.headers()).await
+            }
+            Err(failure) => Err(failure),
+        }
     };
     let (known, allowed) = match caller {
         Ok(caller) => {
@@ -78,7 +84,7 @@ pub async fn gate<F: Future<Output = Response>>(
     let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write));
     let response = match allowed {
         Ok(caller) => {
-            let session = Session::new(app, credential, &origin);
+            let session = Session::new(app, credential, &origin, signed_out);
             request.extensions_mut().insert(caller);
             request.extensions_mut().insert(session.clone());
             session.bind(next(request).await)

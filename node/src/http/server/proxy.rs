@@ -15,6 +15,7 @@ use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
+use super::browser;
 use super::session::Session;
 use crate::app::App;
 use crate::ops::{Caller, Failure, Result};
@@ -133,6 +134,7 @@ pub fn readdressed(request: Request, target: &str, host: &str) -> Result<Request
     parts.headers.insert(header::HOST, host);
     // The other one needs no secret.
     parts.headers.remove(header::AUTHORIZATION);
+    browser::remove_secrets(&mut parts.headers);
     // This node has accepted the web page, which is foreign to the other one.
     parts.headers.remove(header::ORIGIN);
     parts.headers.remove("sec-fetch-site");

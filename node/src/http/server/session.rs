@@ -9,9 +9,11 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use futures::StreamExt;
 use holm_model::access::AccessMode;
+use holm_model::secret::Digest;
 use holm_raft::Handle;
 use hyper::body::Body as _;
 use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
+use tokio_util::sync::CancellationToken;
 
 use super::caller::Credential;
 use crate::app::App;
@@ -26,11 +28,33 @@ pub struct Session {
     raft: Handle,
     credential: Credential,
     is_root: bool,
+    /// For a browser that has signed in: cancelled when it signs out.
+    signed_out: Option<CancellationToken>,
 }
 
 impl Session {
-    pub fn new(app: &App, credential: Credential, origin: &Origin) -> Self {
-        Self { raft: app.raft.clone(), credential, is_root: *origin == Origin::Local }
+    pub fn new(
+        app: &App,
+        credential: Credential,
+        origin: &Origin,
+        signed_out: Option<CancellationToken>,
+    ) -> Self {
+        Self { raft: app.raft.clone(), credential, is_root: *origin == Origin::Local, signed_out }
+    }
+
+    /// The digest of the access token behind the request, if there is one.
+    pub fn token(&self) -> Option<Digest> {
+        let (Credential::Token(secret) | Credential::Certificate(secret)) = self.credential else {
+            return None;
+        };
+        self.raft.state().state.access.token_of(secret).map(|token| token.secret)
+    }
+
+    /// Ends the browser's session to which the request belongs.
+    pub fn sign_out(&self) {
+        if let Some(signed_out) = &self.signed_out {
+            signed_out.cancel();
+        }
     }
 
     /// The session that the gate put into the request. None if the request did not pass the gate.
@@ -43,6 +67,7 @@ impl Session {
         let state = &published.state;
         match self.credential {
             _ if self.is_root => true,
+            _ if self.signed_out.as_ref().is_some_and(CancellationToken::is_cancelled) => false,
             // An open cluster asks for no credential until it is closed.
             Credential::None => self.raft.trust().mode() != AccessMode::Closed,
             Credential::Certificate(holder)

@@ -1,0 +1,64 @@
+//! Sessions of the web page, with a node or with `holm ui`. The types do not implement `Debug`, because they hold secrets.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Request header with the secret of a session.
+pub const HEADER: &str = "holm-session";
+/// The scheme of an `Authorization` header that carries the secret of a sign-in link.
+const LINK_SCHEME: &str = "link";
+/// A browser cannot add headers to a WebSocket. It offers a subprotocol of this prefix and the session's secret instead.
+const PROTOCOL_PREFIX: &str = "holm-session.";
+
+/// A new session of the web page.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct WebSession {
+    /// Send this value in the header `Holm-Session` of every request, together with the session's cookie.
+    pub secret: String,
+}
+
+/// A link that signs a browser in once.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct SignInLink {
+    /// The address of this node's web page, with the secret in its fragment.
+    pub url: String,
+    /// The time within which the link must be opened.
+    pub ttl_s: u64,
+    /// The SHA-256 of the node's self-signed certificate for browsers. Null if the node does not use one.
+    pub fingerprint: Option<String>,
+}
+
+/// The link that opens the page at `origin`, such as `https://holm.example.com`, and signs in with `secret`.
+pub fn link(origin: &str, secret: &str) -> String {
+    format!("{origin}/ui/#link={secret}")
+}
+
+/// The secret in the header `Authorization: Link SECRET`.
+pub fn link_secret(authorization: &str) -> Option<&str> {
+    let (scheme, secret) = authorization.split_once(' ')?;
+    scheme.eq_ignore_ascii_case(LINK_SCHEME).then(|| secret.trim())
+}
+
+/// The secret of a session in the header `Sec-WebSocket-Protocol`.
+pub fn protocol_secret(offered: &str) -> Option<&str> {
+    offered.split(',').find_map(|protocol| protocol.trim().strip_prefix(PROTOCOL_PREFIX))
+}
+
+/// The header `Sec-WebSocket-Protocol` without the secret of a session, for a request that is passed on.
+pub fn protocols_without_secret(offered: &str) -> String {
+    let others = offered.split(',').map(str::trim).filter(|protocol| !protocol.starts_with(PROTOCOL_PREFIX));
+    others.collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secret_is_separated_from_the_other_subprotocols() {
+        let offered = "holm-console, holm-session.abc";
+        assert_eq!(protocol_secret(offered), Some("abc"));
+        assert_eq!(protocols_without_secret(offered), "holm-console");
+        assert_eq!(protocol_secret("holm-console"), None);
+    }
+}
