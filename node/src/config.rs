@@ -19,7 +19,7 @@ pub use self::sections::{
     HypervisorChoice, HypervisorConfig, InventoryConfig, Listen, LogConfig, LogFormat, NetworksConfig,
     WebConfig,
 };
-use crate::web_origin::OwnOrigins;
+use crate::web_origin::{OwnOrigins, Service};
 
 /// The default data directory, which the systemd units use.
 pub const DEFAULT_DATA_DIR: &str = "/var/lib/holm";
@@ -97,8 +97,12 @@ impl Config {
 
     /// The origins whose web pages may send requests to this node.
     pub fn own_origins(&self) -> OwnOrigins {
-        let configured = self.web.allowed_origins.clone();
-        OwnOrigins { listen: self.api.listen, advertised: self.api.advertised(), configured }
+        let api = Service { listen: self.api.listen, advertised: self.api.advertised() };
+        let web = self.web.listen.map(|listen| match listen.ip().is_unspecified() {
+            true => Service { listen, advertised: format!("{}:{}", api.host(), listen.port()) },
+            false => Service { listen, advertised: listen.to_string() },
+        });
+        OwnOrigins { api, web, configured: self.web.allowed_origins.clone() }
     }
 
     /// Whether a service listens where other hosts reach it.
@@ -170,6 +174,7 @@ impl Config {
             );
             return Err(Error::Invalid { field: "hypervisor.firmware", message });
         }
+        self.check_web(is_closed)?;
         // sockaddr_un holds 108 bytes; a VM's sockets need room below.
         if self.run_dir.as_os_str().len() > 60 {
             let message =
@@ -178,6 +183,28 @@ impl Config {
             return Err(Error::Invalid { field: "run_dir", message });
         }
         Ok(())
+    }
+
+    fn check_web(&self, is_closed: bool) -> Result<(), Error> {
+        let invalid = |field, message: &str| Err(Error::Invalid { field, message: message.to_owned() });
+        match (self.web.listen, &self.web.certificate, &self.web.key) {
+            (_, Some(_), None) => {
+                invalid("web.key", "is missing. Set it to the file with the certificate's private key")
+            }
+            (_, None, Some(_)) => invalid("web.certificate", "is missing. Set it, or remove `web.key`"),
+            (None, Some(_), _) => invalid(
+                "web.listen",
+                "is missing. Set the address that uses the certificate, such as \"0.0.0.0:443\"",
+            ),
+            (Some(address), ..) if !address.ip().is_loopback() && !self.insecure && !is_closed => {
+                Err(Error::Insecure { field: "web", address })
+            }
+            (Some(address), ..) if address == self.api.listen || address == self.peer.listen => invalid(
+                "web.listen",
+                "is the same as `api.listen` or `peer.listen`. Use another port, such as 443",
+            ),
+            _ => Ok(()),
+        }
     }
 }
 

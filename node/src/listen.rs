@@ -21,7 +21,7 @@ use hyper_util::rt::TokioTimer;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-pub use self::accept::{Accept, Remote};
+pub use self::accept::{Accept, Browsers, Remote};
 pub use self::bind::{bind, bind_error};
 use self::connection::Connection;
 pub use self::held_body::HeldBody;

@@ -1,10 +1,14 @@
 //! The node's state for browsers. The routes that use it are in `http`.
 
+pub mod certificate;
 mod page;
 mod sessions;
 
+use std::sync::Arc;
+
 use parking_lot::Mutex;
 
+pub use self::certificate::{Certificate, PemFiles};
 pub use self::page::{EmbeddedFiles, Page};
 pub use self::sessions::{LINK_TTL, Sessions};
 
@@ -12,4 +16,6 @@ pub use self::sessions::{LINK_TTL, Sessions};
 pub struct Web {
     pub page: Page,
     pub sessions: Mutex<Sessions>,
+    /// None unless the node serves `web.listen`.
+    pub certificate: Option<Arc<Certificate>>,
 }

@@ -90,29 +90,47 @@ impl From<WebOrigin> for String {
 /// The origins that belong to a node.
 #[derive(Clone, Debug)]
 pub struct OwnOrigins {
-    /// `api.listen`
-    pub listen: SocketAddr,
-    /// `api.advertise`, as `host:port`.
-    pub advertised: String,
+    pub api: Service,
+    /// `web.listen`, which always uses TLS.
+    pub web: Option<Service>,
     /// `web.allowed_origins`
     pub configured: Vec<WebOrigin>,
 }
 
+/// The addresses of one listener.
+#[derive(Clone, Debug)]
+pub struct Service {
+    pub listen: SocketAddr,
+    /// As `host:port`.
+    pub advertised: String,
+}
+
 impl OwnOrigins {
-    /// The origin at which people open this node's page. `is_https` is the scheme that the node serves.
+    /// The origin at which people open this node's page. `is_https` is the scheme of the API.
     pub fn for_links(&self, is_https: bool) -> String {
-        match self.configured.first() {
-            Some(origin) => origin.to_string(),
-            None => format!("{}://{}", if is_https { "https" } else { "http" }, self.advertised),
+        match (self.configured.first(), &self.web) {
+            (Some(origin), _) => origin.to_string(),
+            (None, Some(web)) => format!("https://{}", web.advertised),
+            (None, None) => format!("{}://{}", if is_https { "https" } else { "http" }, self.api.advertised),
         }
     }
 
     /// Whether `origin` belongs to this node. `is_https` is the scheme that the node serves, and `is_local` tells the addresses of
     /// this host, which matter if the node listens on all of them.
     pub fn contain(&self, origin: &WebOrigin, is_https: bool, is_local: impl Fn(IpAddr) -> bool) -> bool {
-        if self.configured.contains(origin) {
-            return true;
-        }
+        self.configured.contains(origin)
+            || self.api.serves(origin, is_https, &is_local)
+            || self.web.as_ref().is_some_and(|web| web.serves(origin, true, &is_local))
+    }
+}
+
+impl Service {
+    /// The advertised host. An IPv6 address keeps its brackets.
+    pub fn host(&self) -> &str {
+        self.advertised.rsplit_once(':').map_or(&self.advertised, |(host, _)| host)
+    }
+
+    fn serves(&self, origin: &WebOrigin, is_https: bool, is_local: impl Fn(IpAddr) -> bool) -> bool {
         let scheme = if is_https { "https" } else { "http" };
         if format!("{scheme}://{}", self.advertised)
             .parse()
@@ -143,8 +161,11 @@ mod tests {
 
     fn allows(listen: &str, origin: &str) -> bool {
         let own = OwnOrigins {
-            listen: listen.parse().unwrap(),
-            advertised: "Node1.shop.example:7460".to_owned(),
+            api: Service {
+                listen: listen.parse().unwrap(),
+                advertised: "Node1.shop.example:7460".to_owned(),
+            },
+            web: None,
             configured: vec!["https://Holm.example.com/".parse().unwrap()],
         };
         let is_local = |address: IpAddr| ["192.0.2.7", "2001:db8::7"].contains(&address.to_string().as_str());

@@ -3,6 +3,7 @@
 
 mod agent;
 mod tasks;
+mod web;
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -25,7 +26,7 @@ use self::tasks::{essential, essential_until_done};
 use crate::app::{App, Shared};
 use crate::audit::Audit;
 use crate::config::{Config, FILE};
-use crate::web::{Page, Web};
+use crate::web::Page;
 use crate::{cells, event_log, http, hypervisor, leader, listen, log, systemd};
 
 /// How often the daemon checks whether `holmd recover` has written a plan.
@@ -78,7 +79,7 @@ pub async fn serve(
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
     let audit = Audit::start(data_dir, move || clock.now()).context("cannot start the audit log")?;
-    let web = Web { page, sessions: parking_lot::Mutex::default() };
+    let (web, browsers) = web::open(&config, data_dir, page);
     let app: Shared =
         Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir, config.own_origins(), web));
     tracing::info!(
@@ -95,6 +96,7 @@ pub async fn serve(
     let socket = config.run_dir.join("api.sock");
     let router = http::router(app.clone());
     start_http(&app, &router, api, &socket, &stop, &tasks)?;
+    web::start(&app, &router, browsers, &tasks);
     agent::start(&app, &config, data_dir, &stop, &tasks, vms)?;
     essential(&tasks, &stop, "leader", leader::run(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "connections to the top", cells::dial::run(app.clone(), router, stop.clone()));

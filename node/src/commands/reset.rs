@@ -76,6 +76,7 @@ pub fn run(args: &Reset) -> Result<()> {
             std::fs::rename(&disks, &kept)?;
         }
         remove(&data_dir.join(crate::usage::DIR))?;
+        remove(&data_dir.join(crate::web::certificate::DIR))?;
         remove(&disks).and_then(|()| remove(&data_dir.join("images")))
     })?;
     if config.is_some() {

@@ -14,11 +14,17 @@ use crate::web_origin::WebOrigin;
 pub struct WebConfig {
     /// Origins whose pages may send requests, in addition to the node's own addresses: `https://holm.example.com`.
     pub allowed_origins: Vec<WebOrigin>,
+    /// A further address for the web page and the API, with a certificate for browsers.
+    pub listen: Option<SocketAddr>,
+    /// The certificate chain for `listen`, in PEM format. A relative path begins in the data directory.
+    pub certificate: Option<PathBuf>,
+    /// The private key of `certificate`, in PEM format.
+    pub key: Option<PathBuf>,
 }
 
 impl WebConfig {
     pub(super) fn is_empty(&self) -> bool {
-        self.allowed_origins.is_empty()
+        *self == Self::default()
     }
 }
 

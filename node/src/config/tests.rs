@@ -101,3 +101,21 @@ fn a_file_of_another_encoding_is_named_as_such() {
     let refusal = Config::read(dir.path()).unwrap_err().to_string();
     assert!(refusal.contains("an encoding other than UTF-8"), "{refusal}");
 }
+
+#[test]
+fn web_listener_needs_a_closed_cluster_and_complete_settings() {
+    let check = |web: &str, is_closed| {
+        let config = Config { web: toml::from_str(web).unwrap(), ..config("127.0.0.1") };
+        config.check(is_closed).map_err(|error| error.to_string())
+    };
+    assert_eq!(check("listen = '0.0.0.0:443'\ncertificate = 'a'\nkey = 'b'", true), Ok(()));
+    for (web, error) in [
+        ("listen = '0.0.0.0:443'", "`web.listen` in holmd.toml exposes an open cluster"),
+        ("listen = '127.0.0.1:7460'", "`web.listen` in holmd.toml is the same as"),
+        ("certificate = 'a'\nkey = 'b'", "`web.listen` in holmd.toml is missing"),
+        ("listen = '127.0.0.1:443'\ncertificate = 'a'", "`web.key` in holmd.toml is missing"),
+        ("listen = '127.0.0.1:443'\nkey = 'b'", "`web.certificate` in holmd.toml is missing"),
+    ] {
+        assert!(check(web, false).unwrap_err().starts_with(error), "{web}");
+    }
+}

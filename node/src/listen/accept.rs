@@ -5,10 +5,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::future::{BoxFuture, ready};
-use holm_trust::Trust;
+use holm_trust::{Peer, Trust};
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 
 use super::origin::Client;
 
@@ -31,6 +33,13 @@ pub struct Remote {
     pub trust: Arc<Trust>,
 }
 
+/// Clients of `web.listen`. They always use TLS with the certificate for browsers, and are never nodes.
+pub struct Browsers {
+    pub listener: TcpListener,
+    pub tls: TlsAcceptor,
+    pub trust: Arc<Trust>,
+}
+
 /// Ends a connection whose client has been unreachable for two minutes. Otherwise a node that waits for bytes over a cut link, as a
 /// top does for the disk of a moving VM, would wait forever.
 fn keep_alive(stream: &TcpStream) -> nix::Result<()> {
@@ -40,18 +49,36 @@ fn keep_alive(stream: &TcpStream) -> nix::Result<()> {
     setsockopt(stream, sockopt::TcpKeepCount, &6)
 }
 
+async fn accept_tcp(listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
+    let (stream, address) = listener.accept().await?;
+    stream.set_nodelay(true)?;
+    keep_alive(&stream)?;
+    Ok((stream, address))
+}
+
 impl Accept for Remote {
     type Stream = holm_trust::Stream<TcpStream>;
 
     async fn accept(&mut self) -> io::Result<Accepted<Self::Stream>> {
-        let (stream, address) = self.listener.accept().await?;
-        stream.set_nodelay(true)?;
-        keep_alive(&stream)?;
+        let (stream, address) = accept_tcp(&self.listener).await?;
         let trust = Arc::clone(&self.trust);
         let opening = async move {
             let stream = trust.accept(stream).await?;
             let peer = stream.peer();
             Ok((stream, Client::Remote { address, peer, trust }))
+        };
+        Ok((Some(address), Box::pin(opening)))
+    }
+}
+
+impl Accept for Browsers {
+    type Stream = Box<TlsStream<TcpStream>>;
+
+    async fn accept(&mut self) -> io::Result<Accepted<Self::Stream>> {
+        let (stream, address) = accept_tcp(&self.listener).await?;
+        let (handshake, trust) = (self.tls.accept(stream), Arc::clone(&self.trust));
+        let opening = async move {
+            Ok((Box::new(handshake.await?), Client::Remote { address, peer: Peer::Encrypted(None), trust }))
         };
         Ok((Some(address), Box::pin(opening)))
     }

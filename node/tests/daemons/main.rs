@@ -66,6 +66,7 @@ mod vm_metadata;
 mod vm_pause;
 mod volumes;
 mod watchdog;
+mod web_certificates;
 mod web_console;
 mod web_origins;
 mod web_page;

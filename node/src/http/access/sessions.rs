@@ -57,7 +57,9 @@ async fn create_link(State(app): State<Shared>, Extension(session): Extension<Se
     let token = token_of(&session)?;
     let secret = pruned(&app).create_link(token, Instant::now());
     let url = link(&app.origins.for_links(app.raft.trust().encrypts()), &secret);
-    let link = SignInLink { url, ttl_s: LINK_TTL.as_secs(), fingerprint: None };
+    let fingerprint =
+        app.web.certificate.as_ref().and_then(|it| Some(it.self_signed_fingerprint()?.to_string()));
+    let link = SignInLink { url, ttl_s: LINK_TTL.as_secs(), fingerprint };
     Ok((StatusCode::CREATED, [NO_STORE], Json(link)).into_response())
 }
 

@@ -1,0 +1,153 @@
+//! The certificate for browsers on `web.listen`: the operator's own, or else a self-signed one that survives restarts. Neither
+//! depends on the cluster's certificate authority, which users must not import into a browser.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use holm_model::secret::Digest;
+use holm_vmm::durable::{self, Sync};
+use parking_lot::Mutex;
+use rustls::ServerConfig;
+use rustls::crypto::{CryptoProvider, ring};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use tokio_rustls::TlsAcceptor;
+
+/// The folder of the self-signed certificate in the data directory.
+pub const DIR: &str = "web";
+/// Time between two reads of the operator's files.
+const RELOAD_PERIOD: Duration = Duration::from_secs(5);
+
+/// The operator's certificate chain and key, in PEM format.
+#[derive(Clone, Debug)]
+pub struct PemFiles {
+    pub certificate: PathBuf,
+    pub key: PathBuf,
+}
+
+/// The certificate that new connections get.
+#[derive(Debug)]
+pub struct Certificate {
+    self_signed: Arc<CertifiedKey>,
+    files: Option<PemFiles>,
+    loaded: Mutex<Loaded>,
+}
+
+#[derive(Debug, Default)]
+struct Loaded {
+    /// The last valid content of the files.
+    valid: Option<Arc<CertifiedKey>>,
+    /// The last error, so that it is logged once.
+    error: Option<String>,
+}
+
+impl Certificate {
+    /// Reads the certificates, and creates the self-signed one for `host` if it is missing.
+    ///
+    /// # Errors
+    /// When the self-signed certificate cannot be stored. An error in `files` is only logged.
+    pub fn open(data_dir: &Path, host: &str, files: Option<PemFiles>) -> Result<Arc<Self>> {
+        let folder = data_dir.join(DIR);
+        let self_signed = self_signed(&folder, host)
+            .with_context(|| format!("cannot create a certificate in {}", folder.display()))?;
+        let certificate = Self { self_signed: Arc::new(self_signed), files, loaded: Mutex::default() };
+        certificate.reload();
+        Ok(Arc::new(certificate))
+    }
+
+    /// The SHA-256 of the self-signed certificate, while that one is in use.
+    pub fn self_signed_fingerprint(&self) -> Option<Digest> {
+        let certificate = self.self_signed.cert.first().filter(|_| self.loaded.lock().valid.is_none())?;
+        Some(Digest::of(certificate))
+    }
+
+    pub fn acceptor(self: &Arc<Self>) -> TlsAcceptor {
+        let config = ServerConfig::builder_with_provider(Arc::new(provider()))
+            .with_protocol_versions(&[&rustls::version::TLS13])
+            .expect("the provider has TLS 1.3")
+            .with_no_client_auth()
+            .with_cert_resolver(self.clone());
+        TlsAcceptor::from(Arc::new(config))
+    }
+
+    /// Picks up a renewed certificate without a restart. Does not return if there are files to follow.
+    pub async fn follow(self: Arc<Self>) {
+        while self.files.is_some() {
+            tokio::time::sleep(RELOAD_PERIOD).await;
+            let certificate = self.clone();
+            // A panic has already been logged, and the next round tries again.
+            let _ = tokio::task::spawn_blocking(move || certificate.reload()).await;
+        }
+    }
+
+    /// Keeps the previous certificate after an error, because a renewal replaces the two files one after the other.
+    fn reload(&self) {
+        let Some(files) = &self.files else { return };
+        let read = read(files).map_err(|error| format!("{error:#}"));
+        let mut loaded = self.loaded.lock();
+        let previous_error = loaded.error.take();
+        match read {
+            Ok(read) if loaded.valid.as_ref().is_some_and(|valid| valid.cert == read.cert) => {}
+            Ok(read) => {
+                tracing::info!(file = %files.certificate.display(), "loaded the certificate for browsers");
+                loaded.valid = Some(Arc::new(read));
+            }
+            Err(error) => {
+                if previous_error.as_ref() != Some(&error) {
+                    let used = if loaded.valid.is_some() { "previous" } else { "self-signed" };
+                    tracing::error!(
+                        error,
+                        "browsers get the {used} certificate until you correct the files in `[web]`"
+                    );
+                }
+                loaded.error = Some(error);
+            }
+        }
+    }
+}
+
+impl ResolvesServerCert for Certificate {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(self.loaded.lock().valid.as_ref().unwrap_or(&self.self_signed).clone())
+    }
+}
+
+fn provider() -> CryptoProvider {
+    // The provider with post-quantum key exchange needs a C++ toolchain for every build.
+    #[allow(deprecated)]
+    ring::default_provider()
+}
+
+fn read(PemFiles { certificate, key }: &PemFiles) -> Result<CertifiedKey> {
+    let (certificate_name, key_name) = (certificate.display(), key.display());
+    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let chain = chain.with_context(|| format!("cannot read the certificate {certificate_name}"))?;
+    ensure!(!chain.is_empty(), "{certificate_name} contains no certificate in PEM format");
+    let key = PrivateKeyDer::from_pem_file(key)
+        .with_context(|| format!("cannot read an unencrypted private key in PEM format from {key_name}"))?;
+    CertifiedKey::from_der(chain, key, &provider())
+        .with_context(|| format!("cannot use the key {key_name} with the certificate {certificate_name}"))
+}
+
+/// Also replaces files that do not match, which a crash between the two writes leaves behind.
+fn self_signed(folder: &Path, host: &str) -> Result<CertifiedKey> {
+    let (certificate_file, key_file) = (folder.join("certificate.der"), folder.join("key.der"));
+    let stored = || -> Result<CertifiedKey> {
+        let key = PrivatePkcs8KeyDer::from(std::fs::read(&key_file)?);
+        Ok(CertifiedKey::from_der(vec![std::fs::read(&certificate_file)?.into()], key.into(), &provider())?)
+    };
+    stored().or_else(|_| {
+        let key = rcgen::KeyPair::generate()?;
+        let mut params = rcgen::CertificateParams::new([host.to_owned()])?;
+        params.distinguished_name = rcgen::DistinguishedName::new();
+        params.distinguished_name.push(rcgen::DnType::CommonName, format!("Holm web page on {host}"));
+        std::fs::create_dir_all(folder)?;
+        durable::replace(&key_file, &key.serialize_der(), 0o600, Sync::Yes)?;
+        durable::replace(&certificate_file, params.self_signed(&key)?.der(), 0o644, Sync::Yes)?;
+        stored()
+    })
+}
