@@ -81,7 +81,9 @@ impl Connection {
                     request.extensions_mut().insert(origin);
                     Ok(router.call(request))
                 }
-                None => Err(self.refuse_plain_text(&request)),
+                None => {
+                    Err(plain_text::redirect(&request).unwrap_or_else(|| self.refuse_plain_text(&request)))
+                }
             };
             async {
                 let response = match answer {

@@ -1,10 +1,19 @@
 //! The response to a request without TLS in a closed cluster.
 
 use axum::body::Body;
-use axum::http::{Response, header};
+use axum::http::{Request, Response, StatusCode, header};
 use holm_api::problem::MEDIA_TYPE;
 use holm_api::{Code, Problem};
 use uuid::Uuid;
+
+/// Sends a browser to the same page over TLS. Browsers try `http` when the user types an address with a port.
+pub fn redirect<B>(request: &Request<B>) -> Option<Response<Body>> {
+    let path = request.uri().path();
+    let is_page = matches!(path, "/" | "/ui") || path.starts_with("/ui/");
+    let host = request.headers().get(header::HOST).filter(|_| is_page)?.to_str().ok()?;
+    let response = Response::builder().status(StatusCode::TEMPORARY_REDIRECT);
+    response.header(header::LOCATION, format!("https://{host}{path}")).body(Body::empty()).ok()
+}
 
 pub fn refusal() -> Response<Body> {
     let code = Code::UpgradeRequired;

@@ -50,3 +50,13 @@ async fn page_of_a_closed_cluster_needs_no_credential() {
         assert_eq!(crate::closed::ask(&nodes[0], &fingerprint, path, None).await.0, status, "{path}");
     }
 }
+
+#[tokio::test]
+async fn closed_cluster_redirects_only_the_page_to_tls() {
+    let mut nodes = [Daemon::first().await];
+    close(&mut nodes).await;
+    let api = &nodes[0].api;
+    let get = async |path| crate::daemon::send_to(api, Method::GET, path, &[], Bytes::new()).await.unwrap();
+    assert_eq!(get("/ui/vms").await.expect(307).header("location"), format!("https://{api}/ui/vms"));
+    get("/v1/vms").await.expect(426);
+}
