@@ -27,6 +27,7 @@ pub mod reboot;
 pub mod resize;
 pub mod scheduler;
 pub mod snapshot;
+pub mod ui;
 pub mod usage;
 pub mod value;
 pub mod vm;
@@ -224,6 +225,11 @@ pub enum Noun {
     Context(login::ContextVerb),
     /// Show your name and role in the cluster.
     Whoami,
+    /// Open the cluster's web page in your browser.
+    ///
+    /// The command serves the page on 127.0.0.1 with your login, so there is no certificate warning and no sign-in. It
+    /// switches to another node if one fails, and runs until you press Ctrl-C.
+    Ui(ui::Ui),
     /// List the events of the cluster, oldest first.
     Events(Events),
     /// Check the cluster for problems, and show how to fix them.

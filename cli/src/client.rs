@@ -11,6 +11,7 @@ mod failures;
 pub mod guest_stream;
 pub mod health;
 pub mod path;
+pub mod relay;
 #[cfg(test)]
 pub mod test_authority;
 #[cfg(test)]

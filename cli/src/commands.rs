@@ -29,6 +29,7 @@ mod quota;
 mod scheduler;
 mod snapshot;
 mod ssh_keys;
+mod ui;
 mod usage;
 mod vm;
 mod volume;
@@ -183,6 +184,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Cell(verb) => cell::run(cx, verb).await,
         Noun::Access(verb) => access::run(cx, verb).await,
         Noun::Whoami => cx.output.one(&cx.client.get::<WhoAmI>("/v1/whoami").await?),
+        Noun::Ui(typed) => Box::pin(ui::run(cx, &typed)).await,
         Noun::Check => check::run(cx).await,
         Noun::Completion { .. }
         | Noun::Manual { .. }

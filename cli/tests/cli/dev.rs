@@ -99,7 +99,7 @@ impl Dev {
         file["nodes"].as_array().expect("it lists nodes").clone()
     }
 
-    fn pid(&self, node: usize) -> Pid {
+    pub fn pid(&self, node: usize) -> Pid {
         let pid = self.nodes()[node]["process"]["pid"].as_i64().expect("it was started");
         Pid::from_raw(i32::try_from(pid).expect("process ids fit"))
     }

@@ -29,6 +29,7 @@ mod s3;
 mod secrets;
 mod snapshots;
 mod ssh;
+mod ui;
 mod usage;
 mod vm_actions;
 mod vm_backup;
