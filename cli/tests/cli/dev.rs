@@ -137,6 +137,8 @@ fn a_local_cluster_comes_up_works_loses_a_daemon_comes_back_and_goes_without_a_t
     let up = ["dev", "up", "--nodes", "3", "--hypervisor", "simulated"];
     let shown = dev.good(&up);
     assert!(shown.contains("\nexport HOLM_ENDPOINTS=127.0.0.1:"), "{shown}");
+    let api = dev.nodes()[0]["api"].as_str().expect("an address").to_owned();
+    assert!(shown.contains(&format!("\nWeb page: http://{api}/ui/\n")), "{shown}");
     assert!(shown.contains("simulated: no guest runs on n1, n2, n3: "), "{shown}");
 
     let guest = dev.dir.path().join("guest.elf");

@@ -22,6 +22,9 @@ pub struct Arguments {
     /// Use `holm` and `holmd` from this directory instead of building them.
     #[arg(long, value_name = "DIR")]
     programs: Option<PathBuf>,
+    /// Keep the cluster running until you press Ctrl-C, so that you can look at its web page.
+    #[arg(long)]
+    keep: bool,
 }
 
 /// Runs the demo.
@@ -74,6 +77,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     holm(&cluster, &["node", "list"])?;
     holm(&cluster, &["vm", "list"])?;
 
+    if arguments.keep {
+        return keep_running(cluster);
+    }
+
     step("Cleaning up");
     cluster.down()?;
     let guests = if simulated { "simulated guests" } else { "real guests on Cloud Hypervisor" };
@@ -84,6 +91,16 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         unavailable.as_millis()
     );
     Ok(())
+}
+
+fn keep_running(cluster: DevCluster) -> anyhow::Result<()> {
+    step("The cluster keeps running until you press Ctrl-C");
+    let addresses: Vec<String> = cluster.nodes()?.into_iter().map(|node| node.api).collect();
+    println!("Web page: http://{}/ui/", addresses.first().context("the cluster has no node")?);
+    println!("export HOLM_ENDPOINTS={}", addresses.join(","));
+    interrupt::wait();
+    step("Cleaning up");
+    cluster.down()
 }
 
 fn step(what: &str) {

@@ -49,7 +49,7 @@ pub struct Credentials {
 pub struct DevNode {
     pub name: String,
     /// `host:port` of its API.
-    api: String,
+    pub api: String,
     pub data_dir: PathBuf,
     /// Directory of the daemon's sockets.
     run_dir: PathBuf,

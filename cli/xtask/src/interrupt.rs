@@ -37,6 +37,13 @@ pub fn check() -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Waits for a signal that is the regular way to continue. Later waits end only at the next signal.
+pub fn wait() {
+    while !RAISED.get().is_some_and(|raised| raised.swap(false, Ordering::Relaxed)) {
+        thread::sleep(TICK);
+    }
+}
+
 /// Repeats `done` until it returns a value.
 ///
 /// # Errors

@@ -58,6 +58,7 @@ pub async fn run(output: &Output, typed: &Up) -> Result<(), Error> {
     let nodes = complete(&cluster).await?;
     drop(progress);
     output.list(&nodes)?;
+    print_for_people(output, &format!("\nWeb page: http://{}/ui/", cluster.nodes[0].api))?;
     print_for_people(output, &format!("\nexport HOLM_ENDPOINTS={}", cluster.endpoints()))
 }
 
