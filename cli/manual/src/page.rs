@@ -51,7 +51,7 @@ impl Page {
                 if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                     // Cargo marks its output directories, whatever their names.
                     let is_output = name == "target" || entry.path().join("CACHEDIR.TAG").exists();
-                    if !name.starts_with('.') && !is_output {
+                    if !name.starts_with('.') && !is_output && name != "node_modules" {
                         folders.push(path);
                     }
                 } else if name.ends_with(".md") {
