@@ -104,6 +104,10 @@ fn fill(tree: &Path, programs: &Programs) -> anyhow::Result<()> {
         notices::of_dependencies()?.as_bytes(),
         FILE,
     )?;
+    for name in ["rules.yml", "dashboard.json"] {
+        let bytes = fs::read(workspace::root().join("node/monitoring").join(name))?;
+        put(&tree.join("usr/share/holm/monitoring").join(name), &bytes, FILE)?;
+    }
     put(&tree.join("usr/share/doc/holm/web-page-notices.txt"), page_notices.as_bytes(), FILE)?;
     put(&tree.join("usr/share/doc/holm/rust-library-notices.html"), &notices::of_standard_library()?, FILE)?;
     put(&tree.join("usr/share/doc/holm/copyright"), &fs::read(workspace::root().join("LICENSE"))?, FILE)
