@@ -53,7 +53,7 @@ impl CloudHypervisor {
             give_up_volumes(&dir, &has).await;
             let path = dir.file("spec.json");
             let run = RunSpec { changed: Some(has.clone()), ..run };
-            durable::write_json(&path, &run, Sync::No).map_err(io_error("cannot write", &path))?;
+            durable::write_json(&path, &run, Sync::Yes).map_err(io_error("cannot write", &path))?;
         }
         if let Some(reason) = awaited_device {
             return Err(Error::NotYet(reason));

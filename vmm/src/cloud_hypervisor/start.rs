@@ -182,7 +182,7 @@ impl CloudHypervisor {
     /// Writes `spec.json` and starts the shim, which has detached from this process when the call returns.
     async fn start_shim(&self, dir: &VmDir, run: &RunSpec) -> Result<(), Error> {
         let path = dir.file("spec.json");
-        durable::write_json(&path, run, Sync::No).map_err(io_error("cannot write", &path))?;
+        durable::write_json(&path, run, Sync::Yes).map_err(io_error("cannot write", &path))?;
         let args = Args { dir: dir.path().to_owned(), run_dir: self.run_dir(run.start.vm) };
         let mut command = tokio::process::Command::new(&self.settings.shim.exe);
         command
