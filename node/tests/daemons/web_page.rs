@@ -43,6 +43,16 @@ async fn program_has_the_compressed_page_or_explains_its_absence() {
 }
 
 #[tokio::test]
+async fn only_the_page_is_served_to_an_unlisted_origin() {
+    let node = Daemon::first().await;
+    for (path, status) in [("/ui/", 200), ("/ui/vms", 200), ("/v1/vms", 403)] {
+        node.send(Method::GET, path, &[("origin", "http://localhost:8080")], Bytes::new())
+            .await
+            .expect(status);
+    }
+}
+
+#[tokio::test]
 async fn page_of_a_closed_cluster_needs_no_credential() {
     let mut nodes = [Daemon::first().await];
     let fingerprint = close(&mut nodes).await;

@@ -47,10 +47,14 @@ pub async fn gate<F: Future<Output = Response>>(
         .is_some_and(|rights| rights.scope == Scope::Public);
     let (mut credential, mut signed_out) = (Credential::of(&origin, request.headers()), None);
     let is_write = route.is_some() && changes_something(request.method(), rights);
+    // Browsers send `Origin` for the page's scripts. Under an unlisted address, the page must load to show the refusal.
+    let is_page = is_public && !is_write && route.is_some_and(|route| route.starts_with("/ui"));
     let caller = if is_too_fast(app, &origin) {
         let detail =
             format!("this node accepts at most {REQUESTS_A_SECOND} requests per second from one address");
         Err(Failure::new(Code::TooManyRequests, detail).hint("wait a second, and try again"))
+    } else if is_page {
+        Ok(Caller::anonymous())
     } else if let Err(failure) = cross_site::check(&app.origins, &origin, request.headers(), is_write) {
         Err(failure)
     } else if is_public {
