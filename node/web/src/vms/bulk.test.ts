@@ -27,3 +27,8 @@ test('each project gets its own command', () => {
     'holm vm reboot a c --hard\nholm vm reboot b --hard --project shop',
   );
 });
+
+test('a VM in a cell is named by its id', () => {
+  const till = { id: '0a1b', name: 'till', project: 'default', cell: 'harbour' } as Vm;
+  expect(bulkCommand('delete', [till], false)).toBe('holm vm delete 0a1b');
+});

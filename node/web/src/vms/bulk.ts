@@ -5,7 +5,7 @@ import { asProblem, type Problem } from '../api/problem';
 import type { Vm } from '../api/types';
 import { holm } from '../text/command';
 import { count, gibibytes, listed } from '../text/units';
-import { allows, statusOf } from './vm-state';
+import { allows, operandOf, statusOf } from './vm-state';
 
 const PARALLEL_REQUESTS = 3;
 
@@ -33,7 +33,7 @@ export function skipReason(action: PowerAction, vm: Vm): string | undefined {
 export function bulkCommand(action: PowerAction, vms: Vm[], isForced: boolean): string {
   const { forceFlag } = POWER_ACTIONS[action];
   const force = forceFlag ? { [forceFlag]: isForced } : {};
-  const namesIn = (project: string): string[] => vms.filter((vm) => vm.project === project).map((vm) => vm.name);
+  const namesIn = (project: string): string[] => vms.filter((vm) => vm.project === project).map(operandOf);
   const projects = [...new Set(vms.map((vm) => vm.project))];
   return projects.map((project) => holm(`vm ${action}`, namesIn(project), { ...force, project })).join('\n');
 }

@@ -61,6 +61,11 @@ export function addressesOf(vm: Vm): string[] {
   return (vm.ports ?? []).flatMap((port) => port.ip ?? []);
 }
 
+/** How a command names the VM. The name of a VM in a cell can also belong to a VM of the top, which takes precedence. */
+export function operandOf(vm: Vm): string {
+  return vm.cell ? vm.id : vm.name;
+}
+
 /** A `holm` command whose first operand is this VM. */
 export function vmCommand(
   verb: string,
@@ -68,5 +73,5 @@ export function vmCommand(
   options: Parameters<typeof holm>[2] = {},
   operands: string[] = [],
 ): string {
-  return holm(verb, [vm.name, ...operands], { ...options, project: vm.project });
+  return holm(verb, [operandOf(vm), ...operands], { ...options, project: vm.project });
 }
