@@ -103,8 +103,16 @@ export class Connection {
   private async poll(signal: AbortSignal): Promise<void> {
     type Page = { items: ClusterEvent[]; next?: string | null; revision: number };
     try {
-      const url = `/v1/events?follow=false&limit=1000&since=${this.revision}`;
+      const since = this.revision;
+      const url = `/v1/events?follow=false&limit=1000&since=${since}`;
       const page = await sendForJson<Page>(url, { signal, limitMs: POLL_LIMIT_MS });
+      if (page.revision < since) {
+        // The cluster was restored or created again.
+        this.revision = page.revision;
+        this.stream?.abort();
+        announce('unknown');
+        return;
+      }
       // After more than a page of events, it is cheaper to read the records again.
       announce(page.next ? 'unknown' : page.items.filter((event) => event.revision > this.revision));
       this.revision = Math.max(this.revision, page.revision);
