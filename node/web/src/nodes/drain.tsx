@@ -43,9 +43,7 @@ export function DrainPanel({ node }: { node: ClusterNode }): VNode {
   const [method, setMethod] = useState<Method>('live');
   const body: DrainNode = METHODS[method].body;
   const request = { path: { node: String(node.id) }, body };
-  const plan = useQuery(method, (signal) => dryRun('/v1/nodes/{node}/drain', { ...request, signal }), {
-    isPreview: true,
-  });
+  const plan = useQuery(method, (signal) => dryRun('/v1/nodes/{node}/drain', { ...request, signal }));
   // The cost for a VM depends on its disks, so the plan waits for the list of VMs.
   const fates = plan.data && vmStore.value.isComplete ? fatesOf(plan.data) : undefined;
   const losing = fates?.filter((fate) => fate.outcome === 'loses-data').length ?? 0;
