@@ -35,6 +35,7 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
   const subject = vms.length === 1 ? vms[0]?.name : count(targets.length, 'VM');
 
   async function submit(): Promise<undefined> {
+    const url = location.href;
     const { accepted, failed, unsent, warnings } = await requestAll(
       targets,
       (vm) => request(action, vm, isForced),
@@ -54,7 +55,8 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
         ...warnings,
       );
     }
-    onDone?.();
+    // The user may have closed the form and begun something else.
+    if (location.href === url) onDone?.();
   }
 
   return (

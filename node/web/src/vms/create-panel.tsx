@@ -80,10 +80,12 @@ export function CreateVmPanel(): VNode {
   );
 
   async function submit(): Promise<undefined> {
+    const url = location.href;
     const created = await write('post', '/v1/vms', { project, body });
     const vm = 'items' in created ? created.items[0] : created;
     notify(`Creating ${draft.name}.`, created.warnings);
-    navigate(href(vm ? ['vms', vm.id] : ['vms']), { replace: true });
+    // The user may have closed the form and begun something else.
+    if (location.href === url) navigate(href(vm ? ['vms', vm.id] : ['vms']), { replace: true });
   }
 
   if (offers.data && images.length === 0) {
