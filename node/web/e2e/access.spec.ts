@@ -1,4 +1,4 @@
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import type { Page } from '@playwright/test';
 import type { Cluster } from './fixtures/cluster';
 import { button, expectAccessible, field, link, pageHead, row, submit } from './fixtures/page';
@@ -18,11 +18,17 @@ async function closedCluster(cluster: Cluster): Promise<Cluster> {
   return cluster;
 }
 
+function isFree(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer().once('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+  });
+}
+
+// The kernel gives no port of this range to an outgoing connection, so the ports stay free.
 async function freeAddresses(amount: number): Promise<string[]> {
-  const servers = Array.from({ length: amount }, () => createServer());
-  await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))));
-  const addresses = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  const addresses: string[] = [];
+  for (let port = 9460; addresses.length < amount; port++) if (await isFree(port)) addresses.push(`127.0.0.1:${port}`);
   return addresses;
 }
 

@@ -62,6 +62,7 @@ test('a network is created and deleted by keyboard', async ({ page, cluster }) =
   await expect(field(page, 'Name')).toBeFocused();
   await page.keyboard.press('Escape');
   await expect(link(page, 'Create network')).toBeFocused();
+  await expect(page).toHaveURL(cluster.url('networks'));
 
   await page.keyboard.press('Enter');
   await expect(field(page, 'Name')).toBeFocused();
