@@ -55,6 +55,8 @@ fn log(event: &Event) {
         | Kind::AccessToken
         | Kind::Operation
         | Kind::Snapshot
+        | Kind::Alert
+        | Kind::AlertTarget
         | Kind::Cell => true,
         Kind::Vm => what == "error" || what == "waiting",
         Kind::Flavor | Kind::Image | Kind::Group | Kind::Zone | Kind::Label => false,

@@ -1,5 +1,6 @@
 //! The leader's controllers, one a file.
 
+mod alerts;
 mod cells;
 pub mod controller;
 pub mod copies;
@@ -12,6 +13,7 @@ mod placement;
 pub mod reboot;
 pub mod restart;
 
+pub use alerts::AlertWatch;
 pub use cells::Cells;
 pub use copies::Copies;
 pub use drain::Drain;

@@ -101,6 +101,8 @@ fn list_hint(kind: Kind) -> &'static str {
         Kind::AccessToken => "`holm access token list` lists the access tokens",
         Kind::Cell => "`holm cell list` lists the cells",
         Kind::Snapshot => "`holm snapshot list` lists the snapshots",
+        Kind::Alert => "`holm alert list --all` lists the alerts",
+        Kind::AlertTarget => "`holm alert target list` lists the alert targets",
         Kind::Operation => "`holm operation list` lists the running and the latest finished operations",
         Kind::Zone => "`holm az list` lists the zones",
         Kind::Label => "`holm node list` lists the nodes",

@@ -7,6 +7,8 @@
 mod access;
 mod admission;
 mod aggregate;
+mod alert;
+mod alert_target;
 mod attachment;
 mod cell;
 mod cell_move;
@@ -281,6 +283,13 @@ impl Cx<'_> {
             Command::SnapshotRemoved(c) => self.snapshot_removed(c),
             Command::SetSnapshotSchedule(c) => self.set_snapshot_schedule(c),
             Command::RunSnapshotSchedule(c) => self.run_snapshot_schedule(c),
+            Command::CreateAlertTarget(c) => self.create_alert_target(c),
+            Command::DeleteAlertTarget(c) => self.delete_alert_target(c),
+            Command::SetAlertPolicy(c) => self.set_alert_policy(c),
+            Command::ChangeAlerts(c) => self.change_alerts(c),
+            Command::ReportQuorumLoss(c) => self.report_quorum_loss(c),
+            Command::ReportDelivery(c) => self.report_delivery(c),
+            Command::RecordBackup(c) => self.record_backup(c),
         }
     }
 }

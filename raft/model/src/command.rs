@@ -4,6 +4,7 @@
 
 mod access;
 mod aggregate;
+mod alert;
 mod cell;
 mod cluster;
 mod copy;
@@ -33,6 +34,10 @@ pub use self::access::{
     RotateKeys, SetAccessMode, SetAuthority, SetNodeKey,
 };
 pub use self::aggregate::{CreateAggregate, DeleteAggregate, UpdateAggregate};
+pub use self::alert::{
+    ChangeAlerts, CreateAlertTarget, DeleteAlertTarget, Delivered, RecordBackup, ReportDelivery,
+    ReportQuorumLoss, SetAlertPolicy,
+};
 pub use self::cell::{
     AddCell, CellVmReport, ChooseCells, ChosenCell, CopyCommon, CreateCellVms, DeleteCellVm, LendQuota,
     MoveCellVm, MoveStep, NewCellVm, NoCell, RefuseCellVm, RemoveCell, ReportCell, ReportCellMove,
@@ -278,6 +283,13 @@ pub enum Command {
     PlaceCopy(PlaceCopy),
     VerifyCopies(VerifyCopies),
     KeepCopy(KeepCopy),
+    CreateAlertTarget(CreateAlertTarget),
+    DeleteAlertTarget(DeleteAlertTarget),
+    SetAlertPolicy(SetAlertPolicy),
+    ChangeAlerts(ChangeAlerts),
+    ReportQuorumLoss(ReportQuorumLoss),
+    ReportDelivery(ReportDelivery),
+    RecordBackup(RecordBackup),
 }
 
 impl Command {
@@ -415,6 +427,13 @@ impl Command {
             Self::SnapshotRemoved(_) => "SnapshotRemoved",
             Self::SetSnapshotSchedule(_) => "SetSnapshotSchedule",
             Self::RunSnapshotSchedule(_) => "RunSnapshotSchedule",
+            Self::CreateAlertTarget(_) => "CreateAlertTarget",
+            Self::DeleteAlertTarget(_) => "DeleteAlertTarget",
+            Self::SetAlertPolicy(_) => "SetAlertPolicy",
+            Self::ChangeAlerts(_) => "ChangeAlerts",
+            Self::ReportQuorumLoss(_) => "ReportQuorumLoss",
+            Self::ReportDelivery(_) => "ReportDelivery",
+            Self::RecordBackup(_) => "RecordBackup",
         }
     }
 }

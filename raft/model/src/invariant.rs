@@ -1,5 +1,6 @@
 //! Invariants of every reachable state. Tests and checkers check them at every index; a violation is corruption.
 
+mod alerts;
 mod copies;
 mod disks;
 mod migrations;
@@ -42,6 +43,7 @@ pub fn check(state: &State) -> Result<(), String> {
             claimed.entry(node).or_default().add(&Resources::disk(space.gib));
         }
     }
+    alerts::check(state)?;
     if state.flavor_names != state.index_flavor_names() {
         return Err(format!("{:?} are not the names of the flavors", state.flavor_names));
     }

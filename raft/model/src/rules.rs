@@ -1,6 +1,7 @@
 //! Rules over the whole state, which the scheduler and apply share.
 
 pub mod actions;
+pub mod alerts;
 pub(crate) mod device_choice;
 pub mod extra_specs;
 pub mod feasible;

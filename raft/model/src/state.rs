@@ -1,6 +1,7 @@
 //! The replicated state: all records, the indexes kept beside them, recent events and replies, and snapshots of them.
 
 mod accept;
+mod alerts;
 pub mod cells;
 mod clock;
 mod copies;

@@ -4,6 +4,7 @@
 
 mod access;
 mod actions;
+mod alerts;
 mod cells;
 mod cluster;
 mod copies;
@@ -41,6 +42,7 @@ const TEMPLATES: Templates = Templates {
     tables: &[
         access::TEXTS,
         actions::TEXTS,
+        alerts::TEXTS,
         cells::TEXTS,
         cluster::TEXTS,
         copies::TEXTS,

@@ -177,6 +177,8 @@ fn shown(event: &holm_model::Event) -> Event {
             | Kind::AccessToken
             | Kind::Operation
             | Kind::Snapshot
+            | Kind::Alert
+            | Kind::AlertTarget
             | Kind::Cell => EventKind::Cluster,
             Kind::Node | Kind::Label => EventKind::Node,
             Kind::Flavor => EventKind::Flavor,
@@ -198,6 +200,8 @@ fn shown(event: &holm_model::Event) -> Event {
             | Kind::AccessToken
             | Kind::Cell
             | Kind::Snapshot
+            | Kind::Alert
+            | Kind::AlertTarget
             | Kind::Operation => {
                 format!("{} {}", event.kind, event.what)
             }

@@ -60,6 +60,11 @@ impl Cx<'_> {
         if let Some(turn) = self.state.reboot.as_mut().and_then(|run| run.turn.as_mut()) {
             turn.since = moved(turn.since, c.by_ms);
         }
+        // A backup that seems to be in the future would never become too old.
+        self.state.backups = self.state.backups.iter().map(|(vm, at)| (*vm, now.min(*at))).collect();
+        if self.state.alerts.is_enabled() {
+            self.state.alerts.enabled_at = moved(self.state.alerts.enabled_at, c.by_ms);
+        }
         let message = codes::clock_moved(&(c.by_ms / 1_000));
         self.event(Kind::Cluster, "clock", "clock", "clock-moved", message);
         Ok(Outcome::Nothing)

@@ -50,6 +50,7 @@ impl Cx<'_> {
         } else {
             message
         };
+        self.alert_failover(&vm, &message);
         self.event(Kind::Vm, id, &vm.name, "failing-over", message);
         self.put_vm(vm);
     }

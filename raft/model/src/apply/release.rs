@@ -152,6 +152,7 @@ impl Cx<'_> {
         self.leave_group(vm);
         self.state.put_ports(vm.id, Vec::new());
         self.state.remove_seed(vm.id);
+        self.state.backups.remove(&vm.id);
         self.state.disks.remove(&vm.id.into());
         self.delete_unrestored_volumes(vm);
         self.free_quota(&vm.project, &usage_of(&vm.spec));
@@ -175,7 +176,9 @@ impl Cx<'_> {
         }
         vm.batch = vm.batch.filter(|_| self.state.waiting.contains(&vm.id));
         let (building, seat, reserved_seat) = (vm.building(), vm.seat(), vm.reserved_seat());
-        let before = self.state.vms.insert(vm.id, vm);
+        let id = vm.id;
+        let before = self.state.vms.insert(id, vm);
+        self.alert_if_failed(id);
         self.state.move_seat(before.as_deref().and_then(Vm::seat), seat);
         self.state.move_seat(before.as_deref().and_then(Vm::reserved_seat), reserved_seat);
         let before = before.as_deref().and_then(Vm::building);

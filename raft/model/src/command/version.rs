@@ -17,6 +17,9 @@ impl Command {
                 6
             }
             Self::SetAgreedClock(_) => 6,
+            Self::CreateAlertTarget(_) | Self::DeleteAlertTarget(_) | Self::SetAlertPolicy(_) => 6,
+            Self::ChangeAlerts(_) | Self::ReportQuorumLoss(_) | Self::ReportDelivery(_) => 6,
+            Self::RecordBackup(_) => 6,
             Self::BeginMigration(_)
             | Self::ReserveMigration(_)
             | Self::HandOver(_)

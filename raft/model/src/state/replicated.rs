@@ -24,6 +24,7 @@ use crate::records::project::Project;
 use crate::records::rolling_reboot::RollingReboot;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
+use crate::state::alerts::Alerts;
 use crate::state::cells::Cells;
 use crate::state::event::Ring;
 use crate::state::generation::Generation;
@@ -31,6 +32,7 @@ use crate::state::nodes::Nodes;
 use crate::state::port_index::PortIndex;
 use crate::state::table::Table;
 use crate::state::window::Window;
+use crate::values::defaults::is_default;
 use crate::values::id::{
     AggregateId, ClusterId, DiskId, FlavorId, GroupId, ImageId, Incarnation, NetworkId, NodeId, OperationId,
     Revision, SnapshotId, Timestamp, VmId, VolumeId,
@@ -149,6 +151,11 @@ pub struct State {
     /// The part of `usage` by VMs that the top of this cluster handed over.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub usage_from_top: OrdMap<String, Resources>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub alerts: Alerts,
+    /// When a client last stored a backup of each VM that has one.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub backups: OrdMap<VmId, Timestamp>,
     pub window: Window,
     pub events: Ring,
 }

@@ -14,6 +14,7 @@ macro_rules! codes {
 }
 
 mod actions;
+mod alerts;
 mod copies;
 mod copy_placement;
 mod destinations;
@@ -27,6 +28,7 @@ mod transfers;
 mod volumes;
 
 pub use self::actions::*;
+pub use self::alerts::*;
 pub use self::copies::*;
 pub use self::copy_placement::*;
 pub use self::destinations::*;
@@ -43,6 +45,7 @@ pub use self::volumes::*;
 pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     let mut all = TABLE.to_vec();
     all.extend(actions::TABLE);
+    all.extend(alerts::TABLE);
     all.extend(copies::TABLE);
     all.extend(destinations::TABLE);
     all.extend(disks::TABLE);

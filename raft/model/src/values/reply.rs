@@ -69,6 +69,8 @@ pub enum Outcome {
     Cell(ClusterId),
     Operation(OperationId),
     Snapshot(SnapshotId),
+    /// By its name.
+    AlertTarget(String),
 }
 
 /// A move that was begun.
@@ -107,6 +109,8 @@ pub enum Kind {
     Cell,
     Operation,
     Snapshot,
+    Alert,
+    AlertTarget,
 }
 
 impl std::fmt::Display for Kind {
@@ -132,6 +136,8 @@ impl std::fmt::Display for Kind {
             Self::AccessToken => "access token",
             Self::Cell => "cell",
             Self::Operation => "operation",
+            Self::Alert => "alert",
+            Self::AlertTarget => "alert target",
         })
     }
 }

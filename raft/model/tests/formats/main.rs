@@ -2,6 +2,7 @@
 //! written the same way. A golden file is added once and never changed.
 
 mod access;
+mod alerts;
 mod cell_moves;
 mod cells;
 mod clock;
@@ -173,6 +174,7 @@ fn snapshots_are_read_and_written_unchanged() {
         resizes::commands(),
         rolling_reboot::commands(),
         restores::commands(),
+        alerts::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

@@ -140,6 +140,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(rotation::commands());
     samples.extend(clock::commands());
     samples.extend(super::rolling_reboot::commands());
+    samples.extend(super::alerts::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -280,6 +281,13 @@ pub fn samples() -> Vec<Command> {
             | Command::PlaceCopy(_)
             | Command::VerifyCopies(_)
             | Command::KeepCopy(_)
+            | Command::CreateAlertTarget(_)
+            | Command::DeleteAlertTarget(_)
+            | Command::SetAlertPolicy(_)
+            | Command::ChangeAlerts(_)
+            | Command::ReportQuorumLoss(_)
+            | Command::ReportDelivery(_)
+            | Command::RecordBackup(_)
             | Command::MoveVms(_) => {}
         }
     }

@@ -1,5 +1,6 @@
 //! The rules of replicated VMs, as far as apply decides them. `holm_sim::copies` checks the protocol against DRBD.
 
+mod alerts;
 mod creation;
 mod disks;
 mod failover;

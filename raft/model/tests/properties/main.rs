@@ -2,6 +2,7 @@
 //! two replicas agree bit for bit, and a snapshot changes nothing.
 
 mod access;
+mod alerts;
 mod cells;
 mod commands;
 mod copies;

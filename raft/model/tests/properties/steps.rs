@@ -300,6 +300,7 @@ pub fn trouble(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strategy
         2 => vm.clone().prop_map(|vm| Step::Overdue { vm }),
         1 => any::<i64>().prop_map(|by_ms| Step::Clock { by_ms }),
         14 => crate::volumes::command().prop_map(command),
+        3 => crate::alerts::command().prop_map(command),
         3 => (0..2u8, any::<bool>()).prop_map(move |(v, guarded)| command(Command::CreateVolume(CreateVolume {
             id: volume_id(v), name: format!("v{v}"), path: format!("/dev/disk/{v}"), read_only: false,
             lock: if guarded { VolumeLock::PersistentReservation } else { VolumeLock::None },

@@ -1,0 +1,29 @@
+//! Alerts and their resolutions.
+
+codes! {
+    too_many_alert_targets(max);
+    duration_too_long(value_s, max_s);
+    cause_unknown();
+    alert_no_quorum(node);
+    alert_quorum_back(node);
+    alert_node_down(node);
+    alert_node_back(node);
+    alert_node_removed(node);
+    alert_node_unusable(node, cause);
+    alert_node_usable(node);
+    alert_disk_filling(node, percent);
+    alert_disk_full(node, cause);
+    alert_disk_has_space(node, percent);
+    alert_vm_failed(vm, cause);
+    alert_vm_failing_over(vm, cause);
+    alert_vm_runs(vm, node);
+    alert_vm_stopped(vm);
+    alert_vm_deleted(vm);
+    alert_vm_unprotected(vm, cause);
+    alert_vm_protected(vm);
+    alert_vm_not_replicated(vm);
+    alert_backup_too_old(vm, max_age_s);
+    alert_no_backup(vm, tag);
+    alert_backup_current(vm);
+    alert_backup_not_due(vm);
+}

@@ -1,0 +1,49 @@
+//! Texts of alerts and their resolutions. People read them in an email, without other context.
+
+pub const TEXTS: &[(&str, &str)] = &[
+    (
+        "too_many_alert_targets",
+        "a cluster can have at most {max} alert targets. Delete one with `holm alert target delete NAME`",
+    ),
+    ("duration_too_long", "must be at most {max_s|duration}, but is {value_s|duration}"),
+    ("cause_unknown", "no cause was reported"),
+    (
+        "alert_no_quorum",
+        "node {node} has lost contact with the majority of the cluster. Its failover VMs stop, and it accepts no changes. \
+         Check the power and the network of the other nodes, and run `holm check`",
+    ),
+    ("alert_quorum_back", "node {node} has contact with the majority of the cluster again"),
+    ("alert_node_down", "node {node} is down. Check its power and its network, and run `holm check`"),
+    ("alert_node_back", "node {node} is up again"),
+    ("alert_node_removed", "node {node} was removed from the cluster"),
+    ("alert_node_unusable", "node {node} accepts no new VMs: {cause}. Run `holm node show {node}`"),
+    ("alert_node_usable", "the fault of node {node} has cleared"),
+    (
+        "alert_disk_filling",
+        "the disk of node {node} is {percent}% full. Delete snapshots, images or VMs, or add storage. \
+         `holm vm top --sort disk` lists the largest VMs",
+    ),
+    ("alert_disk_full", "a disk of node {node} is full: {cause}. Run `holm node show {node}`"),
+    ("alert_disk_has_space", "the disk of node {node} is less than {percent}% full"),
+    ("alert_vm_failed", "VM {vm} has failed: {cause}. Run `holm vm show {vm}`"),
+    ("alert_vm_failing_over", "VM {vm} is failing over: {cause}. Run `holm vm show {vm}`"),
+    ("alert_vm_runs", "VM {vm} runs again, on node {node}"),
+    ("alert_vm_stopped", "VM {vm} was stopped"),
+    ("alert_vm_deleted", "VM {vm} was deleted"),
+    (
+        "alert_vm_unprotected",
+        "VM {vm} is not protected by a second copy: {cause}. Run `holm vm copies show {vm}`",
+    ),
+    ("alert_vm_protected", "VM {vm} has two current copies again"),
+    ("alert_vm_not_replicated", "VM {vm} was changed to one copy"),
+    (
+        "alert_backup_too_old",
+        "the last backup of VM {vm} is older than {max_age_s|duration}. Check the job that runs `holm vm backup`",
+    ),
+    (
+        "alert_no_backup",
+        "VM {vm} has no recorded backup. Run `holm vm backup`, or give the VM the tag `{tag}` if it needs none",
+    ),
+    ("alert_backup_current", "VM {vm} has a current backup"),
+    ("alert_backup_not_due", "VM {vm} needs no backup at present"),
+];

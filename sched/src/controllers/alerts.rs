@@ -1,0 +1,56 @@
+//! Begins an alert when its problem has lasted for the policy's delay, and resolves it when the problem has been absent
+//! for as long. A new leader starts these timers again, which only delays a change.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use holm_model::alert::{AlertKey, AlertKind};
+use holm_model::alerts::{self, Readings, Verdict};
+use holm_model::command::ChangeAlerts;
+use holm_model::{Command, State};
+
+/// Most changes in one command.
+const CHANGES_MAX: usize = 500;
+
+/// The timers of one term of leadership.
+#[derive(Debug, Default)]
+pub struct AlertWatch {
+    /// Since when each verdict has contradicted the state, and whether it reports a problem.
+    contradictions: BTreeMap<AlertKey, (u64, bool)>,
+}
+
+impl AlertWatch {
+    /// The changes that are due. `steady_ms` is the time on any clock that never jumps.
+    pub fn decide(&mut self, state: &State, readings: &Readings, steady_ms: u64) -> Option<Command> {
+        let before = std::mem::take(&mut self.contradictions);
+        let leadership = state.leadership.filter(|_| state.alerts.is_enabled())?.revision;
+        let firing: BTreeSet<AlertKey> = state.alerts.firing.keys().copied().collect();
+        let mut change = ChangeAlerts { leadership, raise: Vec::new(), resolve: Vec::new() };
+        for key in firing.iter().copied().chain(alerts::keys(state).filter(|key| !firing.contains(key))) {
+            let problem = match alerts::verdict(state, readings, key) {
+                Verdict::Problem(message) if !firing.contains(&key) => Some(message),
+                Verdict::Clear if firing.contains(&key) => None,
+                _ => continue,
+            };
+            let earlier = before.get(&key).filter(|(_, is_problem)| *is_problem == problem.is_some());
+            let since_ms = earlier.map_or(steady_ms, |(since_ms, _)| *since_ms);
+            self.contradictions.insert(key, (since_ms, problem.is_some()));
+            let is_due = steady_ms.saturating_sub(since_ms) >= delay_ms(state, key.0);
+            if !is_due || change.raise.len() + change.resolve.len() >= CHANGES_MAX {
+                continue;
+            }
+            match problem {
+                Some(message) => change.raise.push((key, message)),
+                None => change.resolve.push((key, alerts::recovery(state, key))),
+            }
+        }
+        (!change.raise.is_empty() || !change.resolve.is_empty()).then_some(Command::ChangeAlerts(change))
+    }
+}
+
+fn delay_ms(state: &State, kind: AlertKind) -> u64 {
+    match kind {
+        // These cannot come and go quickly.
+        AlertKind::VmFailedOver | AlertKind::BackupTooOld => 0,
+        _ => u64::from(state.alerts.policy.delay_s) * 1_000,
+    }
+}
