@@ -4,6 +4,7 @@
 
 pub mod access;
 pub mod aggregate;
+pub mod alert;
 pub mod backup;
 pub mod candidates;
 pub mod cell;
@@ -230,6 +231,9 @@ pub enum Noun {
     /// The command serves the page on 127.0.0.1 with your login, so there is no certificate warning and no sign-in. It
     /// switches to another node if one fails, and runs until you press Ctrl-C.
     Ui(ui::Ui),
+    /// Get a webhook or an email when a node, a VM, a disk or a backup needs attention.
+    #[command(subcommand)]
+    Alert(alert::Verb),
     /// List the events of the cluster, oldest first.
     Events(Events),
     /// Check the cluster for problems, and show how to fix them.
@@ -286,6 +290,7 @@ impl Noun {
             Self::Operation(verb) => matches!(verb, operation::Verb::List(_) | operation::Verb::Show(_)),
             Self::Snapshot(snapshot::Verb::Schedule(typed)) => typed.every.is_none() && !typed.remove,
             Self::Snapshot(verb) => matches!(verb, snapshot::Verb::List(_) | snapshot::Verb::Show(_)),
+            Self::Alert(verb) => verb.only_reads(),
             Self::Az(_) => true,
             Self::Scheduler(verb) => matches!(verb, scheduler::Verb::Show),
             Self::Project(verb) => matches!(verb, project::Verb::List | project::Verb::Show(_)),

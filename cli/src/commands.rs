@@ -4,6 +4,7 @@
 mod access;
 mod addresses;
 mod aggregate;
+mod alert;
 mod az;
 mod cell;
 mod check;
@@ -180,6 +181,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         }
         Noun::Cluster(ClusterVerb::Freeze { .. }) => cluster::freeze::end(cx).await,
         Noun::Cluster(ClusterVerb::Policy(verb)) => cluster::policy::run(cx, &verb).await,
+        Noun::Alert(verb) => Box::pin(alert::run(cx, verb)).await,
         Noun::Events(typed) => events::run(cx, &typed).await,
         Noun::Cell(verb) => cell::run(cx, verb).await,
         Noun::Access(verb) => access::run(cx, verb).await,

@@ -2,6 +2,7 @@
 //! [`crate::ops`] and render its result.
 
 mod access;
+mod alerts;
 mod cells;
 mod cluster;
 mod images;
@@ -95,6 +96,7 @@ fn routes() -> Vec<Route> {
         volumes::routes(),
         operations::routes(),
         usage::routes(),
+        alerts::routes(),
         access::routes(),
         cells::routes(),
         web_page::routes(),

@@ -2,6 +2,7 @@
 
 pub mod access_token;
 pub mod agent;
+pub mod alerts;
 pub mod app;
 pub mod audit;
 pub mod cells;
@@ -19,6 +20,7 @@ pub mod leader;
 pub mod lease;
 pub mod listen;
 pub mod log;
+pub mod notify;
 pub mod ops;
 pub mod peer;
 pub mod propose;

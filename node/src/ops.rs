@@ -4,6 +4,7 @@
 pub mod access_tokens;
 pub mod admission;
 pub mod aggregates;
+pub mod alerts;
 mod blocking;
 mod caller;
 pub mod cells;

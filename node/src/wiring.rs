@@ -27,7 +27,7 @@ use crate::app::{App, Shared};
 use crate::audit::Audit;
 use crate::config::{Config, FILE};
 use crate::web::Page;
-use crate::{cells, event_log, http, hypervisor, leader, listen, log, systemd};
+use crate::{alerts, cells, event_log, http, hypervisor, leader, listen, log, systemd};
 
 /// How often the daemon checks whether `holmd recover` has written a plan.
 const PLAN_POLL: Duration = Duration::from_millis(500);
@@ -101,6 +101,7 @@ pub async fn serve(
     essential(&tasks, &stop, "leader", leader::run(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "connections to the top", cells::dial::run(app.clone(), router, stop.clone()));
     essential(&tasks, &stop, "cells", cells::supervisor::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "alerts", alerts::run(app.clone(), data_dir.to_owned()));
     essential(&tasks, &stop, "audit log", app.audit.clone().follow(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "event log", event_log::run(app.raft.clone(), stop.clone()));
     essential_until_done(&tasks, "removal", log_if_removed(app.clone(), data_dir.to_owned()));

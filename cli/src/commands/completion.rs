@@ -53,6 +53,8 @@ fn with_names(command: Command, noun: &str) -> Command {
 /// The collection of records that an argument names.
 fn collection(argument: &str, noun: &str) -> Option<&'static str> {
     Some(match (argument, noun) {
+        ("target" | "names", "alert") => "alert-targets",
+        ("group" | "token", "alert") => return None,
         ("vm" | "vms" | "different_host" | "same_host", _) => "vms",
         ("node" | "nodes" | "lose", _) => "nodes",
         ("flavor", _) | ("names", "flavor") => "flavors",

@@ -2,6 +2,7 @@
 
 mod access;
 mod aggregate;
+mod alert;
 pub mod backup;
 mod candidates;
 mod catalog;

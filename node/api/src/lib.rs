@@ -3,6 +3,7 @@
 
 pub mod access;
 pub mod aggregate;
+pub mod alert;
 pub mod audit;
 pub mod backup;
 pub mod candidates;
@@ -57,6 +58,10 @@ pub use access::{
     NodeAccess, SetAccess, WhoAmI,
 };
 pub use aggregate::{Aggregate, AvailabilityZone, CreateAggregate, PatchAggregate};
+pub use alert::{
+    Alert, AlertListQuery, AlertNotice, AlertPolicy, AlertState, AlertTarget, AlertTest, CreateAlertTarget,
+    PatchAlertPolicy, TestAlertTargetQuery,
+};
 pub use audit::{AuditLog, AuditQuery, AuditRecord, UnreachableNode};
 pub use backup::{BackupImage, BackupPart, BackupParts, BackupProgress, BackupVolume, VmBackup};
 pub use candidates::{AllocationCandidates, Candidate, ClassSummary, ProviderSummary};

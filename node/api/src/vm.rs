@@ -299,6 +299,9 @@ pub struct Vm {
     /// The state of the copies. Omitted for a VM that has only one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<Box<crate::Replication>>,
+    /// When a client last stored a backup of the VM. Omitted if the cluster has no record of one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_backup_at: Option<Timestamp>,
     #[serde(default)]
     pub disk_loss: DiskLoss,
     #[serde(default)]

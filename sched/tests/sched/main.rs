@@ -3,6 +3,7 @@
 
 mod admission;
 mod advice;
+mod alerts;
 mod batches;
 mod candidates;
 mod cells;

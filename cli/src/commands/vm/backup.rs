@@ -12,6 +12,7 @@ pub mod images;
 mod interrupt;
 mod receive;
 pub mod record;
+mod report;
 mod retention;
 #[cfg(test)]
 mod tests;
@@ -139,8 +140,10 @@ async fn save(
         deleted: Vec::new(),
     };
     let (store, keep) = (Arc::clone(store), typed.keep);
+    let id = backup.id.to_string();
     let Pruned { deleted, error } = blocking(move || commit(&*store, received, keep)).await?;
     let took_ms = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
+    report::stored(cx, &id, &vm.shown).await;
     Ok((SavedVm { took_ms, deleted, ..saved }, error))
 }
 

@@ -113,6 +113,7 @@ pub fn building() -> Vm {
         availability_in_force: None,
         copies: None,
         replication: None,
+        last_backup_at: None,
         disk_loss: DiskLoss::Refuse,
         restart_policy: RestartPolicy::Never,
         start_order: 0,

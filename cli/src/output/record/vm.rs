@@ -72,6 +72,10 @@ impl Record for Vm {
             field("Availability", availability(self)),
             optional("Copies", self.replication.as_deref().map(super::replication::summary)),
             optional(
+                "Last backup",
+                self.last_backup_at.as_ref().map(|at| format!("{} ago ({at})", now.age(at))),
+            ),
+            optional(
                 "Disk loss",
                 Some(self.disk_loss.as_str())
                     .filter(|_| self.flavor.disk_gib > 0 && self.replication.is_none()),

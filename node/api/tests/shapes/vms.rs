@@ -58,6 +58,7 @@ fn vm() -> Vm {
         availability_in_force: Some(Availability::Pinned),
         copies: None,
         replication: None,
+        last_backup_at: None,
         disk_loss: DiskLoss::Recreate,
         restart_policy: RestartPolicy::OnFailure,
         start_order: -3,

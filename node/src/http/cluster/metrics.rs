@@ -1,7 +1,8 @@
 //! The text of `/metrics`. Names begin with `holm_`; state is this node's own copy, so that every node can
-//! be scraped and compared. Labels are bounded: they name routes instead of paths, and only the VMs of this node and
-//! the replicated VMs.
+//! be scraped and compared. Labels are bounded: they name routes instead of paths, and only the VMs of this node, the
+//! replicated VMs and those with a backup.
 
+mod alerts;
 mod replication;
 mod text;
 mod usage;
@@ -28,6 +29,7 @@ pub fn render(app: &App, traffic: &Traffic) -> String {
     state(&mut text, app);
     usage::render(&mut text, app);
     replication::render(&mut text, &app.raft.state().state);
+    alerts::render(&mut text, &app.raft.state().state);
     requests(&mut text, traffic);
     text.0
 }

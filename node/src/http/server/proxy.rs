@@ -26,6 +26,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time limit for the head of the other node's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Time limit for a response that needs a slow outside server.
+const SLOW_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for an upload and its answer.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
@@ -53,6 +55,11 @@ pub async fn forward(app: &App, node: &Node, request: Request) -> Result<Respons
 /// As [`forward`], for a request whose body takes long. The client ends it when nothing moves any more.
 pub async fn forward_upload(app: &App, node: &Node, request: Request) -> Result<Response> {
     pass_on(app, node, request, UPLOAD_TIMEOUT).await
+}
+
+/// As [`forward`], for a request that waits for an outside server.
+pub async fn forward_slow(app: &App, node: &Node, request: Request) -> Result<Response> {
+    pass_on(app, node, request, SLOW_TIMEOUT).await
 }
 
 async fn pass_on(app: &App, node: &Node, mut request: Request, timeout: Duration) -> Result<Response> {

@@ -1,14 +1,17 @@
-//! `GET /v1/vms/{vm}/backup`: a VM's record and its local disks, from the node that holds the VM.
+//! `GET /v1/vms/{vm}/backup`: a VM's record and its local disks, from the node that holds the VM. The client
+//! then reports that it has stored them.
 
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use holm_api::BackupQuery;
+use holm_api::{BackupQuery, Vm};
 
 use crate::app::Shared;
 use crate::http::server::proxy::forward;
-use crate::http::server::{Named, ProjectHeader, Query, Route, route};
+use crate::http::server::{
+    Answer, Change, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, changed, route,
+};
 use crate::ops::vms::location::{Place, place};
 use crate::ops::{self, Caller, Project, Result};
 
@@ -16,6 +19,7 @@ pub fn routes() -> Vec<Route> {
     vec![
         // A backup contains the guest's data.
         route!(backup, Operator, Project),
+        route!(backup_stored, Operator, Project),
     ]
 }
 
@@ -42,4 +46,20 @@ async fn backup(
     };
     let parts = ops::vms::backup::start(app, &caller, &project, vm, pause_limit, query.format).await?;
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], Body::from_stream(parts)).into_response())
+}
+
+/// Record that a complete backup of a VM was stored.
+///
+/// This sets `last_backup_at`, which the alert `backup-too-old` watches. `holm vm backup` sends the request itself. Send it
+/// from your own backup tool after each successful run.
+#[utoipa::path(post, path = "/v1/vms/{vm}/backup/stored", tag = "vms",
+    params(("vm" = String, Path, description = "Name or id"), WriteHeaders),
+    responses((status = 200, body = Vm)))]
+async fn backup_stored(
+    State(app): State<Shared>,
+    name: Named,
+    Change { intent, .. }: Change<NoBody>,
+) -> Result<Answer<Vm>> {
+    let accepted = ops::alerts::record_backup(&app, &intent, &name).await?;
+    changed(&app, &intent, StatusCode::OK, &accepted)
 }

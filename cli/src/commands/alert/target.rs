@@ -1,0 +1,111 @@
+//! `holm alert target …`
+
+use std::fs::File;
+use std::path::Path;
+use std::time::Duration;
+
+use holm_api::alert::{SmtpTls, TEST_TIMEOUT_S, WebhookFormat};
+use holm_api::{AlertTarget, AlertTest, CreateAlertTarget, TestAlertTargetQuery};
+use hyper::Method;
+
+use crate::args::alert::{Create, Format, TargetVerb, Tls};
+use crate::client::{Client, path};
+use crate::commands::{Context, named};
+use crate::error::Error;
+use crate::{secrets, text_file};
+
+const COLLECTION: &str = "alert-targets";
+/// Greatest size of a file with a password or a token.
+const FILE_MAX: u64 = 8 * 1024;
+
+pub async fn run(cx: &Context, verb: TargetVerb) -> Result<(), Error> {
+    match verb {
+        TargetVerb::Create(typed) => create(cx, *typed).await,
+        TargetVerb::List => {
+            let targets = super::targets(cx).await?;
+            cx.output.list(&targets)?;
+            super::warn_about(&targets);
+            Ok(())
+        }
+        TargetVerb::Show { target } => cx.output.one(&get(cx, &target).await?),
+        TargetVerb::Test { target, node } => test(cx, &target, node).await,
+        TargetVerb::Delete(typed) => named::delete(cx, COLLECTION, "alert target", &typed).await,
+    }
+}
+
+async fn get(cx: &Context, name: &str) -> Result<AlertTarget, Error> {
+    cx.client.get(&path::of(COLLECTION, name, "")?).await
+}
+
+async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
+    let body = CreateAlertTarget {
+        name: typed.name,
+        url: typed.url,
+        format: typed.format.map(|format| match format {
+            Format::Json => WebhookFormat::Json,
+            Format::Slack => WebhookFormat::Slack,
+        }),
+        token: typed.token.map(|file| read_secret("--token-file", &file)).transpose()?,
+        to: typed.to,
+        server: typed.server,
+        from: typed.from,
+        tls: typed.tls.map(|tls| match tls {
+            Tls::Starttls => SmtpTls::Starttls,
+            Tls::Implicit => SmtpTls::Implicit,
+            Tls::None => SmtpTls::None,
+        }),
+        user: typed.user,
+        password: typed.password.map(|file| read_secret("--password-file", &file)).transpose()?,
+        replace: typed.replace,
+    };
+    let look = format!("holm alert target show {}", body.name);
+    let target: AlertTarget = cx.client.write(Method::POST, "/v1/alert-targets", &body, &look).await?;
+    let (name, verb) = (&target.name, if body.replace { "set" } else { "created" });
+    cx.output
+        .done(&target, &format!("alert target {name} {verb}. Check it with `holm alert target test {name}`"))
+}
+
+/// Reads the only line of a file, or of standard input for `-`.
+fn read_secret(option: &str, file: &Path) -> Result<String, Error> {
+    let text = match file == Path::new("-") {
+        true => text_file::read(std::io::stdin(), FILE_MAX),
+        false => File::open(file).and_then(|file| text_file::read(file, FILE_MAX)),
+    };
+    let (what, hint) =
+        (format!("{option} {}", file.display()), "use a file with only the secret, on one line");
+    let text = text.map_err(|error| Error::usage(format!("cannot read {what}: {error}"), hint))?;
+    secrets::refuse_private_key(&what, &text, hint)?;
+    if text.contains(char::REPLACEMENT_CHARACTER) {
+        return Err(Error::usage(format!("{what} is not in UTF-8 or UTF-16"), "save the file as UTF-8"));
+    }
+    let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    match (lines.next(), lines.next()) {
+        (Some(secret), None) => Ok(secret.to_owned()),
+        (None, _) => Err(Error::usage(format!("{what} is empty"), hint)),
+        _ => Err(Error::usage(format!("{what} has more than one line"), hint)),
+    }
+}
+
+async fn test(cx: &Context, name: &str, node: Option<String>) -> Result<(), Error> {
+    let target = get(cx, name).await?;
+    cx.output.tell(&format!(
+        "sending a test message to {}, which can take up to {TEST_TIMEOUT_S} seconds",
+        target.server
+    ));
+    // With several endpoints, the client would give up on a slow attempt and send the message again.
+    let patient = Client::new(vec![cx.client.answered().clone()])
+        .with_retry_limit(Duration::from_secs(TEST_TIMEOUT_S + 10));
+    let route = path::with_query(&path::of(COLLECTION, name, "/test")?, &TestAlertTargetQuery { node }, &[]);
+    let test: AlertTest = patient.write(Method::POST, &route, &(), "holm alert target list").await?;
+    match &test.problem {
+        None => {
+            cx.output.done(&test, &format!("{} accepted the test message from {}", target.server, test.node))
+        }
+        Some(problem) => Err(Error::Failed {
+            detail: format!("the test from {} failed: {problem}", test.node),
+            hint: Some(format!(
+                "to change the settings, run `holm alert target create {name} --replace` with all options"
+            )),
+        }),
+    }
+}

@@ -1,0 +1,96 @@
+//! On every node: reports its own loss of the quorum to the targets in its copy of the state. When the quorum is back, the
+//! node records the loss in the cluster, and the leader delivers the notice of recovery. A file keeps the time of the loss
+//! across restarts until then.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use holm_model::alert::AlertTarget;
+use holm_model::command::ReportQuorumLoss;
+use holm_model::{Command, Timestamp};
+use holm_raft::ReadError;
+use holm_vmm::durable::{self, Sync};
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{PERIOD, SEND_TIMEOUT, retry_pauses};
+use crate::app::App;
+use crate::notify::{Outgoing, Sent, notice};
+use crate::propose::propose;
+
+/// The file in the data directory.
+const FILE: &str = "quorum-lost.json";
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
+/// An election is not a loss of the quorum, even if the policy has no delay.
+const ELECTION_ALLOWANCE: Duration = Duration::from_secs(5);
+
+pub async fn run(app: &App, data_dir: &Path) {
+    let file = data_dir.join(FILE);
+    let mut lost_at: Option<Timestamp> = durable::read_json(&file).unwrap_or_default();
+    let mut silent_since: Option<(Instant, Timestamp)> = None;
+    let mut senders: Vec<AbortOnDropHandle<()>> = Vec::new();
+    loop {
+        sleep(PERIOD).await;
+        if app.removed() || !app.raft.state().state.alerts.is_enabled() {
+            silent_since = None;
+            senders.clear();
+            continue;
+        }
+        let asked = (Instant::now(), app.raft.now());
+        if !matches!(app.raft.read(READ_TIMEOUT).await, Err(ReadError { lags: false, removed: false, .. })) {
+            silent_since = None;
+            senders.clear();
+            if let Some(since) = lost_at
+                && record(app, since).await
+            {
+                lost_at = None;
+                store(file.clone(), None);
+            }
+            continue;
+        }
+        let (silent, since) = *silent_since.get_or_insert(asked);
+        let published = app.raft.state();
+        let alerts = &published.state.alerts;
+        let delay = ELECTION_ALLOWANCE + Duration::from_secs(alerts.policy.delay_s.into());
+        if senders.is_empty() && silent.elapsed() >= delay {
+            let since = *lost_at.get_or_insert(since);
+            store(file.clone(), Some(since));
+            tracing::warn!("this node has no quorum, and reports that to the alert targets");
+            let notice = notice::of_quorum_loss(&published.state, app.raft.node_id(), since);
+            let start =
+                |target: &AlertTarget| tokio::spawn(send(target.clone(), Outgoing::new(notice.clone())));
+            senders = alerts.targets.values().map(start).map(AbortOnDropHandle::new).collect();
+        }
+    }
+}
+
+/// Whether the cluster has recorded the loss.
+async fn record(app: &App, since: Timestamp) -> bool {
+    let report = ReportQuorumLoss { node: app.raft.node_id(), since };
+    propose(&app.raft, Command::ReportQuorumLoss(report)).await.is_some()
+}
+
+async fn send(target: AlertTarget, outgoing: Outgoing) {
+    for pause in retry_pauses() {
+        let Sent::Failed(problem) = outgoing.send(&target.channel, SEND_TIMEOUT).await else { return };
+        tracing::warn!(
+            target = target.name,
+            problem,
+            "cannot report the loss of the quorum. This node keeps trying"
+        );
+        sleep(pause).await;
+    }
+}
+
+/// Writes or removes the file without waiting, because a disk that hangs can be the cause of the loss.
+fn store(file: PathBuf, lost_at: Option<Timestamp>) {
+    tokio::task::spawn_blocking(move || {
+        let stored = match lost_at {
+            Some(at) => durable::write_json(&file, &at, Sync::Yes),
+            None => std::fs::remove_file(&file),
+        };
+        if let Err(error) = stored {
+            tracing::warn!(%error, file = %file.display(), "cannot update the record of a lost quorum");
+        }
+    });
+}

@@ -1,0 +1,82 @@
+//! `/v1/alerts` and `/v1/alert-policy`: the problems that Holm reports, and their thresholds.
+
+mod targets;
+
+use std::collections::BTreeMap;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use holm_api::{Alert, AlertListQuery, AlertPolicy, AlertState, List, PatchAlertPolicy, ReadQuery};
+use holm_model::State as Model;
+
+use crate::app::Shared;
+use crate::http::server::{
+    Answer, Change, Keys, ListRequest, Listed, Query, Route, View, WriteHeaders, route,
+};
+use crate::notify::notice;
+use crate::ops::{self, Result, Snapshot};
+
+pub fn routes() -> Vec<Route> {
+    let own = vec![
+        route!(list, Reader, Cluster),
+        route!(show_policy, Reader, Cluster),
+        route!(patch_policy, Administrator, Cluster),
+    ];
+    [own, targets::routes()].concat()
+}
+
+/// List the firing alerts and the latest 1,000 resolved ones, oldest first.
+///
+/// The cluster tracks alerts only while it has an alert target.
+#[utoipa::path(get, path = "/v1/alerts", tag = "alerts", params(AlertListQuery),
+    responses((status = 200, body = List<Alert>)))]
+async fn list(request: ListRequest<Alert>) -> Result<Answer<List<Alert>>> {
+    request.answer().await
+}
+
+/// Show the thresholds and delays of alerts.
+#[utoipa::path(get, path = "/v1/alert-policy", tag = "alerts", params(ReadQuery),
+    responses((status = 200, body = AlertPolicy)))]
+async fn show_policy(
+    State(app): State<Shared>,
+    Query(query): Query<ReadQuery>,
+) -> Result<Answer<AlertPolicy>> {
+    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
+    Ok(Answer::read(&snapshot, shown_policy(snapshot.state())))
+}
+
+/// Change the thresholds and delays of alerts.
+#[utoipa::path(patch, path = "/v1/alert-policy", tag = "alerts", params(WriteHeaders),
+    request_body = PatchAlertPolicy,
+    responses((status = 200, body = AlertPolicy)))]
+async fn patch_policy(
+    State(app): State<Shared>,
+    change: Change<PatchAlertPolicy>,
+) -> Result<Answer<AlertPolicy>> {
+    let accepted = ops::alerts::set_policy(&app, &change.intent, &change.body).await?;
+    Ok(Answer::accepted(StatusCode::OK, &accepted, shown_policy(&accepted.published.state)))
+}
+
+fn shown_policy(state: &Model) -> AlertPolicy {
+    let holm_model::alert::AlertPolicy { delay_s, group_s, disk_percent, backup_max_age_s } =
+        state.alerts.policy;
+    AlertPolicy { delay_s, group_s, disk_percent, backup_max_age_s }
+}
+
+impl Listed for Alert {
+    type Key = u64;
+    type Query = AlertListQuery;
+
+    fn list<'a>(
+        view: &'a View<'a>,
+        query: &'a AlertListQuery,
+        keys: Keys<u64>,
+    ) -> Result<impl Iterator<Item = (u64, Self)> + 'a> {
+        let is_wanted =
+            |is_resolved| query.state.is_none_or(|state| is_resolved == (state == AlertState::Resolved));
+        let wanted = view.state.alerts.all().filter(|alert| is_wanted(alert.resolution.is_some()));
+        let by_id: BTreeMap<_, _> = wanted.map(|alert| (alert.id, alert)).collect();
+        let page = by_id.into_iter().filter(move |(id, _)| std::ops::RangeBounds::contains(&keys, id));
+        Ok(page.map(|(id, alert)| (id, notice::shown(alert))))
+    }
+}

@@ -1,0 +1,73 @@
+//! Sends one message about alerts to one target. The callers decide when to send it, and when to try again.
+
+mod email;
+pub mod notice;
+mod webhook;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use holm_api::AlertNotice;
+use holm_model::alert::Channel;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+pub use self::email::server;
+pub use self::webhook::origin;
+
+/// Longest wait for a connection, or for a server's next response.
+const STEP_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The result of one attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Sent {
+    Accepted,
+    /// The server refused some recipients permanently, and accepted the others.
+    Partly(String),
+    Failed(String),
+}
+
+impl Sent {
+    pub fn problem(&self) -> Option<&str> {
+        match self {
+            Self::Accepted => None,
+            Self::Partly(problem) | Self::Failed(problem) => Some(problem),
+        }
+    }
+}
+
+/// A message, and the recipients that earlier attempts have reached.
+#[derive(Clone)]
+pub struct Outgoing {
+    pub notice: Arc<AlertNotice>,
+    reached: Arc<Mutex<BTreeSet<String>>>,
+}
+
+impl Outgoing {
+    pub fn new(notice: AlertNotice) -> Self {
+        Self { notice: Arc::new(notice), reached: Arc::default() }
+    }
+
+    /// Makes one attempt. It runs on its own thread, so that a slow server cannot delay the daemon's shutdown.
+    pub async fn send(&self, channel: &Channel, limit: Duration) -> Sent {
+        let (outgoing, channel) = (self.clone(), channel.clone());
+        let (sender, receiver) = oneshot::channel();
+        let attempt = move || {
+            let _ = sender.send(match &channel {
+                Channel::Webhook(webhook) => webhook::send(webhook, &outgoing.notice, limit),
+                Channel::Email(email) => email::send(email, &outgoing.notice, &outgoing.reached),
+            });
+        };
+        if let Err(error) = std::thread::Builder::new().name("alert sender".to_owned()).spawn(attempt) {
+            return Sent::Failed(format!("cannot start a thread: {error}"));
+        }
+        match tokio::time::timeout(limit, receiver).await {
+            Ok(Ok(sent)) => sent,
+            _ => Sent::Failed(format!(
+                "the server did not accept the message within {} seconds",
+                limit.as_secs()
+            )),
+        }
+    }
+}

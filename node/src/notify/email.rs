@@ -1,0 +1,94 @@
+//! Submits a message to an SMTP server, as plain text. Each recipient has its own transaction, so that one refused
+//! address does not keep the message from the others.
+
+use std::collections::BTreeSet;
+
+use holm_api::AlertNotice;
+use holm_model::alert::{Email, SmtpTls};
+use lettre::address::Envelope;
+use lettre::message::Mailbox;
+use lettre::message::header::{ContentType, HeaderName, HeaderValue, MimeVersion};
+use lettre::transport::smtp::authentication::Credentials;
+use lettre::transport::smtp::client::{Tls, TlsParameters};
+use lettre::transport::smtp::response::Category;
+use lettre::transport::smtp::{self, SmtpTransport};
+use lettre::{Address, Message, Transport};
+use parking_lot::Mutex;
+
+use super::{STEP_TIMEOUT, Sent, notice};
+
+/// The SMTP server as `HOST:PORT`.
+pub fn server(Email { host, port, .. }: &Email) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// Sends `notice` to the recipients that are not in `reached`, and adds them to it.
+pub(super) fn send(email: &Email, notice: &AlertNotice, reached: &Mutex<BTreeSet<String>>) -> Sent {
+    let server = server(email);
+    let prepared = transport(email).and_then(|transport| Ok((transport, message(email, notice)?)));
+    let (transport, message) = match prepared {
+        Ok(prepared) => prepared,
+        Err(error) => return Sent::Failed(format!("cannot prepare the email for {server}: {error}")),
+    };
+    let (envelope, bytes) = (message.envelope(), message.formatted());
+    let (mut refusals, mut is_final) = (Vec::new(), true);
+    for to in envelope.to().iter().filter(|to| !reached.lock().contains(&to.to_string())) {
+        let one = Envelope::new(envelope.from().cloned(), vec![to.clone()]).expect("it has a recipient");
+        match transport.send_raw(&one, &bytes) {
+            Ok(_) => drop(reached.lock().insert(to.to_string())),
+            Err(error) if error.status().is_some_and(|code| code.category == Category::MailSystem) => {
+                is_final &= error.is_permanent();
+                refusals.push(format!("{server} refused the email to {to}: {error}"));
+            }
+            Err(error) => {
+                return Sent::Failed(format!("cannot send through {server}: {error}. {}", advice(&error)));
+            }
+        }
+    }
+    match refusals.is_empty() {
+        true => Sent::Accepted,
+        false if is_final && !reached.lock().is_empty() => Sent::Partly(refusals.join(". ")),
+        false => Sent::Failed(refusals.join(". ")),
+    }
+}
+
+fn transport(email: &Email) -> anyhow::Result<SmtpTransport> {
+    let tls = match email.tls {
+        SmtpTls::Starttls => Tls::Required(TlsParameters::new(email.host.clone())?),
+        SmtpTls::Implicit => Tls::Wrapper(TlsParameters::new(email.host.clone())?),
+        SmtpTls::None => Tls::None,
+    };
+    let mut builder =
+        SmtpTransport::builder_dangerous(&email.host).port(email.port).tls(tls).timeout(Some(STEP_TIMEOUT));
+    if let Some((user, password)) = &email.login {
+        let password = String::from_utf8_lossy(password.reveal()).into_owned();
+        builder = builder.credentials(Credentials::new(user.clone(), password));
+    }
+    Ok(builder.build())
+}
+
+fn message(email: &Email, notice: &AlertNotice) -> anyhow::Result<Message> {
+    let from: Address = email.from.parse()?;
+    // RFC 3834: this header stops automatic replies.
+    let automatic =
+        HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".into());
+    let mut message = Message::builder()
+        .message_id(Some(format!("<{}@{}>", notice.id, from.domain())))
+        .from(Mailbox::new(Some(format!("Holm {}", notice.cluster)), from))
+        .subject(&notice.summary)
+        .raw_header(automatic)
+        .header(MimeVersion::default())
+        .header(ContentType::TEXT_PLAIN);
+    for to in &email.to {
+        message = message.to(Mailbox::new(None, to.parse()?));
+    }
+    Ok(message.body(notice::text(notice))?)
+}
+
+fn advice(error: &smtp::Error) -> &'static str {
+    match error.status() {
+        Some(code) if code.category == Category::Unspecified3 => "Check the user and the password",
+        Some(_) => "Check the settings of the SMTP server",
+        None => "Check the server's address, its port and encryption, and the node's connection to it",
+    }
+}

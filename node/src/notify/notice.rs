@@ -1,0 +1,240 @@
+//! Composes the messages about alerts.
+
+use std::fmt::Write;
+
+use holm_api::{Alert, AlertNotice, AlertState, Timestamp};
+use holm_model::alert::{self as model, AlertKind, AlertTarget, Subject};
+use holm_model::names::qualified_name;
+use holm_model::{NodeId, State, codes};
+use holm_wording::Worded;
+
+use crate::clock::timestamp;
+
+/// Most alerts that one message describes.
+pub const ALERTS_MAX: usize = 50;
+/// Most alerts that a summary names.
+const NAMED_MAX: usize = 2;
+
+/// An alert as REST and the messages show it.
+pub fn shown(alert: &model::Alert) -> Alert {
+    let (subject_kind, subject_id) = match alert.subject {
+        Subject::Node(node) => ("node", node.to_string()),
+        Subject::Vm(vm) => ("vm", vm.to_string()),
+    };
+    let resolution = alert.resolution.as_ref();
+    Alert {
+        id: Some(alert.id),
+        kind: alert.kind.as_str().to_owned(),
+        state: if resolution.is_some() { AlertState::Resolved } else { AlertState::Firing },
+        subject_kind: subject_kind.to_owned(),
+        subject_id,
+        name: alert.name.clone(),
+        project: alert.project.clone(),
+        description: alert.description.clone(),
+        message: alert.message.worded(),
+        since: timestamp(alert.since),
+        resolved_at: resolution.map(|resolution| timestamp(resolution.at)),
+        resolution: resolution.map(|resolution| resolution.message.worded()),
+    }
+}
+
+/// The message with all changes that `target` has yet to receive, if there are any.
+pub fn of_changes(state: &State, sender: NodeId, target: &AlertTarget) -> Option<AlertNotice> {
+    let mut alerts = state.alerts.awaited_by(target);
+    let latest = alerts.iter().map(|alert| alert.revision).max()?;
+    alerts.sort_by_key(|alert| (alert.resolution.is_some(), alert.kind, alert.id));
+    let omitted = alerts.len().saturating_sub(ALERTS_MAX) as u64 + target.dropped;
+    let alerts = alerts.into_iter().take(ALERTS_MAX).map(shown).collect();
+    Some(notice(state, sender, &format!("{}-{latest}", target.created), alerts, omitted))
+}
+
+/// The message in which `sender` reports that it has had no quorum `since` then.
+pub fn of_quorum_loss(state: &State, sender: NodeId, since: holm_model::Timestamp) -> AlertNotice {
+    let message = codes::alert_no_quorum(&node_name(state, sender)).worded();
+    let alert = about_sender(state, sender, AlertKind::NoQuorum.as_str(), message, since);
+    notice(state, sender, &format!("quorum-{sender}-{}", since.0), vec![alert], 0)
+}
+
+pub fn of_test(state: &State, sender: NodeId, now: holm_model::Timestamp) -> AlertNotice {
+    let alert = about_sender(state, sender, "test", "this is a test. No action is needed".to_owned(), now);
+    notice(state, sender, &format!("test-{sender}-{}", now.0), vec![alert], 0)
+}
+
+fn about_sender(
+    state: &State,
+    sender: NodeId,
+    kind: &str,
+    message: String,
+    since: holm_model::Timestamp,
+) -> Alert {
+    Alert {
+        id: None,
+        kind: kind.to_owned(),
+        state: AlertState::Firing,
+        subject_kind: "node".to_owned(),
+        subject_id: sender.to_string(),
+        name: node_name(state, sender),
+        project: None,
+        description: String::new(),
+        message,
+        since: timestamp(since),
+        resolved_at: None,
+        resolution: None,
+    }
+}
+
+fn node_name(state: &State, node: NodeId) -> String {
+    state.nodes.get(&node).map_or_else(|| node.to_string(), |node| node.name.clone())
+}
+
+fn notice(state: &State, sender: NodeId, key: &str, alerts: Vec<Alert>, omitted: u64) -> AlertNotice {
+    let (id, cluster) = state.cluster.as_ref().map(|it| (it.id, it.name.clone())).unwrap_or_default();
+    let summary = format!("[Holm {cluster}] {}", summary(&alerts, omitted));
+    AlertNotice {
+        id: format!("{id}-{key}"),
+        cluster,
+        node: node_name(state, sender),
+        summary,
+        alerts,
+        omitted,
+    }
+}
+
+fn summary(alerts: &[Alert], omitted: u64) -> String {
+    let named = alerts.iter().take(NAMED_MAX).map(headline).collect::<Vec<_>>().join(", ");
+    match alerts.len().saturating_sub(NAMED_MAX) as u64 + omitted {
+        0 => named,
+        more => format!("{named}, and {more} more"),
+    }
+}
+
+/// A few words that contain no free text, and so are safe in the header of an email.
+fn headline(alert: &Alert) -> String {
+    let name =
+        alert.project.as_ref().map_or_else(|| alert.name.clone(), |it| qualified_name(it, &alert.name));
+    let (problem, recovery) = match alert.kind.as_str() {
+        "no-quorum" => ("has no quorum", "has a quorum again"),
+        "node-down" => ("is down", "is no longer down"),
+        "node-unusable" => ("has a fault", "no longer has a fault"),
+        "disk-filling" => ("is low on disk space", "is no longer low on disk space"),
+        "vm-failed" => ("has failed", "had failed"),
+        "vm-failed-over" => ("is failing over", "has failed over"),
+        "vm-unprotected" => ("has lost its second copy", "had lost its second copy"),
+        "backup-too-old" => ("needs a backup", "no longer needs a backup"),
+        _ => ("sent a test", "sent a test"),
+    };
+    let noun = if alert.subject_kind == "vm" { "VM" } else { "node" };
+    match alert.state {
+        AlertState::Firing => format!("{noun} {name} {problem}"),
+        AlertState::Resolved => format!("{noun} {name} {recovery} (resolved)"),
+    }
+}
+
+/// The message as plain text, without its summary.
+pub fn text(notice: &AlertNotice) -> String {
+    let mut text = String::new();
+    // Writing to a string cannot fail.
+    for alert in &notice.alerts {
+        let _ = match (&alert.resolution, &alert.resolved_at) {
+            (Some(resolution), Some(until)) => writeln!(
+                text,
+                "RESOLVED: {resolution}.\n  The alert was: {}.\n  From {} to {}",
+                alert.message,
+                time(&alert.since),
+                time(until)
+            ),
+            _ => writeln!(text, "FIRING: {}.\n  Since {}", alert.message, time(&alert.since)),
+        };
+        if !alert.description.is_empty() {
+            let _ = writeln!(text, "  Description of the VM: {}", alert.description);
+        }
+        text.push('\n');
+    }
+    if notice.omitted > 0 {
+        let omitted = notice.omitted;
+        let _ = writeln!(
+            text,
+            "{omitted} more alerts began or ended. `holm alert list --all` shows the latest.\n"
+        );
+    }
+    text + &format!("Sent by node {} of the Holm cluster {}.\n", notice.node, notice.cluster)
+}
+
+/// `2027-01-31 02:00:00 UTC`
+fn time(at: &Timestamp) -> String {
+    format!("{} UTC", at.0.split('.').next().unwrap_or_default().replace('T', " "))
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use holm_model::alert::{Channel, Resolution, Webhook};
+    use holm_model::secret::Secret;
+    use holm_model::{Revision, VmId};
+
+    use super::*;
+
+    /// The message about `count` failed VMs, of which the first runs again.
+    pub fn failures(count: u64, dropped: u64) -> AlertNotice {
+        let mut state = State::default();
+        for id in 1..=count {
+            let (name, at) = (format!("vm{id}"), holm_model::Timestamp(1_000));
+            let mut alert = model::Alert {
+                id,
+                kind: AlertKind::VmFailed,
+                subject: Subject::Vm(VmId(uuid::Uuid::from_u128(id.into()))),
+                project: Some("shop".into()),
+                description: if id == 2 { "<!channel> <img src=x> & co".into() } else { String::new() },
+                message: codes::alert_vm_failed(&name, &"killed"),
+                name,
+                since: at,
+                resolution: None,
+                revision: Revision(5),
+            };
+            if id == 1 {
+                let message = codes::alert_vm_runs(&"vm1", &"n1");
+                alert.resolution = Some(Resolution { at: at.after_ms(60_000), message });
+                state.alerts.resolved.push_back(alert.into());
+            } else {
+                state.alerts.firing.insert((alert.kind, alert.subject), alert);
+            }
+        }
+        state.alerts.changed = Revision(5);
+        let webhook = Webhook { url: Secret::new(Vec::new()), format: Default::default(), token: None };
+        let target = AlertTarget {
+            name: "ops".into(),
+            channel: Channel::Webhook(webhook),
+            created_at: Default::default(),
+            created: Revision(1),
+            revision: Revision(1),
+            delivered: Revision(0),
+            delivered_at: None,
+            dropped,
+            problem: None,
+        };
+        of_changes(&state, NodeId(1), &target).unwrap()
+    }
+
+    #[test]
+    fn firing_alerts_come_before_resolved_ones() {
+        let notice = failures(2, 0);
+        assert_eq!(notice.summary, "[Holm ] VM shop/vm2 has failed, VM shop/vm1 had failed (resolved)");
+        let expected = "FIRING: VM vm2 has failed: killed. Run `holm vm show vm2`.
+  Since 1970-01-01 00:00:01 UTC
+  Description of the VM: <!channel> <img src=x> & co
+
+RESOLVED: VM vm1 runs again, on node n1.
+  The alert was: VM vm1 has failed: killed. Run `holm vm show vm1`.
+  From 1970-01-01 00:00:01 UTC to 1970-01-01 00:01:01 UTC
+
+";
+        assert!(text(&notice).starts_with(expected), "{}", text(&notice));
+    }
+
+    #[test]
+    fn long_message_counts_the_alerts_that_it_omits() {
+        let notice = failures(60, 5);
+        assert_eq!((notice.alerts.len(), notice.omitted), (50, 15));
+        assert!(notice.summary.ends_with("VM shop/vm3 has failed, and 63 more"), "{}", notice.summary);
+        assert!(text(&notice).contains("\n15 more alerts began or ended."));
+    }
+}

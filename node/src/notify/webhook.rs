@@ -1,0 +1,112 @@
+//! Posts a message to an HTTP receiver. No error contains more of the URL than its origin, because the rest is a secret.
+
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use holm_api::AlertNotice;
+use holm_model::alert::{Webhook, WebhookFormat};
+use percent_encoding::percent_decode_str;
+use ureq::http::{StatusCode, header};
+use ureq::tls::{RootCerts, TlsConfig};
+use url::Url;
+
+use super::{STEP_TIMEOUT, Sent, notice};
+
+/// The scheme, host and port of the webhook.
+pub fn origin(webhook: &Webhook) -> String {
+    url(webhook).map(|url| url.origin().ascii_serialization()).unwrap_or_default()
+}
+
+fn url(webhook: &Webhook) -> Option<Url> {
+    Url::parse(std::str::from_utf8(webhook.url.reveal()).ok()?).ok()
+}
+
+pub(super) fn send(webhook: &Webhook, notice: &AlertNotice, limit: Duration) -> Sent {
+    let Some(mut url) = url(webhook) else { return Sent::Failed("the stored URL is not valid".to_owned()) };
+    let authorization = authorization(webhook, &url);
+    // These fail only for a URL without a host, which the request refuses too.
+    let _ = (url.set_username(""), url.set_password(None));
+    url.set_fragment(None);
+    let config = ureq::Agent::config_builder()
+        .tls_config(TlsConfig::builder().root_certs(RootCerts::PlatformVerifier).build())
+        .timeout_connect(Some(STEP_TIMEOUT))
+        .timeout_global(Some(limit))
+        // A redirect would turn the request into a GET, whose success proves nothing.
+        .max_redirects(0)
+        .http_status_as_error(false)
+        .user_agent(concat!("holmd/", env!("CARGO_PKG_VERSION")));
+    let mut request = config.build().new_agent().post(url.as_str()).content_type("application/json");
+    if let Some(authorization) = authorization {
+        request = request.header(header::AUTHORIZATION, authorization);
+    }
+    let origin = origin(webhook);
+    match request.send(body(webhook.format, notice)).map(|response| response.status()) {
+        Ok(status) if status.is_success() => Sent::Accepted,
+        Ok(status) => {
+            Sent::Failed(format!("{origin} responded with {status}. {}", advice_for_status(status)))
+        }
+        Err(ureq::Error::BadUri(_) | ureq::Error::Http(_)) => {
+            Sent::Failed(format!("the URL or the token for {origin} is not valid in a request"))
+        }
+        Err(error) => Sent::Failed(format!("cannot send to {origin}: {error}. {}", advice_for_error(&error))),
+    }
+}
+
+fn authorization(webhook: &Webhook, url: &Url) -> Option<String> {
+    if let Some(token) = &webhook.token {
+        return Some(format!("Bearer {}", String::from_utf8_lossy(token.reveal())));
+    }
+    let login = format!("{}:{}", url.username(), url.password().unwrap_or_default());
+    (login != ":").then(|| format!("Basic {}", STANDARD.encode(Vec::from_iter(percent_decode_str(&login)))))
+}
+
+fn body(format: WebhookFormat, notice: &AlertNotice) -> String {
+    match format {
+        WebhookFormat::Json => serde_json::to_string(notice).expect("a notice is plain data"),
+        WebhookFormat::Slack => {
+            // Chat servers interpret no mentions or links inside a code block, so no text may close it.
+            let details = notice::text(notice).replace('`', "'");
+            let text = format!("{}\n```\n{details}```", notice.summary);
+            let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+            serde_json::json!({ "text": escaped }).to_string()
+        }
+    }
+}
+
+fn advice_for_status(status: StatusCode) -> &'static str {
+    match status.as_u16() {
+        300..400 => "Holm does not follow redirects, so use the final URL",
+        401 | 403 => "Check the URL and the token",
+        400 | 415 | 422 => "Check that the receiver expects this format",
+        404 | 405 | 410 => "Check the URL",
+        _ => "Check the receiver",
+    }
+}
+
+fn advice_for_error(error: &ureq::Error) -> &'static str {
+    let is_tls = match error {
+        ureq::Error::Tls(_) | ureq::Error::Rustls(_) => true,
+        ureq::Error::Io(error) => error.get_ref().is_some_and(|cause| cause.is::<rustls::Error>()),
+        _ => false,
+    };
+    match is_tls {
+        true => "Check the node's clock, and that its host trusts the server's certificate",
+        false => "Check the URL, and the node's connection to the server",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::notify::notice::tests::failures;
+
+    #[test]
+    fn chat_message_has_no_markup_from_users() {
+        let body: serde_json::Value =
+            serde_json::from_str(&body(WebhookFormat::Slack, &failures(2, 0))).unwrap();
+        let text = body["text"].as_str().unwrap();
+        assert!(text.contains("&lt;!channel&gt; &lt;img src=x&gt; &amp; co"), "{text}");
+        assert_eq!(text.matches('`').count(), 6, "{text}");
+    }
+}

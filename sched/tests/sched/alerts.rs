@@ -1,0 +1,59 @@
+//! Tests that alerts begin and end only after the policy's delay.
+
+use holm_model::Command;
+use holm_model::alert::{Channel, Webhook};
+use holm_model::alerts::Readings;
+use holm_model::command::CreateAlertTarget;
+use holm_model::secret::Secret;
+use holm_sched::controllers::AlertWatch;
+
+use crate::cluster::{Cluster, MEDIUM};
+
+fn watched() -> Cluster {
+    let mut cluster = Cluster::of(&[MEDIUM; 2]);
+    let url = Secret::new(b"http://127.0.0.1:9/".to_vec());
+    let channel = Box::new(Channel::Webhook(Webhook { url, format: Default::default(), token: None }));
+    cluster.done(Command::CreateAlertTarget(CreateAlertTarget {
+        name: "ops".into(),
+        channel,
+        replace: false,
+    }));
+    cluster
+}
+
+/// Applies the changes that are due at `steady_ms`, and returns the number of firing alerts.
+fn firing_at(cluster: &mut Cluster, watch: &mut AlertWatch, steady_ms: u64) -> usize {
+    let readings = Readings { now: cluster.now, ..Readings::default() };
+    if let Some(command) = watch.decide(&cluster.state, &readings, steady_ms) {
+        cluster.done(command);
+    }
+    cluster.state.alerts.firing.len()
+}
+
+#[test]
+fn alert_begins_and_ends_after_the_delay() {
+    let (mut cluster, mut watch) = (watched(), AlertWatch::default());
+    cluster.set_up(2, false);
+    assert_eq!([0, 14_999, 15_000].map(|ms| firing_at(&mut cluster, &mut watch, ms)), [0, 0, 1]);
+    cluster.set_up(2, true);
+    assert_eq!([16_000, 30_999, 31_000].map(|ms| firing_at(&mut cluster, &mut watch, ms)), [1, 1, 0]);
+}
+
+#[test]
+fn short_outages_raise_no_alert() {
+    let (mut cluster, mut watch) = (watched(), AlertWatch::default());
+    for step in 0..10 {
+        cluster.set_up(2, step % 2 == 1);
+        assert_eq!(firing_at(&mut cluster, &mut watch, step * 10_000), 0);
+    }
+}
+
+#[test]
+fn new_leader_does_not_repeat_an_alert() {
+    let (mut cluster, mut watch) = (watched(), AlertWatch::default());
+    cluster.set_up(2, false);
+    assert_eq!([0, 15_000].map(|ms| firing_at(&mut cluster, &mut watch, ms)), [0, 1]);
+    let mut next = AlertWatch::default();
+    assert_eq!([0, 60_000].map(|ms| firing_at(&mut cluster, &mut next, ms)), [1, 1]);
+    assert_eq!(cluster.state.alerts.last_id, 1);
+}
