@@ -10,6 +10,7 @@ use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
+use crate::cells::{top_with_cells, vm};
 use crate::daemon::{Daemon, PATIENCE};
 
 /// Opens the console of the VM `web` over `stream`. The error is the status of the refusal.
@@ -85,6 +86,21 @@ async fn console_works_through_another_node_and_closes_when_the_vm_stops() {
     assert_eq!(close_code(&mut socket).await, Some(1000));
     first.until_status("web", "SHUTOFF").await;
     assert_eq!(open(connect(&first).await, &[], &[]).await.err(), Some(409));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn console_of_a_vm_in_a_cell_works_on_the_top() {
+    let (top, _cells) = top_with_cells(&["berlin"]).await;
+    top.post("/v1/vms", vm("web")).await.expect(202);
+    assert_eq!(top.until_status("web", "ACTIVE").await["cell"], "berlin");
+    let origin = format!("http://{}", top.api);
+    let mut socket = open(connect(&top).await, &["holm-console"], &[("origin", &origin)]).await.unwrap();
+    assert_echo(&mut socket, Message::binary(&b"\xff"[..])).await;
+    assert_echo(&mut socket, Message::text("#")).await;
+    top.post("/v1/vms/web/stop", json!({"force": true})).await.expect(202);
+    assert_eq!(close_code(&mut socket).await, Some(1000));
+    top.until_status("web", "SHUTOFF").await;
+    assert_eq!(open(connect(&top).await, &[], &[]).await.err(), Some(409));
 }
 
 #[tokio::test]
