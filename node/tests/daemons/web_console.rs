@@ -121,3 +121,16 @@ async fn foreign_pages_bad_handshakes_and_large_messages_are_refused() {
     let _ = socket.flush().await;
     assert_eq!(close_code(&mut socket).await, Some(1009));
 }
+
+#[tokio::test]
+async fn close_code_of_a_large_message_passes_through_another_node() {
+    let first = Daemon::first().await;
+    let _second = Daemon::joined("n2", &first).await;
+    start_vm(&first, "n2").await;
+    // A reset would overtake the close code only in some attempts.
+    for _ in 0..20 {
+        let mut socket = open(connect(&first).await, &[], &[]).await.unwrap();
+        socket.send(Message::binary(vec![b'a'; 65_537])).await.expect("the node reads the whole message");
+        assert_eq!(close_code(&mut socket).await, Some(1009));
+    }
+}

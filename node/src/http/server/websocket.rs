@@ -11,7 +11,7 @@ use futures::{SinkExt, StreamExt};
 use holm_api::header::CONSOLE_PROTOCOL;
 use holm_api::{Code, frame};
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, copy, sink, split};
 use tokio::time::timeout;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
@@ -126,9 +126,13 @@ async fn relay(client: impl AsyncRead + AsyncWrite + Unpin, guest: impl AsyncRea
     };
     let Some((code, reason)) = end else { return };
     let close = async {
-        if to_client.send(Message::Close(Some(CloseFrame { code, reason: reason.into() }))).await.is_ok() {
-            while let Some(Ok(_)) = from_client.next().await {}
-        }
+        to_client.send(Message::Close(Some(CloseFrame { code, reason: reason.into() }))).await.ok()?;
+        while let Some(Ok(_)) = from_client.next().await {}
+        // The rest of a message that is too large is still unread. Closing now would reset the connection, and a node
+        // that forwards it could lose the close code.
+        let mut socket = to_client.reunite(from_client).ok()?;
+        socket.get_mut().shutdown().await.ok()?;
+        copy(socket.get_mut(), &mut sink()).await.ok()
     };
     let _ = timeout(CLOSE_TIMEOUT, close).await;
 }
