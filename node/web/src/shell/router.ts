@@ -1,12 +1,14 @@
 // The URL holds the page, its filters and the open form, so that every view can be reloaded and shared.
 
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
 
 const BASE = '/ui';
 
 type Params = Record<string, string | string[] | undefined>;
 
 const current = signal(new URL(location.href));
+/** Views that read only the path do not render again when a filter changes. */
+const path = computed(() => current.value.pathname);
 
 addEventListener('popstate', () => {
   current.value = new URL(location.href);
@@ -23,7 +25,7 @@ document.addEventListener('click', (event) => {
 
 /** The parts of the path below `/ui`. */
 export function segments(): string[] {
-  const parts = current.value.pathname.slice(BASE.length).split('/').filter(Boolean);
+  const parts = path.value.slice(BASE.length).split('/').filter(Boolean);
   try {
     return parts.map(decodeURIComponent);
   } catch {
@@ -39,12 +41,12 @@ export function params(name: string): string[] {
   return current.value.searchParams.getAll(name);
 }
 
-function join(path: string, search: URLSearchParams, changes: Params): string {
+function join(pathname: string, search: URLSearchParams, changes: Params): string {
   for (const [name, value] of Object.entries(changes)) {
     search.delete(name);
     for (const one of [value ?? []].flat()) if (one) search.append(name, one);
   }
-  return search.size > 0 ? `${path}?${search}` : path;
+  return search.size > 0 ? `${pathname}?${search}` : pathname;
 }
 
 export function href(parts: string[], search: Params = {}): string {

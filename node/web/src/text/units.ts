@@ -1,6 +1,7 @@
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
-const moments = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
+/** Created on first use, because the browser then loads its calendars and time zones, which would delay the first view. */
+let moments: Intl.DateTimeFormat | undefined;
 
 export function number(value: number): string {
   return numbers.format(value);
@@ -45,6 +46,7 @@ export function duration(ms: number): string {
 }
 
 export function moment(at: string): string {
+  moments ??= new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
   return moments.format(new Date(at));
 }
 

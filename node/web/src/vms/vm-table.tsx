@@ -7,6 +7,7 @@ import { href, param, setParams } from '../shell/router';
 import { Badge, SimulatedBadge } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
 import { locationOf } from './filter';
+import { RowKeys } from './row-keys';
 import { addressesOf, isSimulated, sizeOf, statusOf } from './vm-state';
 
 const ROW_PX = 48;
@@ -18,7 +19,15 @@ export interface Selection {
   set: (ids: ReadonlySet<string>) => void;
 }
 
-export function VmTable({ vms, selection }: { vms: Vm[]; selection?: Selection }): VNode {
+interface VmTableProps {
+  vms: Vm[];
+  /** Identifies the filters and the order that gave `vms`. */
+  choice: string;
+  selection?: Selection;
+}
+
+export function VmTable({ vms, choice, selection }: VmTableProps): VNode {
+  const [rowKeys] = useState(() => new RowKeys());
   const body = useRef<HTMLTableSectionElement>(null);
   const [view, setView] = useState({ top: 0, rows: Math.ceil(innerHeight / ROW_PX) });
 
@@ -37,6 +46,11 @@ export function VmTable({ vms, selection }: { vms: Vm[]; selection?: Selection }
 
   const end = Math.min(vms.length, view.top + view.rows + SPARE_ROWS);
   const start = Math.max(0, end - view.rows - 2 * SPARE_ROWS);
+  const near = vms.slice(start, end);
+  const keys = rowKeys.assign(
+    near.map((vm) => vm.id),
+    choice,
+  );
   return (
     <div class="card">
       <table class="table vm-table" aria-label="VMs" aria-rowcount={vms.length + 1}>
@@ -54,8 +68,8 @@ export function VmTable({ vms, selection }: { vms: Vm[]; selection?: Selection }
         </thead>
         <tbody ref={body}>
           <Spacer rows={start} />
-          {vms.slice(start, end).map((vm, offset) => (
-            <Row key={vm.id} vm={vm} index={start + offset} selection={selection} />
+          {near.map((vm, offset) => (
+            <Row key={keys[offset]} vm={vm} index={start + offset} selection={selection} />
           ))}
           <Spacer rows={vms.length - end} />
         </tbody>

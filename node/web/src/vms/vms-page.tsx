@@ -10,8 +10,7 @@ import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { isPowerAction, POWER_ACTIONS } from './bulk';
 import { BulkPanel } from './bulk-panel';
 import { CreateVmPanel } from './create-panel';
-import { filterVms, locationOf, sortVms } from './filter';
-import { statusOf } from './vm-state';
+import { type Entry, entryOf, filterVms, sortEntries } from './filter';
 import { VmTable } from './vm-table';
 
 const NO_VMS: Vm[] = [];
@@ -22,8 +21,9 @@ export function VmsPage(): VNode {
   const canChange = may('POST /v1/vms');
   const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
   const filter = { search: param('q'), status: param('status'), node: param('node'), project: param('project') };
-  const sorted = useMemo(() => sortVms(all, param('sort')), [all, param('sort')]);
-  const shown = useMemo(() => filterVms(sorted, filter), [sorted, ...Object.values(filter)]);
+  const sorted = useMemo(() => sortEntries(all.map(entryOf), param('sort')), [all, param('sort')]);
+  const choice = JSON.stringify([filter, param('sort')]);
+  const shown = useMemo(() => filterVms(sorted, filter), [sorted, choice]);
   // An action never reaches a selected VM that the filter hides.
   const selected = ids.size > 0 ? shown.filter((vm) => ids.has(vm.id)) : NO_VMS;
   const panel = canChange ? param('do') : '';
@@ -48,13 +48,13 @@ export function VmsPage(): VNode {
           ) : (
             <>
               <div class="row">
-                <Filters vms={all} />
+                <Filters entries={sorted} />
                 <span class="muted amount" role="status">
                   {store.isComplete ? amount : `${amount}, loading more…`}
                 </span>
               </div>
               {shown.length > 0 ? (
-                <VmTable vms={shown} selection={canChange ? { ids, set: setIds } : undefined} />
+                <VmTable vms={shown} choice={choice} selection={canChange ? { ids, set: setIds } : undefined} />
               ) : (
                 <Empty
                   icon="search"
@@ -90,11 +90,11 @@ export function VmsPage(): VNode {
   );
 }
 
-function Filters({ vms }: { vms: Vm[] }): VNode {
+function Filters({ entries }: { entries: Entry[] }): VNode {
   const [statuses, nodes, projects] = useMemo(() => {
-    const distinct = (of: (vm: Vm) => string): string[] => [...new Set(vms.map(of))].filter(Boolean).sort();
-    return [distinct((vm) => statusOf(vm).label), distinct(locationOf), distinct((vm) => vm.project)];
-  }, [vms]);
+    const distinct = (of: (entry: Entry) => string): string[] => [...new Set(entries.map(of))].filter(Boolean).sort();
+    return [distinct(({ status }) => status), distinct(({ node }) => node), distinct(({ project }) => project)];
+  }, [entries]);
   return (
     <>
       <label class="search">

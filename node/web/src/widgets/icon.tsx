@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import logo from './logo.svg';
 
 const CIRCLE = 'M8 1.75a6.25 6.25 0 1 0 0 12.5a6.25 6.25 0 0 0 0-12.5z';
 
@@ -41,5 +42,5 @@ export function Icon({ name }: { name: IconName }): VNode {
 }
 
 export function Logo(): VNode {
-  return <img class="logo" src="/ui/icon.svg" alt="" />;
+  return <img class="logo" src={logo} alt="" />;
 }
