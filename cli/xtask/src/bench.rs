@@ -21,6 +21,7 @@ mod placement;
 mod report;
 mod tls;
 mod usage;
+mod web;
 mod writes;
 
 use std::fs;
@@ -67,6 +68,8 @@ enum Part {
     Usage,
     /// A cluster with 1,000 VMs and with 10,000, and reads compared with etcd's.
     Growth,
+    /// The web page's list with 10,000 VMs in Chromium, compared with 100 VMs.
+    Web,
     /// Backup and restore of a cluster with 10,000 VMs: time and size.
     Backup,
     /// A top with 50 cells and 500,000 VMs, beside one cell alone.
@@ -107,6 +110,8 @@ struct Extent {
     idle_time: Duration,
     /// Numbers of VMs in a growing cluster.
     sizes: [usize; 2],
+    /// Loads of the web page per number of VMs.
+    page_loads: usize,
 }
 
 impl Extent {
@@ -122,6 +127,7 @@ impl Extent {
                 image_rounds: 1,
                 idle_time: Duration::from_secs(20),
                 sizes: [200, 1_000],
+                page_loads: 1,
             }
         } else {
             Self {
@@ -134,6 +140,7 @@ impl Extent {
                 image_rounds: 5,
                 idle_time: Duration::from_secs(120),
                 sizes: [1_000, 10_000],
+                page_loads: 5,
             }
         }
     }
@@ -220,6 +227,9 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
         prepare(programs, &cluster)?;
         growth::measure(&cluster, parent, &extent.sizes, extent.write_time, report)?;
         cluster.down()?;
+    }
+    if arguments.wants(Part::Web) {
+        web::measure(programs, parent, extent.sizes[1], extent.page_loads, report)?;
     }
     if arguments.wants(Part::Backup) {
         eprintln!("one daemon with many VMs, and its backup");
