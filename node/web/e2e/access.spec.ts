@@ -43,6 +43,9 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await expect(page.getByText('Holm simulated guest web')).toBeVisible();
   await expect(page.getByText("Your role can read the console's output, but cannot type.")).toBeVisible();
   await expect(pageHead(page).getByRole('link')).toHaveText(['VMs']);
+  await link(page, 'Disks').click();
+  await expect(page.getByText('No second copy')).toBeVisible();
+  await expect(link(page, 'Add second copy')).toHaveCount(0);
   await link(page, 'Overview').click();
   await expect(page.getByRole('region', { name: 'Nodes' })).toBeVisible();
   await expect(link(page, 'Create VM')).toHaveCount(0);

@@ -3,19 +3,17 @@ import { useState } from 'preact/hooks';
 import { list, write } from '../api/client';
 import type { Vm } from '../api/types';
 import { useQuery } from '../live/query';
-import { NodeLink } from '../nodes/node-link';
 import { may } from '../session/session';
 import { notify } from '../shell/notices';
 import { href, panelHref, param } from '../shell/router';
 import { gibibytes } from '../text/units';
 import { allows, vmCommand } from '../vms/vm-state';
-import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { choicesOf, SelectField } from '../widgets/fields';
 import { Empty, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
-import { Prose } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
+import { CopiesSection } from './copies-section';
 
 interface DiskRow {
   /** Absent for the root disk. */
@@ -77,29 +75,7 @@ export function DisksTab({ vm }: { vm: Vm }): VNode {
           />
         )}
       </Section>
-      {vm.replication && (
-        <Section title="Copies">
-          <Table
-            label="Copies"
-            rows={vm.replication.copies}
-            rowKey={(copy) => copy.node}
-            columns={[
-              { title: 'Node', cell: (copy) => <NodeLink name={copy.node} cell={vm.cell} /> },
-              {
-                title: 'State',
-                cell: (copy) =>
-                  copy.node_up ? (
-                    <Badge label={copy.state} tone={copy.state === 'current' ? 'good' : 'warn'} />
-                  ) : (
-                    <Badge label="node down" tone="bad" />
-                  ),
-              },
-              { title: 'Role', cell: (copy) => (copy.is_primary ? 'Primary' : 'Secondary') },
-              { title: 'Problem', cell: (copy) => <Prose text={copy.problem ?? 'None'} /> },
-            ]}
-          />
-        </Section>
-      )}
+      {(rows.length > 0 || vm.replication) && <CopiesSection vm={vm} />}
       {canChange && param('do') === 'attach' && <AttachPanel vm={vm} />}
       {canChange && param('do') === 'detach' && <DetachPanel vm={vm} volume={param('on')} />}
     </>

@@ -104,7 +104,11 @@ function Attention({ vm }: { vm: Vm }): VNode {
         />
       )}
       {replication?.reason && (
-        <Callout tone="warn" title="This VM would not survive the failure of a node" text={replication.reason} />
+        <Callout tone="warn" title="This VM would not survive the failure of a node" text={replication.reason}>
+          <p>
+            <a href={href(['vms', vm.id, 'disks'])}>See its copies</a>
+          </p>
+        </Callout>
       )}
       {vm.restore?.next_step && <Callout tone="warn" title="A restore is unfinished" text={vm.restore.next_step} />}
     </>
