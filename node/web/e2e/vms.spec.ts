@@ -7,6 +7,7 @@ import {
   link,
   notices,
   pageHead,
+  recordNotices,
   row,
   submit,
 } from './fixtures/page';
@@ -131,12 +132,13 @@ test('a migration shows its plan and moves the VM', async ({ page, cluster }) =>
   await cluster.createVms({ name: 'web', node: 'n1' });
   await cluster.api('PATCH', '/v1/vms/web', { any_node: true });
   await page.goto(cluster.url('vms/web'));
+  const shownNotices = await recordNotices(page);
   await chooseAction(page, 'Migrate');
   await field(page, 'Destination').selectOption('n3');
   await expect(page.getByRole('dialog')).toContainText('n1 to n3');
   await expect(command(page)).toHaveText('holm vm migrate web --node n3');
   await submit(page, 'Migrate');
-  await expect(notices(page)).toContainText('has migrated to node n3');
+  await expect.poll(shownNotices).toContain('has migrated to node n3');
   await expect(link(page.getByRole('region', { name: 'In the cluster' }), 'n3')).toBeVisible();
 });
 
