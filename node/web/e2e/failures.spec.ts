@@ -54,3 +54,21 @@ test('data is marked as stale without a quorum, and recovers', async ({ page, cl
   await expect(row(page, 'later')).toContainText('active');
   await expect(banner).toBeHidden();
 });
+
+test('the page follows events after the revision has gone back', async ({ page, cluster }) => {
+  // The page begins with a revision that the cluster does not have, as it does after the restore of a backup.
+  await page.route('**/v1/cluster?consistency=stale', async (route) => {
+    const record = await (await route.fetch()).json();
+    await route.fulfill({ json: { ...record, revision: record.revision + 1_000_000 } });
+  });
+  // Without events, the page would still read the list again after some time.
+  await page.addInitScript(() => {
+    performance.now = () => 0;
+  });
+  await page.goto(cluster.url('vms'));
+  await expect(page.getByText('No VMs yet')).toBeVisible();
+  await cluster.createVms({ name: 'web' });
+  await expect(row(page, 'web')).toContainText('active');
+  await cluster.api('POST', '/v1/vms/web/stop', { force: true });
+  await expect(row(page, 'web')).toContainText('shut off');
+});

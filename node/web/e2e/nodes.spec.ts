@@ -75,6 +75,15 @@ test('a drain states its cost first, and empties the node', async ({ page, clust
   await expect(pageHead(page).getByText('up', { exact: true })).toBeVisible();
 });
 
+test('the plan of a drain includes a VM that arrives while the form is open', async ({ page, cluster }) => {
+  await page.goto(cluster.url('nodes/n1?do=drain'));
+  await field(page, 'Method').selectOption('stop');
+  await expect(button(page, 'Drain n1')).toBeEnabled();
+  await fillFirstNode(cluster);
+  await expect(button(page, 'Drain and discard 1 root disk')).toBeEnabled();
+  await expect(page.getByRole('dialog')).toContainText(/proxy.*loses its root disk/);
+});
+
 test('a running operation is shown on every page, and can be cancelled', async ({ page, cluster }) => {
   await cluster.createVms({ name: 'ledger', off: true });
   const { id, created_at } = await cluster.vm('ledger');
