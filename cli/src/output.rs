@@ -4,10 +4,10 @@
 mod fit;
 pub mod record;
 pub mod table;
-pub mod text;
 
 use std::io::{self, IsTerminal, Write};
 
+pub use holm_api::text;
 use serde::Serialize;
 
 pub use self::record::Record;

@@ -1,18 +1,12 @@
 //! `holm check`: queries all nodes, evaluates their responses, and prints a line for each check. Exit code 1 if any fails.
-//! `collect` sends the requests, and `evaluate` is pure.
+//! It does not use `GET /v1/check`, because it must also work with older daemons, and from outside the cluster.
 
 pub mod collect;
-mod evaluate;
-mod failover;
 mod install;
-mod recovery;
-mod replication;
-mod restores;
-mod snapshots;
 
 use std::time::{Duration, Instant};
 
-use serde::Serialize;
+use holm_api::check::{Finding, Level, evaluate};
 use tokio::time::sleep;
 
 use super::{Context, addresses};
@@ -21,35 +15,11 @@ use crate::error::Error;
 use crate::output::Record;
 use crate::output::text::{self, Now};
 
-/// Severity of a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-enum Level {
-    Ok,
-    /// Worth knowing: as configured, caused by an operator, or a consequence of another fault.
-    Note,
-    Wrong,
-}
-
-/// The outcome of one check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct Finding {
-    check: &'static str,
-    level: Level,
-    message: String,
-}
-
-impl Finding {
-    fn new(check: &'static str, level: Level, message: impl Into<String>) -> Self {
-        Self { check, level, message: message.into() }
-    }
-}
-
 impl Record for Finding {
     const COLUMNS: &'static [&'static str] = &["CHECK", "RESULT", "MESSAGE"];
 
     fn name(&self) -> String {
-        self.check.into()
+        self.check.clone()
     }
 
     fn row(&self, _now: Now) -> Vec<String> {
@@ -58,7 +28,7 @@ impl Record for Finding {
             Level::Note => "note",
             Level::Wrong => "WRONG",
         };
-        vec![self.check.into(), level.into(), self.message.clone()]
+        vec![self.check.clone(), level.into(), self.message.clone()]
     }
 
     fn detail(&self, now: Now) -> String {
@@ -82,7 +52,7 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
             observed.forget_former_members();
         }
     }
-    let findings = evaluate::all(&observed);
+    let findings = evaluate(&observed);
     let wrong: Vec<_> = findings.iter().filter(|finding| finding.level == Level::Wrong).cloned().collect();
     if cx.output.format == Format::Name {
         cx.output.list(&wrong)?;

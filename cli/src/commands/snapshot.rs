@@ -5,6 +5,7 @@ mod delete;
 mod restore;
 mod schedule;
 
+use holm_api::sentences::schedule_failure;
 use holm_api::{ListQuery, ProjectListQuery, Snapshot, SnapshotSchedule, Vm};
 
 use super::{Context, operation};
@@ -12,7 +13,6 @@ use crate::args::Format;
 use crate::args::snapshot::{List, Verb};
 use crate::client::path;
 use crate::error::Error;
-use crate::output::record::snapshot::failure;
 use crate::output::{note, warn};
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
@@ -51,7 +51,9 @@ async fn list(cx: &Context, typed: &List) -> Result<(), Error> {
     cx.qualify_names(typed.all_projects, &mut snapshots, |snapshot| (&snapshot.project, &mut snapshot.vm));
     cx.qualify_names(typed.all_projects, &mut schedules, |schedule| (&schedule.project, &mut schedule.vm));
     cx.output.list(&snapshots)?;
-    warn(&schedules.iter().filter_map(|schedule| failure(&schedule.vm, schedule)).collect::<Vec<_>>());
+    warn(
+        &schedules.iter().filter_map(|schedule| schedule_failure(&schedule.vm, schedule)).collect::<Vec<_>>(),
+    );
     if typed.vm.is_none() {
         note_cells(cx, "holm snapshot list VM").await;
     }

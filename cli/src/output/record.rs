@@ -20,7 +20,6 @@ pub mod migrating_drain;
 pub mod migration;
 mod network;
 mod node;
-pub mod node_limits;
 pub mod operation;
 pub mod orphan;
 pub mod pending;
@@ -46,6 +45,8 @@ use serde::Serialize;
 
 use super::text::Now;
 
+pub use holm_api::text::{DEFAULT_PROJECT, name_among_all};
+
 pub use self::event::line as event_line;
 
 /// A kind of record that can be printed.
@@ -69,15 +70,6 @@ pub trait Record: Serialize + Sized {
     fn footer(_records: &[Self]) -> Vec<String> {
         Vec::new()
     }
-}
-
-/// The project whose name is left out of names.
-pub const DEFAULT_PROJECT: &str = "default";
-
-/// The name of a record in a list of several projects, as the cluster writes it too: `shop/web`, and `web` in
-/// `default`.
-pub fn name_among_all(project: &str, name: &str) -> String {
-    if project == DEFAULT_PROJECT { name.to_owned() } else { format!("{project}/{name}") }
 }
 
 /// The project of a record's details, unless it is the usual one.
@@ -168,6 +160,8 @@ fn simulated<'a>(found: impl IntoIterator<Item = (Option<&'a str>, Option<&'a Hy
 }
 
 #[cfg(test)]
+#[path = "../../../node/api/src/fixtures.rs"]
+#[allow(dead_code)] // The tests of `holm-api` use the others.
 pub mod fixtures;
 #[cfg(test)]
 mod tests;

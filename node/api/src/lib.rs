@@ -1,5 +1,6 @@
 //! REST types of Holm, version 1, shared by the node and the CLI: one module a resource, the problem
-//! body every failure has, and the names of Holm's headers. Plain data: no IO, no rules of the model.
+//! body every failure has, and the names of Holm's headers. It also has the rules of `holm check`, which both evaluate.
+//! No I/O, and no rules of the model.
 
 pub mod access;
 pub mod aggregate;
@@ -9,6 +10,7 @@ pub mod backup;
 pub mod candidates;
 pub mod catalog;
 pub mod cell;
+pub mod check;
 pub mod cluster;
 pub mod copy;
 pub mod deleted;
@@ -43,15 +45,24 @@ pub mod resize;
 pub mod restore;
 pub mod scheduler;
 pub mod scheduling;
+pub mod sentences;
 pub mod session;
 pub mod snapshot;
 pub mod ssh_key;
+pub mod text;
 pub mod time;
 pub mod usage;
 pub mod user_data;
 pub mod vm;
 pub mod volume;
 pub mod what_if;
+
+// The CLI includes the fixtures too, so they refer to this crate by its name.
+#[cfg(test)]
+extern crate self as holm_api;
+#[cfg(test)]
+#[allow(dead_code)] // The tests of the CLI use the others.
+mod fixtures;
 
 pub use access::{
     AccessMode, AccessRole, AccessStatus, AccessToken, CreateAccessToken, CreateJoinToken, JoinToken,

@@ -383,6 +383,11 @@ pub struct Vm {
 }
 
 impl Vm {
+    /// Whether the VM waits in the queue because every node has refused it.
+    pub fn fits_nowhere(&self) -> bool {
+        self.task_state == Some(TaskState::Scheduling) && !self.refusals.is_empty()
+    }
+
     /// The VM's restore, while its disk has not arrived.
     pub fn awaited_restore(&self) -> Option<&Restore> {
         self.restore.as_ref().filter(|restore| restore.awaits_disk)

@@ -3,88 +3,26 @@
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use holm_api::check::{NodeResponse, Observations};
 use holm_api::{
-    AccessMode, AccessStatus, Cell, Checkpoint, Cluster, ClusterPolicy, ClusterRecovery, Code, Health,
-    ListQuery, Node, ReadQuery, SchedulerPolicy, Timestamp, Vm, VmListQuery,
+    AccessMode, AccessStatus, Checkpoint, Cluster, Code, ListQuery, Node, ReadQuery, SchedulerPolicy, Vm,
+    VmListQuery,
 };
 use tokio::time::sleep;
 
 use crate::client::credentials::Credentials;
-use crate::client::endpoint::{DEFAULT_PORT, HTTPS};
+use crate::client::endpoint::DEFAULT_PORT;
 use crate::client::{Client, Endpoint, health, path};
 use crate::error::Error;
 use crate::login::Fingerprint;
 use crate::output::record::name_among_all;
-use crate::output::text::{self, Now};
+use crate::output::text::Now;
 
 /// Time limit for a node's answer.
 const LIMIT: Duration = Duration::from_secs(3);
 /// How often states are compared until all are at the same log index.
 const COMPARISONS: usize = 20;
 const COMPARISON_PAUSE: Duration = Duration::from_millis(100);
-
-/// The answers of all nodes.
-pub struct Observations {
-    /// Endpoints as given, with their daemon's answer or error.
-    pub endpoints: Vec<(String, Result<(), String>)>,
-    /// What the daemons at these endpoints say of themselves.
-    pub contacted: Vec<Health>,
-    /// Whether the cluster has a quorum; if not, why.
-    pub quorum: Result<(), String>,
-    /// The cluster as any node knows it.
-    pub cluster: Option<Cluster>,
-    pub nodes: Vec<Node>,
-    /// Every node's own answer, by name.
-    pub responses: Vec<(String, Result<NodeResponse, String>)>,
-    /// States of the nodes at one log index, from the latest round in which most nodes were at the same.
-    pub checkpoints: Vec<Checkpoint>,
-    pub vms: Vec<Vm>,
-    /// The policy for leases and fencing; none if it cannot be read.
-    pub policy: Option<ClusterPolicy>,
-    pub now: Now,
-    /// The warnings of the scheduler's policy.
-    pub warnings: Vec<String>,
-    /// None if the caller may not read it, or the cluster runs an older release.
-    pub access: Option<AccessStatus>,
-    /// Clusters that have joined this one.
-    pub cells: Vec<Cell>,
-}
-
-impl Observations {
-    /// Whether a node answers of which the cluster has yet to hear, as in the first second after it was started.
-    pub fn awaits_nodes(&self) -> bool {
-        let mut nodes = self.nodes.iter().zip(&self.responses);
-        let is_unreported = |node: &Node| {
-            let mut unreported = self.recovery().into_iter().flat_map(|recovery| &recovery.unreported_nodes);
-            node.hypervisor.is_none() || unreported.any(|unreported| unreported.node == node.name)
-        };
-        self.quorum.is_ok()
-            && nodes.any(|(node, (_, answer))| answer.is_ok() && (!node.up || is_unreported(node)))
-    }
-
-    /// Drops the endpoints at which the cluster has no node any more. If no endpoint is a node's own address, the user reaches the
-    /// nodes through a router, and all endpoints are kept.
-    pub fn forget_former_members(&mut self) {
-        let is_member =
-            |endpoint: &str| self.nodes.iter().any(|node| endpoint == format!("{HTTPS}{}", node.api_addr));
-        if self.endpoints.iter().any(|(endpoint, _)| is_member(endpoint)) {
-            self.endpoints.retain(|(endpoint, _)| is_member(endpoint));
-        }
-        self.contacted.retain(|health| !health.removed);
-    }
-
-    /// None if the cluster was never recovered, or runs an older release.
-    pub fn recovery(&self) -> Option<&ClusterRecovery> {
-        self.cluster.as_ref()?.recovery.as_ref()
-    }
-}
-
-/// A node's own answer.
-pub struct NodeResponse {
-    pub health: Health,
-    /// How far the node's clock is ahead of this machine's; exact to about a second.
-    pub clock_ahead_ms: Option<i64>,
-}
 
 /// Queries everything.
 ///
@@ -103,6 +41,7 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
     let contacted = endpoints.iter().filter_map(|(_, answer)| answer.as_ref().ok().cloned()).collect();
     let stale = ListQuery { consistency: holm_api::Consistency::Stale, ..ListQuery::default() };
     let mut observed = Observations {
+        observer: "this command".into(),
         endpoints: endpoints.into_iter().map(|(endpoint, answer)| (endpoint, answer.map(drop))).collect(),
         contacted,
         quorum: Ok(()),
@@ -192,22 +131,7 @@ async fn query_node(node: &Node, template: &Endpoint) -> Result<NodeResponse, St
     let endpoint = template.sibling(&node.api_addr).map_err(|error| error.to_string())?;
     let (started, clock) = (Instant::now(), Now::read());
     let report = health::of(&endpoint, LIMIT).await?;
-    let half_way = i64::try_from(started.elapsed().as_millis() / 2).unwrap_or(0);
-    let clock_ahead_ms = report.date.as_deref().and_then(http_date_ms).map(|date| {
-        // The header has whole seconds: on average half a second has passed since.
-        date + 500 - (clock.0 + half_way)
-    });
-    Ok(NodeResponse { health: report.health, clock_ahead_ms })
-}
-
-/// Milliseconds since 1970 of `Mon, 30 Nov 2026 12:35:44 GMT`.
-fn http_date_ms(date: &str) -> Option<i64> {
-    const MONTHS: [&str; 12] =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let mut words = date.split(' ').skip(1);
-    let (day, month, year, time) = (words.next()?, words.next()?, words.next()?, words.next()?);
-    let month = MONTHS.iter().position(|name| *name == month)? + 1;
-    text::unix_ms(&Timestamp(format!("{year}-{month:02}-{day}T{time}Z")))
+    Ok(NodeResponse::new(report.health, report.date.as_deref(), clock, started.elapsed()))
 }
 
 /// Compares states of nodes at one log index, if enough of them can be found at the same.
@@ -225,15 +149,4 @@ async fn checkpoints(endpoints: Vec<Endpoint>) -> Vec<Checkpoint> {
         sleep(COMPARISON_PAUSE).await;
     }
     latest
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn http_dates_are_read() {
-        assert_eq!(http_date_ms("Mon, 30 Nov 2026 12:35:44 GMT"), Some(1_796_042_144_000));
-        assert_eq!(http_date_ms("yesterday"), None);
-    }
 }

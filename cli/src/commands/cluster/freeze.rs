@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use holm_api::sentences::freeze_state;
 use holm_api::{BeginFreeze, Freeze};
 use hyper::Method;
 
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::record::policy::freeze_state;
 use crate::output::text;
 
 /// Longest freeze: forgotten, it would keep failover VMs from coming back.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use holm_api::check::NodeResponse;
 use holm_api::{AccessStatus, Cluster, ListQuery, Node, Upgrade};
 use hyper::Method;
 
@@ -34,7 +35,7 @@ async fn uptimes(cx: &Context) -> Result<Vec<(String, Option<Duration>)>, Error>
     let nodes: Vec<Node> = cx.client.list("/v1/nodes", &ListQuery::default()).await?;
     let access: Option<AccessStatus> = cx.client.get("/v1/access").await.ok();
     let responses = collect::responses(&cx.client, &nodes, access.as_ref()).await;
-    let uptime = |answer: collect::NodeResponse| Duration::from_secs(answer.health.uptime_s);
+    let uptime = |answer: NodeResponse| Duration::from_secs(answer.health.uptime_s);
     Ok(responses.into_iter().map(|(node, answer)| (node, answer.ok().map(uptime))).collect())
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use holm_api::sentences::unprotected_notice;
 use holm_api::vm::Power;
 use holm_api::{Operation, RestoreSnapshot, Vm};
 use hyper::Method;
@@ -13,7 +14,6 @@ use crate::commands::vm::wait::{self, Goal};
 use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output::record::operation::accepted;
-use crate::output::record::replication::notice;
 use crate::output::{text, warn};
 
 /// The details of the operation that list volumes, each with the reason why they keep their data.
@@ -47,7 +47,7 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
         let left = limit.saturating_sub(start.elapsed()).min(wait::PLACING);
         now = wait::until(cx, now, Goal::Running, left).await.map_err(|error| error.about(&restored))?;
     }
-    warn(notice(&now).as_slice());
+    warn(unprotected_notice(&now).as_slice());
     cx.output
         .done(&done, &format!("{restored}, and is {} after {}", now.status, text::short(start.elapsed())))
 }

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use holm_api::sentences::unprotected_notice;
 use holm_api::vm::Power;
 use holm_api::{CloneVm, ImageChoice, Operation, Vm};
 use hyper::Method;
@@ -12,7 +13,6 @@ use crate::client::path;
 use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output::record::operation::accepted;
-use crate::output::record::replication::notice;
 use crate::output::record::vm::place;
 use crate::output::{text, warn};
 
@@ -70,7 +70,7 @@ async fn started(cx: &Context, target: &str, limit: Duration, done: &str) -> Res
         Power::On => wait::until(cx, vm, Goal::Running, limit).await.map_err(|error| error.about(done))?,
         Power::Off => vm,
     };
-    warn(notice(&vm).as_slice());
+    warn(unprotected_notice(&vm).as_slice());
     Ok(vm)
 }
 

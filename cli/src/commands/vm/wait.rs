@@ -12,7 +12,7 @@ use crate::client::events::{Events, is_compacted};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::record::vm::{fits_nowhere, hosts, place, status, what_helps};
+use crate::output::record::vm::{hosts, place, status, what_helps};
 use crate::output::{note, text};
 use crate::progress::Progress;
 
@@ -91,7 +91,7 @@ async fn bounded(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Op
         _ => status(&last),
     };
     let explain = if last.status == VmStatus::Build { "explain" } else { "show" };
-    let next = if fits_nowhere(&last) {
+    let next = if last.fits_nowhere() {
         "the VM stays in the queue, and starts when a node has capacity for it"
     } else {
         "the cluster is still working on the request"
@@ -121,7 +121,7 @@ async fn watch(cx: &Context, last: &mut Vm, goal: Goal) -> Result<Option<Vm>, Er
             Verdict::Missed(why) => return Err(missed(last, &why)),
             Verdict::Pending(what) => progress.step(&format!("{}: {what}", last.name)),
         }
-        if reports_queue && fits_nowhere(last) {
+        if reports_queue && last.fits_nowhere() {
             reports_queue = false;
             note(&format!(
                 "VM {0} is waiting: {1}. Run `holm vm explain {0}` for advice",
@@ -285,7 +285,7 @@ fn pending(vm: &Vm) -> String {
     if let Some(step) = step {
         text += &format!(": {step}");
     }
-    if fits_nowhere(vm) {
+    if vm.fits_nowhere() {
         text += &format!(", no node fits yet ({})", hosts(&vm.refusals).replace('\n', "; "));
     } else if let (VmStatus::Build, Some(fault)) = (vm.status, &vm.fault) {
         text += &format!(": {}", fault.message);

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use holm_api::cluster::Role;
-use holm_api::{Cluster, Member, Upgrade};
+use holm_api::sentences::{freeze_state, upgrade_state};
+use holm_api::{Cluster, Member};
 
-use super::policy::freeze_state;
 use super::{Record, field, optional};
 use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
@@ -66,24 +66,6 @@ fn version(cluster: &Cluster) -> String {
     match &cluster.upgrade {
         None => cluster.version.to_string(),
         Some(next) => format!("{}\n{}", cluster.version, upgrade_state(next)),
-    }
-}
-
-/// The members that hold up the upgrade to the next version.
-pub fn upgrade_state(next: &Upgrade) -> String {
-    match next.waits_for.as_slice() {
-        [] => format!(
-            "Every node supports version {}. Run `holm cluster upgrade` to finish the upgrade",
-            next.version
-        ),
-        laggards => {
-            let laggards: Vec<&str> = laggards.iter().map(|laggard| laggard.message.as_str()).collect();
-            format!(
-                "Version {} becomes available when every node supports it: {}",
-                next.version,
-                laggards.join("; ")
-            )
-        }
     }
 }
 

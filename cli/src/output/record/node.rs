@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use holm_api::sentences::guest_limits;
 use holm_api::{DrainPinned, Fence, Inventory, Maintenance, Node, NodeDrain, Orphan, PciDevice};
 
-use super::node_limits::limits;
 use super::{Record, field, hypervisor, hypervisor_in_full, optional, overrides, pairs, simulated};
 use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
@@ -52,7 +52,7 @@ impl Record for Node {
             optional("Maintenance", self.maintenance.as_ref().map(|work| maintenance(work, now))),
             field("Orphans", orphans(self)),
             field("Conditions", conditions.join("\n")),
-            field("Limits", limits(self).join("\n")),
+            field("Limits", guest_limits(self).join("\n")),
             field("Role", self.role),
             optional("Witness", self.witness.then_some("yes (votes, but runs no VMs)")),
             field("VMs", self.vms),

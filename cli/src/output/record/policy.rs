@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use holm_api::sentences::freeze_state;
 use holm_api::{BoundedValue, ClusterPolicy, Freeze, ReplicationPolicy};
 
 use super::replication::transport_in_words;
@@ -164,26 +165,5 @@ impl Record for Freeze {
             field("Until", &self.until),
             field("Revision", self.revision),
         ])
-    }
-}
-
-/// Duration of a freeze, with its effects and costs.
-pub fn freeze_state(freeze: &Freeze, now: Now) -> String {
-    // An older node does not report the time left; the clock here may differ from the cluster's.
-    let until = || text::unix_ms(&freeze.until).map_or(0, |until| until - now.0);
-    let left_ms = freeze.left_ms.or_else(|| u64::try_from(until()).ok()).filter(|left_ms| *left_ms > 0);
-    let left = left_ms.map(|ms| text::span(Duration::from_millis(ms)));
-    match (freeze.over, left) {
-        (false, Some(left)) => format!(
-            "active for another {left}. No node is fenced, and failover VMs keep running on nodes that lose \
-             contact. If a node fails during the freeze, its VMs fail over only after the freeze ends"
-        ),
-        (true, Some(left)) => {
-            format!(
-                "cancelled. Fencing resumes in at most {left}, when the leases granted during the freeze \
-                 have expired"
-            )
-        }
-        (_, None) => "over. Fencing resumes when the leases granted during the freeze have expired".into(),
     }
 }

@@ -1,6 +1,7 @@
 //! The output for the copies of a replicated VM.
 
 use holm_api::replication::{state, transport};
+use holm_api::sentences::{state_in_words, unprotected_reason};
 use holm_api::{DiskCopy, NodeReplication, Operation, Replication, Verification, Vm};
 use serde::Serialize;
 
@@ -78,15 +79,6 @@ fn node(copy: &DiskCopy) -> String {
     format!("{}{}", copy.node, if copy.node_up { "" } else { " (down)" })
 }
 
-fn state_in_words(replication: &Replication) -> String {
-    replication.state.replace('_', " ")
-}
-
-/// Why the VM is not protected.
-pub fn reason(replication: &Replication) -> String {
-    replication.reason.clone().unwrap_or_else(|| format!("its state is {}", state_in_words(replication)))
-}
-
 /// A transport, and whether it is encrypted.
 pub fn transport_in_words(name: &str) -> &str {
     match name {
@@ -111,7 +103,7 @@ pub fn brief(copies: &[DiskCopy]) -> String {
 pub fn summary(replication: &Replication) -> String {
     let verdict = match replication.survives_failure {
         true => "would survive the failure of a node".to_owned(),
-        false => format!("would not survive the failure of a node: {}", reason(replication)),
+        false => format!("would not survive the failure of a node: {}", unprotected_reason(replication)),
     };
     let mut lines = vec![
         format!("{}. The VM {verdict}", state_in_words(replication)),
@@ -120,13 +112,6 @@ pub fn summary(replication: &Replication) -> String {
     ];
     lines.retain(|line| !line.is_empty());
     lines.join("\n")
-}
-
-/// The line below a list for a VM that should be protected and is not.
-pub fn notice(vm: &Vm) -> Option<String> {
-    let replication =
-        vm.replication.as_deref().filter(|of| !of.survives_failure && of.state != state::REMOVING)?;
-    Some(format!("VM {} would not survive the failure of a node: {}", vm.name, reason(replication)))
 }
 
 /// The lines about replication in `holm node show`.

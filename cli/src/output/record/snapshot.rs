@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use holm_api::sentences::schedule_failure;
 use holm_api::{Snapshot, SnapshotCost, SnapshotDisk, SnapshotSchedule};
 
 use super::{Record, field, optional, project};
@@ -151,7 +152,7 @@ impl Record for SnapshotSchedule {
     }
 
     fn footer(records: &[Self]) -> Vec<String> {
-        records.iter().filter_map(|schedule| failure(&schedule.vm, schedule)).collect()
+        records.iter().filter_map(|schedule| schedule_failure(&schedule.vm, schedule)).collect()
     }
 }
 
@@ -164,10 +165,4 @@ fn next(schedule: &SnapshotSchedule, now: Now) -> String {
 pub fn brief(schedule: &SnapshotSchedule) -> String {
     let failure = schedule.failure.as_ref().map(|reason| format!(", failing: {reason}")).unwrap_or_default();
     format!("every {}, keep {}{failure}", seconds(schedule.every_s), schedule.keep)
-}
-
-/// Describes the failure of the schedule of the VM that is shown as `vm`.
-pub fn failure(vm: &str, schedule: &SnapshotSchedule) -> Option<String> {
-    let (reason, since) = schedule.failure.as_ref().zip(schedule.failing_since.as_ref())?;
-    Some(format!("the scheduled snapshots of VM {vm} have failed since {since}: {reason}"))
 }

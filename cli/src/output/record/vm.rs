@@ -1,7 +1,8 @@
 //! The output for a VM. A VM on a silent node is marked UNREACHABLE: its status is the last one known. A VM on a
 //! simulated hypervisor is marked too.
 
-use holm_api::vm::{HostReason, ObservedState, Power, TaskState};
+use holm_api::sentences::unprotected_notice;
+use holm_api::vm::{HostReason, ObservedState, Power};
 use holm_api::{Advice, Decision, Vm, VmStatus};
 
 use super::{
@@ -166,7 +167,7 @@ impl Record for Vm {
         lines.extend(records.iter().filter_map(|vm| {
             Some(format!("VM {} is migrating {}", vm.name, migration::running(vm.migration.as_ref()?)))
         }));
-        lines.extend(records.iter().filter_map(super::replication::notice));
+        lines.extend(records.iter().filter_map(unprotected_notice));
         lines
     }
 }
@@ -360,11 +361,6 @@ pub fn what_helps(advice: &[Advice]) -> String {
     };
     let line = |advice: &Advice| format!("{} ({}): {}", advice.by, nodes(&advice.nodes), advice.fix);
     advice.iter().map(line).collect::<Vec<_>>().join("\n")
-}
-
-/// Whether the VM waits in the queue because every node has refused it.
-pub fn fits_nowhere(vm: &Vm) -> bool {
-    vm.task_state == Some(TaskState::Scheduling) && !vm.refusals.is_empty()
 }
 
 fn observed(vm: &Vm, now: Now) -> Option<String> {

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use holm_api::replication::state;
+use holm_api::sentences::unprotected_reason;
 use holm_api::{Replication, Vm};
 use tokio::time::sleep;
 
@@ -10,7 +11,6 @@ use super::running_work;
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::record::replication::reason;
 use crate::output::record::vm::place;
 use crate::output::text;
 use crate::progress::Progress;
@@ -39,7 +39,7 @@ pub async fn until_protected(cx: &Context, mut vm: Vm, limit: Duration) -> Resul
             vm.name,
             vm.status,
             place(&vm),
-            reason(replication)
+            unprotected_reason(replication)
         ),
         hint: Some(format!("the cluster keeps trying. Run `holm vm copies show {}` to check", vm.name)),
     })
@@ -77,11 +77,11 @@ async fn follow(cx: &Context, vm: &mut Vm) -> Result<(), Error> {
                 Some((done, total)) => {
                     progress.bar(&format!("{}: filling the second copy", vm.name), done, total)
                 }
-                None => progress.step(&format!("{line}: {}", reason(replication))),
+                None => progress.step(&format!("{line}: {}", unprotected_reason(replication))),
             }
         } else if !is_announced && begun.elapsed() >= ANNOUNCE_AFTER {
             is_announced = true;
-            cx.output.tell(&format!("{line}: {}", reason(replication)));
+            cx.output.tell(&format!("{line}: {}", unprotected_reason(replication)));
         }
         sleep(POLL).await;
         match cx.client.get::<Vm>(&target).await {

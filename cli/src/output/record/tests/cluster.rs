@@ -1,5 +1,6 @@
 //! The output for the cluster, its policy and its events.
 
+use holm_api::sentences::freeze_state;
 use holm_api::{Cluster, Event, EventKind, Freeze, Member, Role, Upgrade};
 
 use super::*;
@@ -14,9 +15,9 @@ fn leases_and_freezes_are_printed_in_all_formats() {
 fn a_freeze_lasts_as_long_as_the_cluster_says_whatever_the_clock_here() {
     let an_hour_ahead = Now(NOW.0 + 3_600_000);
     let freeze = Freeze { left_ms: Some(600_000), ..freeze() };
-    assert!(policy::freeze_state(&freeze, an_hour_ahead).starts_with("active for another 10m"));
+    assert!(freeze_state(&freeze, an_hour_ahead).starts_with("active for another 10m"));
     let ended = Freeze { left_ms: Some(0), ..freeze };
-    assert!(policy::freeze_state(&ended, NOW).starts_with("over"));
+    assert!(freeze_state(&ended, NOW).starts_with("over"));
 }
 
 #[test]

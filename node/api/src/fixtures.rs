@@ -1,9 +1,11 @@
-//! Fixed records for tests.
+//! Fixed records for the tests of this crate and of the CLI, which includes this file.
 
+#[path = "fixtures/replication.rs"]
 mod replication;
 
 use std::collections::BTreeMap;
 
+use holm_api::text::Now;
 use holm_api::vm::{
     Availability, DiskLoss, Fault, HostReason, ImageRef, Observed, ObservedState, OnNoHost, PendingMove,
     Power, Recovery, RestartPolicy, TaskState, VmFlavor,
@@ -17,7 +19,6 @@ use holm_api::{
 use uuid::Uuid;
 
 pub use self::replication::replicated;
-use crate::output::text::Now;
 
 /// 2026-11-30T12:00:00Z
 pub const NOW: Now = Now(1_796_040_000_000);

@@ -1,13 +1,12 @@
 //! Findings for fixed answers.
 
-use holm_api::{AccessStatus, Availability, Checkpoint, Cluster, Health, Member, Upgrade};
-
-use super::super::collect::NodeResponse;
+use super::super::observations::NodeResponse;
 use super::*;
-use crate::output::record::fixtures::{
+use crate::fixtures::{
     NOW, active, at, cluster_policy, drained_node, failed, failing_over, fence, freeze, id, laggard, leaving,
     node, node_ref, simulated, troubled_node, unreachable_and_simulated,
 };
+use crate::{AccessStatus, Availability, Checkpoint, Cluster, Health, Member, Upgrade};
 
 fn member(id: u64, name: &str) -> Member {
     Member {
@@ -51,6 +50,7 @@ fn checkpoint(node: &str, log_index: u64, hash: &str) -> Checkpoint {
 fn healthy() -> Observations {
     let names = ["n1", "n2", "n3"];
     Observations {
+        observer: "this command".into(),
         endpoints: vec![("http://10.0.0.1:7460".into(), Ok(()))],
         contacted: vec![answer("n1").health],
         quorum: Ok(()),
@@ -146,13 +146,13 @@ fn warnings_of_the_scheduler_are_printed() {
     observed.warnings = vec![warning.into()];
     let findings = all(&observed);
     let last = findings.last().unwrap();
-    assert_eq!((last.check, last.level, last.message.as_str()), ("scheduler", Level::Note, warning));
+    assert_eq!((last.check.as_str(), last.level, last.message.as_str()), ("scheduler", Level::Note, warning));
 }
 
 #[test]
 fn vms_in_error_are_named() {
     let mut observed = healthy();
-    observed.vms = vec![failed(), holm_api::Vm { name: "db".into(), ..failed() }];
+    observed.vms = vec![failed(), crate::Vm { name: "db".into(), ..failed() }];
     let message = "2 in ERROR: bad, db. Run `holm vm explain NAME` to see why";
     assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
 }
@@ -160,7 +160,7 @@ fn vms_in_error_are_named() {
 #[test]
 fn vms_that_fit_on_no_node_are_named() {
     let mut observed = healthy();
-    observed.vms = vec![crate::output::record::fixtures::building()];
+    observed.vms = vec![crate::fixtures::building()];
     let message = "1 waiting, because no node fits: web. Run `holm vm explain NAME` to see why";
     assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
 }
@@ -296,7 +296,7 @@ fn a_fence_that_lasts_although_its_node_answers_is_a_fault() {
 #[test]
 fn check_names_the_way_out_when_too_many_nodes_are_silent_to_be_fenced() {
     let mut observed = healthy();
-    let there = |name: &str, node: u64| holm_api::Vm {
+    let there = |name: &str, node: u64| crate::Vm {
         name: name.into(),
         node_id: Some(node),
         availability_in_force: Some(Availability::Failover),
@@ -327,7 +327,7 @@ fn check_explains_what_a_freeze_suspends() {
 #[test]
 fn check_names_nodes_without_a_watchdog_where_others_have_one() {
     let mut observed = healthy();
-    observed.vms = vec![holm_api::Vm {
+    observed.vms = vec![crate::Vm {
         availability: Availability::Failover,
         availability_in_force: Some(Availability::Failover),
         node_id: Some(2),
@@ -345,7 +345,7 @@ fn check_names_nodes_without_a_watchdog_where_others_have_one() {
 #[test]
 fn failover_takes_three_nodes() {
     let mut observed = healthy();
-    observed.vms = vec![holm_api::Vm { availability: Availability::Failover, ..active() }];
+    observed.vms = vec![crate::Vm { availability: Availability::Failover, ..active() }];
     assert_eq!(of(&observed, "failover")[0].0, Level::Ok);
     observed.nodes.pop();
     observed.responses.pop();
@@ -440,12 +440,12 @@ fn vms_that_wait_for_a_report_after_a_recovery_are_wrong() {
     let mut observed = healthy();
     let recovered =
         |observed: &mut Observations, recovery| observed.cluster.as_mut().unwrap().recovery = Some(recovery);
-    recovered(&mut observed, holm_api::ClusterRecovery::default());
+    recovered(&mut observed, crate::ClusterRecovery::default());
     assert_eq!(of(&observed, "recovery"), []);
     observed.vms[0].name = "till".into();
-    let unreported_nodes = vec![holm_api::UnreportedNode { node: "n3".into(), advice: "Start it".into() }];
+    let unreported_nodes = vec![crate::UnreportedNode { node: "n3".into(), advice: "Start it".into() }];
     let blocked_vms = vec![observed.vms[0].id];
-    recovered(&mut observed, holm_api::ClusterRecovery { unreported_nodes, blocked_vms });
+    recovered(&mut observed, crate::ClusterRecovery { unreported_nodes, blocked_vms });
     assert_eq!(
         of(&observed, "recovery"),
         [
@@ -464,4 +464,12 @@ fn address_of_a_removed_node_in_a_login_is_not_a_fault() {
     assert_eq!(of(&observed, "endpoints")[0].0, Level::Wrong);
     observed.forget_former_members();
     assert_eq!(of(&observed, "endpoints"), [(Level::Ok, "1 of 1 respond".into())]);
+}
+
+#[test]
+fn check_by_a_node_names_it_and_omits_endpoints() {
+    let mut observed = Observations { observer: "n2".into(), endpoints: Vec::new(), ..healthy() };
+    observed.nodes[2].up = false;
+    assert_eq!(of(&observed, "endpoints"), []);
+    assert_eq!(of(&observed, "nodes"), [(Level::Wrong, "n3 responds to n2, but not to the leader".into())]);
 }

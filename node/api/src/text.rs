@@ -1,8 +1,11 @@
-//! Quantities as people read them: ages, sizes, times. Only tables use these; JSON and YAML show the API's values.
+//! Values as people read them in tables and messages: ages, sizes, times and names.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use holm_api::Timestamp;
+use crate::Timestamp;
+
+/// The project whose name is left out of names.
+pub const DEFAULT_PROJECT: &str = "default";
 
 /// The present time, in milliseconds since 1970; a value, so that output can be tested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +128,12 @@ pub fn amount(class: &str, amount: u64) -> String {
         "DISK_GB" => exact_bytes(amount.saturating_mul(1 << 30)),
         _ => amount.to_string(),
     }
+}
+
+/// The name of a record in a list of several projects, as the cluster writes it too: `shop/web`, and `web` in
+/// `default`.
+pub fn name_among_all(project: &str, name: &str) -> String {
+    if project == DEFAULT_PROJECT { name.to_owned() } else { format!("{project}/{name}") }
 }
 
 /// `1 node`, `3 nodes`.

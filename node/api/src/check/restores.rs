@@ -1,6 +1,6 @@
 //! Finds VMs that cannot start because their restore is unfinished.
 
-use super::collect::Observations;
+use super::observations::Observations;
 use super::{Finding, Level};
 
 pub fn unfinished(observed: &Observations) -> Vec<Finding> {

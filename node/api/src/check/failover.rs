@@ -1,12 +1,11 @@
 //! Findings about obstacles to failover: fences, freezes, too few nodes, and VMs that do not fit on another node. Pure.
 
-use holm_api::{Availability, Node, VmStatus};
-
-use super::collect::Observations;
 use super::evaluate::listed;
+use super::observations::Observations;
 use super::{Finding, Level};
-use crate::output::record::policy::freeze_state;
-use crate::output::text::{self, count};
+use crate::sentences::freeze_state;
+use crate::text::{self, count};
+use crate::{Availability, Node, VmStatus};
 
 /// Time for an election and a decision, after the time at which a node should be fenced.
 const SLACK_MS: i64 = 10_000;
@@ -35,7 +34,7 @@ fn finding(level: Level, message: impl Into<String>) -> Finding {
     Finding::new("failover", level, message)
 }
 
-fn since_ms(observed: &Observations, at: &holm_api::Timestamp) -> i64 {
+fn since_ms(observed: &Observations, at: &crate::Timestamp) -> i64 {
     text::unix_ms(at).map_or(0, |at| observed.now.0 - at)
 }
 

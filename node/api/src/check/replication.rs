@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use holm_api::replication::{COPIES, state, transport};
-use holm_api::{ClusterPolicy, Node, Replication, Vm};
-
 use super::evaluate::listed;
 use super::{Finding, Level};
-use crate::output::record::replication::notice;
-use crate::output::text::{self, count};
+use crate::replication::{COPIES, state, transport};
+use crate::sentences::unprotected_notice;
+use crate::text::{self, count};
+use crate::{ClusterPolicy, Node, Replication, Vm};
 
 pub fn all(vms: &[Vm], nodes: &[Node], policy: Option<&ClusterPolicy>) -> Vec<Finding> {
     let replicated: Vec<(&Vm, &Replication)> = vms
@@ -41,7 +40,7 @@ fn has_two_live_nodes(replication: &Replication) -> bool {
 /// A resynchronisation ends without an operator, so it is only a note.
 fn unprotected(vm: &Vm, replication: &Replication) -> Option<Finding> {
     let level = if replication.state == state::RESYNCHRONISING { Level::Note } else { Level::Wrong };
-    let (cause, next) = (notice(vm)?, next_step(replication));
+    let (cause, next) = (unprotected_notice(vm)?, next_step(replication));
     Some(finding(level, format!("{cause}. {next}`holm vm copies show {}` has the details", vm.name)))
 }
 
@@ -109,10 +108,9 @@ fn prerequisites(nodes: &[Node], lacks_node: bool, needs_wireguard: bool) -> Vec
 
 #[cfg(test)]
 mod tests {
-    use holm_api::{NodeReplication, Verification};
-
     use super::*;
-    use crate::output::record::fixtures::{active, at, node, replicated};
+    use crate::fixtures::{active, at, node, replicated};
+    use crate::{NodeReplication, Verification};
 
     fn lines(vms: &[Vm], nodes: &[Node]) -> Vec<(Level, String)> {
         all(vms, nodes, None).into_iter().map(|finding| (finding.level, finding.message)).collect()

@@ -2,14 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use holm_api::{AccessMode, Health, HypervisorKind, Node, Role, Vm, VmStatus};
-
-use super::collect::Observations;
+use super::observations::Observations;
 use super::{Finding, Level, failover, recovery};
-use crate::output::record::cluster::upgrade_state;
-use crate::output::record::node_limits;
-use crate::output::record::vm::fits_nowhere;
-use crate::output::text::count;
+use crate::sentences::{guest_limits, upgrade_state};
+use crate::text::count;
+use crate::{AccessMode, Health, HypervisorKind, Node, Role, Vm, VmStatus};
 
 /// Clocks further apart than this make ages and time-outs wrong. `Date` has whole seconds.
 const CLOCK_LIMIT_MS: i64 = 2_000;
@@ -19,6 +16,7 @@ const NO_LEADER: &str = "no leader";
 /// Conditions that do not restrict a node's work.
 const INFORMATIONAL: &[&str] = &["BinaryReplaced", "ClockJump"];
 
+/// Evaluates every check.
 pub fn all(observed: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(endpoints(observed));
@@ -52,6 +50,9 @@ fn each_or_ok(check: &'static str, wrong: Vec<Finding>, ok: String) -> Vec<Findi
 }
 
 fn endpoints(observed: &Observations) -> Vec<Finding> {
+    if observed.endpoints.is_empty() {
+        return Vec::new();
+    }
     let wrong = observed.endpoints.iter().filter_map(|(endpoint, answer)| {
         let why = answer.as_ref().err()?;
         // A node that does not answer is reported once, below.
@@ -71,7 +72,7 @@ fn nodes(observed: &Observations) -> Vec<Finding> {
         let message = match answer {
             Err(why) => format!("{name} does not respond at {}: {why}", node.api_addr),
             Ok(_) if !node.up && observed.quorum.is_ok() => {
-                format!("{name} responds to this command, but not to the leader")
+                format!("{name} responds to {}, but not to the leader", observed.observer)
             }
             Ok(answer) if answer.health.node != *name => {
                 format!("{name} is expected at {}, but {} responds there", node.api_addr, answer.health.node)
@@ -349,9 +350,7 @@ fn conditions(observed: &Observations) -> Vec<Finding> {
 fn limits(observed: &Observations) -> Vec<Finding> {
     let mut by_limit: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for node in observed.nodes.iter().filter(|node| !node.witness) {
-        node_limits::limits(node)
-            .into_iter()
-            .for_each(|limit| by_limit.entry(limit).or_default().push(&node.name));
+        guest_limits(node).into_iter().for_each(|limit| by_limit.entry(limit).or_default().push(&node.name));
     }
     let finding = |(limit, nodes): (String, Vec<&str>)| {
         Finding::new("guests", Level::Note, format!("{}: {limit}", listed(&nodes)))
@@ -376,7 +375,7 @@ fn vms(observed: &Observations) -> Vec<Finding> {
         let message = format!("{of} in ERROR: {names}. Run `holm vm explain NAME` to see why");
         findings.push(Finding::new("vms", Level::Note, message));
     }
-    if let Some((of, names)) = named(&fits_nowhere) {
+    if let Some((of, names)) = named(&Vm::fits_nowhere) {
         let message =
             format!("{of} waiting, because no node fits: {names}. Run `holm vm explain NAME` to see why");
         findings.push(Finding::new("vms", Level::Note, message));

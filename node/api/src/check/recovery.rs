@@ -1,11 +1,10 @@
 //! Findings about a cluster that was recovered from quorum loss or restored from a backup. Pure.
 
-use holm_api::Vm;
-
-use super::collect::Observations;
 use super::evaluate::listed;
+use super::observations::Observations;
 use super::{Finding, Level};
-use crate::output::text::count;
+use crate::Vm;
+use crate::text::count;
 
 const CHECK: &str = "recovery";
 
