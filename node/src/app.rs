@@ -1,5 +1,6 @@
 //! State that the parts of the daemon share, such as the Raft handle, the hypervisor and the image store.
 
+pub mod checks;
 pub mod imports;
 pub mod mirrored_files;
 pub mod mirrors;
@@ -73,6 +74,8 @@ pub struct App {
     pub replaying: tokio::sync::Mutex<()>,
     /// The latest checkpoint that a client asked for.
     pub checkpoint: tokio::sync::Mutex<Option<holm_api::Checkpoint>>,
+    /// Held while the cluster is checked.
+    pub checks: tokio::sync::Mutex<checks::Checks>,
     caught_up: watch::Sender<bool>,
     /// Time at which a quorum last answered this process, or at which it started.
     quorum_at: Mutex<Instant>,
@@ -123,6 +126,7 @@ impl App {
             n_plus_one: std::sync::Mutex::default(),
             replaying: tokio::sync::Mutex::new(()),
             checkpoint: tokio::sync::Mutex::new(None),
+            checks: tokio::sync::Mutex::default(),
             caught_up: watch::Sender::new(false),
             quorum_at: Mutex::new(Instant::now()),
             recognised: watch::Sender::new(false),

@@ -3,10 +3,12 @@
 
 pub mod bulk;
 mod client;
+mod health;
 mod image;
 mod json;
 pub mod links;
 
 pub use self::client::{Peer, Timeouts, read_body};
+pub use self::health::read_health;
 pub use self::image::open_image;
 pub use self::json::read_json;

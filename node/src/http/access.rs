@@ -4,7 +4,7 @@ mod access_tokens;
 mod audit_log;
 mod join_tokens;
 mod sessions;
-mod status;
+pub mod status;
 
 use crate::http::server::Route;
 

@@ -56,7 +56,7 @@ async fn rotate(
     Ok(Answer::accepted(StatusCode::ACCEPTED, &accepted, status))
 }
 
-fn shown(state: &Model) -> AccessStatus {
+pub fn shown(state: &Model) -> AccessStatus {
     let (authority, rotation) = (state.access.authority.as_ref(), state.access.rotation.as_ref());
     let node = |node: &holm_model::node::Node| NodeAccess {
         name: node.name.clone(),

@@ -10,7 +10,7 @@ use axum::{Extension, Json};
 use holm_api::Health;
 
 use super::metrics::render;
-use crate::app::Shared;
+use crate::app::{App, Shared};
 use crate::http::server::{Route, Traffic, route};
 use crate::ops::node_name;
 
@@ -27,12 +27,17 @@ pub fn routes() -> Vec<Route> {
 #[utoipa::path(get, path = "/health", tag = "health",
     responses((status = 200, body = Health), (status = 503, body = Health)))]
 async fn probe(State(app): State<Shared>) -> impl IntoResponse {
+    let health = own_health(&app).await;
+    let status = if health.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, Json(health))
+}
+
+pub async fn own_health(app: &App) -> Health {
     let reason = app.raft.read(PROBE_TIMEOUT).await.err().map(|error| error.to_string());
     let published = app.raft.state();
     let state = &published.state;
     let leader = app.raft.status().borrow().leader;
-    let status = if reason.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    let health = Health {
+    Health {
         live: true,
         ready: reason.is_none(),
         reason,
@@ -44,8 +49,7 @@ async fn probe(State(app): State<Shared>) -> impl IntoResponse {
         revision: state.revision.0,
         removed: app.removed(),
         moved_from: app.raft.moved_from(),
-    };
-    (status, Json(health))
+    }
 }
 
 /// Get metrics in the Prometheus text format.

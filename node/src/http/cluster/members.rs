@@ -63,7 +63,7 @@ async fn next_version(app: &App, state: &Model) -> Option<Upgrade> {
     Some(Upgrade { version: CLUSTER_VERSION, waits_for: laggards.iter().map(laggard).collect() })
 }
 
-async fn cluster(app: &App, state: &Model) -> Result<Cluster> {
+pub async fn cluster(app: &App, state: &Model) -> Result<Cluster> {
     let upgrade = next_version(app, state).await;
     let status = &app.raft.status().borrow().clone();
     let cluster = state.cluster.as_ref().ok_or_else(|| {
@@ -125,7 +125,7 @@ fn recovery(state: &Model) -> ClusterRecovery {
 /// Nodes at the same log index have the same hash. This request works without a leader.
 #[utoipa::path(get, path = "/v1/cluster/checkpoint", tag = "cluster",
     responses((status = 200, body = Checkpoint)))]
-async fn checkpoint(State(app): State<Shared>) -> Result<Answer<Checkpoint>> {
+pub async fn checkpoint(State(app): State<Shared>) -> Result<Answer<Checkpoint>> {
     // Callers need no credential, and the hash of a large state costs milliseconds: it is computed once for each log index.
     let mut last = app.checkpoint.lock().await;
     let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Stale).await?;

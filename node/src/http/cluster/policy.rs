@@ -97,7 +97,7 @@ fn not_frozen() -> Failure {
         .hint("to freeze it, run `holm cluster freeze --for 30m`")
 }
 
-fn shown(state: &Model) -> ClusterPolicy {
+pub fn shown(state: &Model) -> ClusterPolicy {
     let cluster_policy::ClusterPolicy {
         lease_ttl_ms,
         margin_ms,

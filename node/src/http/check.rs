@@ -1,0 +1,84 @@
+//! `/v1/check`: the findings of `holm check`, as this node observes the cluster. One check runs at a time, and its callers share
+//! the report.
+
+mod nodes;
+mod records;
+mod states;
+
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use axum::extract::State;
+use holm_api::check::{CheckReport, Observations, evaluate};
+
+use crate::app::Shared;
+use crate::app::checks::Checks;
+use crate::clock;
+use crate::http::cluster::{health, members};
+use crate::http::server::{Route, route};
+use crate::ops::{Result, admission, node_name, run_blocking, run_detached};
+
+/// How long a check waits for a quorum.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
+/// A report is reused for this multiple of its computing time, which limits the load of a large cluster.
+const REUSE_FACTOR: u32 = 10;
+const REUSE_MIN: Duration = Duration::from_secs(1);
+const REUSE_MAX: Duration = Duration::from_secs(10);
+
+pub fn routes() -> Vec<Route> {
+    vec![route!(check, Reader, Cluster)]
+}
+
+/// Check the cluster, as `holm check` does.
+///
+/// The responding node contacts all other nodes. The status is 200 whatever the findings are, even without a quorum.
+/// Callers share a report for 1 to 10 seconds, and the states of the nodes are compared about once per minute.
+#[utoipa::path(get, path = "/v1/check", tag = "health", responses((status = 200, body = CheckReport)))]
+async fn check(State(app): State<Shared>) -> Result<Json<CheckReport>> {
+    // A caller that disconnects must not cancel the check that others wait for.
+    let report = run_detached(async move {
+        let mut checks = app.checks.lock().await;
+        match checks.report.get() {
+            Some(report) => Ok(report.clone()),
+            None => Box::pin(renew(&app, &mut checks)).await,
+        }
+    });
+    report.await.map(Json)
+}
+
+async fn renew(app: &Shared, checks: &mut Checks) -> Result<CheckReport> {
+    let (published, quorum) = match app.raft.read(QUORUM_TIMEOUT).await {
+        Ok(published) => (published, Ok(())),
+        Err(error) => (app.raft.state(), Err(error.to_string())),
+    };
+    let (state, checked_at) = (&published.state, clock::timestamp(clock::now()));
+    let (own_health, others, cluster) =
+        tokio::join!(health::own_health(app), nodes::probe_others(app, state), members::cluster(app, state));
+    let responses = nodes::with_own(state, others, &own_health);
+    let responding = state.nodes.values().zip(&responses).filter(|(_, (_, response))| response.is_ok());
+    let responding: Vec<_> = responding.map(|(node, _)| node).collect();
+    let comparison = states::compare(app, &responding, &mut checks.comparison).await;
+
+    let (node, revision) = (node_name(state, app.raft.node_id()), state.revision.0);
+    let (started, app) = (Instant::now(), app.clone());
+    let warnings = match quorum {
+        Ok(()) => admission::warnings(published.clone()).await?,
+        Err(_) => Vec::new(),
+    };
+    let findings = run_blocking(move || -> Result<_> {
+        let mut findings = evaluate(&Observations {
+            contacted: vec![own_health],
+            quorum,
+            cluster: cluster.ok(),
+            responses,
+            checkpoints: comparison.checkpoints.clone(),
+            warnings,
+            ..records::observe(&app, &published.state)?
+        });
+        states::mark_if_incomplete(&mut findings, &comparison);
+        Ok(findings)
+    });
+    let report = CheckReport { node, checked_at, findings: findings.await??, revision };
+    checks.report.set(report.clone(), (started.elapsed() * REUSE_FACTOR).clamp(REUSE_MIN, REUSE_MAX));
+    Ok(report)
+}
