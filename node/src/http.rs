@@ -4,6 +4,7 @@
 mod access;
 mod alerts;
 mod cells;
+mod check;
 mod cluster;
 mod images;
 mod incoming;
@@ -90,6 +91,7 @@ fn routes() -> Vec<Route> {
         nodes::routes(),
         placement::routes(),
         cluster::routes(),
+        check::routes(),
         images::routes(),
         incoming::routes(),
         networks::routes(),
