@@ -4,6 +4,7 @@ mod access;
 mod backup_mounts;
 mod bad_values;
 mod catalog;
+mod check;
 mod console;
 mod dev;
 mod downloads;
