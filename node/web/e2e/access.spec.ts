@@ -48,6 +48,7 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await expect(link(page, 'Add second copy')).toHaveCount(0);
   await link(page, 'Overview').click();
   await expect(page.getByRole('region', { name: 'Nodes' })).toBeVisible();
+  await expect(page.getByRole('region', { name: 'Health' })).toContainText('connections are encrypted');
   await expect(link(page, 'Create VM')).toHaveCount(0);
 
   await cluster.sh('holm access token delete ruth');

@@ -50,6 +50,23 @@ test('the first view needs less than 150 KiB and no inline script', async ({ pag
   await screenshot(page, 'overview');
 });
 
+test('the overview does not wait for its findings, and keeps them current', async ({ page, cluster }) => {
+  let release = (): void => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  await page.route('**/v1/check', (route) => released.then(() => route.continue()));
+  await page.goto(cluster.url());
+  await expect(page.getByRole('region', { name: 'Nodes' })).toContainText('n3');
+  release();
+  const health = page.getByRole('region', { name: 'Health' });
+  await expect(health).toContainText('3 of 3 voters respond');
+  await cluster.api('PATCH', '/v1/nodes/n2', { enabled: false });
+  await expect(health).toContainText('n2 is cordoned');
+  await link(health, 'nodes').click();
+  await expect(page.getByRole('heading', { level: 1 })).toHaveText('Nodes');
+});
+
 test('ten visible tabs share one stream and all stay live', async ({ context, cluster }) => {
   const tabs: Page[] = [];
   const streams: Set<Request>[] = [];

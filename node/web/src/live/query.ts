@@ -15,6 +15,8 @@ export interface Query<T> {
 export interface QueryOptions<T> {
   /** For values that change without an event, such as progress. Returns the time until the next read. */
   refreshMs?: (data: T) => number | undefined;
+  /** For expensive reads. The least time between the end of one read and the start of the next. */
+  gapMs?: number;
   /** For dry runs in forms. The read waits for a pause in typing, and events do not repeat it. */
   isPreview?: boolean;
 }
@@ -23,7 +25,7 @@ export interface QueryOptions<T> {
 export function useQuery<T>(
   key: string | null,
   load: (signal: AbortSignal) => Promise<T>,
-  { refreshMs, isPreview }: QueryOptions<T> = {},
+  { refreshMs, gapMs, isPreview }: QueryOptions<T> = {},
 ): Query<T> {
   const [result, setResult] = useState<Query<T> & { key?: string }>({});
   const latestLoad = useRef(load);
@@ -43,7 +45,7 @@ export function useQuery<T>(
         if (!signal.aborted) setResult({ key, data, problem });
         return problem.isTemporary || problem.code.endsWith('_unreachable') ? RETRY_MS : undefined;
       }
-    });
+    }, gapMs);
     const timer = setTimeout(() => refresher.request(), isPreview ? TYPING_MS : 0);
     const unsubscribe = isPreview ? undefined : onEvents(() => refresher.request());
     return () => {

@@ -10,7 +10,10 @@ export class Refresher {
   private timer?: ReturnType<typeof setTimeout>;
 
   /** `task` must not reject. It returns the time after which it wants to run again, even without a request. */
-  constructor(private readonly task: (signal: AbortSignal) => Promise<number | undefined>) {
+  constructor(
+    private readonly task: (signal: AbortSignal) => Promise<number | undefined>,
+    private readonly gapMs = GAP_MS,
+  ) {
     const resume = (): void => {
       if (this.isRequested) this.request();
     };
@@ -37,7 +40,7 @@ export class Refresher {
       const againMs = await this.task(signal);
       if (againMs !== undefined && !signal.aborted) this.timer = setTimeout(() => this.request(), againMs);
       // A slow node gets as much time for other work as this task took.
-      await pause(Math.min(Math.max(GAP_MS, performance.now() - started), 3000), signal);
+      await pause(Math.min(Math.max(this.gapMs, performance.now() - started), 3000), signal);
     }
     this.isRunning = false;
   }

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { isQuorumLost, list, read } from '../api/client';
+import { list } from '../api/client';
 import type { ClusterEvent, ClusterNode, Vm } from '../api/types';
 import { isRoutine } from '../live/connection';
 import { useHistory } from '../live/history';
@@ -9,61 +9,42 @@ import { NodeCards } from '../nodes/node-cards';
 import { RESOURCES, totalOf } from '../nodes/node-state';
 import { may } from '../session/session';
 import { href } from '../shell/router';
-import { count, number } from '../text/units';
+import { number } from '../text/units';
 import { statusOf } from '../vms/vm-state';
-import { Badge } from '../widgets/badge';
-import { Icon } from '../widgets/icon';
 import { Bar } from '../widgets/meter';
 import { CreateLink, Loaded, Page, Section } from '../widgets/page';
-import { Prose } from '../widgets/prose';
-import { type ClusterFacts, type Finding, findings } from './findings';
-
-const TONES = { problem: 'bad', note: 'info', ok: 'good' } as const;
-
-async function readFacts(signal: AbortSignal): Promise<ClusterFacts> {
-  const [cluster, nodes, cells, access, capacity] = await Promise.all([
-    read('/v1/cluster', { signal }),
-    list('/v1/nodes', { signal }),
-    list('/v1/cells', { signal }),
-    read('/v1/access', { signal }),
-    read('/v1/n-plus-one', { signal }),
-  ]);
-  return { cluster, nodes, cells, access, capacity };
-}
+import { Findings, useCheck, Verdict } from './health';
 
 export function OverviewPage(): VNode {
   const seesCluster = may('GET /v1/nodes');
-  const facts = useQuery(seesCluster ? 'facts' : null, readFacts, { refreshMs: () => 10_000 });
+  const nodes = useQuery(seesCluster ? 'nodes' : null, (signal) => list('/v1/nodes', { signal }), {
+    refreshMs: () => 10_000,
+  });
+  const check = useCheck(seesCluster);
   const store = vmStore.value;
-  const isReady = store.isComplete && (facts.data || !seesCluster);
-  const found = isReady ? findings(facts.data, store.data ?? [], !isQuorumLost.value) : undefined;
-  const problems = found?.filter((finding) => finding.level === 'problem').length ?? 0;
-  const verdict = found && (
-    <Badge label={problems > 0 ? count(problems, 'problem') : 'no problems'} tone={problems > 0 ? 'bad' : 'good'} />
-  );
   return (
     <Page
       title="Overview"
-      badges={verdict}
+      badges={check.data && <Verdict report={check.data} />}
       actions={may('POST /v1/vms') && <CreateLink href={href(['vms'], { do: 'create' })} label="Create VM" />}
     >
       <dl class="stats">
         <VmTotal vms={store.isComplete ? store.data : undefined} />
-        {seesCluster && <Capacity nodes={facts.data?.nodes} />}
+        {seesCluster && <Capacity nodes={nodes.data} />}
       </dl>
-      <div class="columns wide-first">
-        <Section title="Health">
-          <Loaded query={{ data: found, problem: facts.problem ?? store.problem }}>
-            {(all) => <Findings all={all} isPartial={seesCluster} />}
-          </Loaded>
-        </Section>
+      <div class={seesCluster ? 'columns wide-first' : undefined}>
+        {seesCluster && (
+          <Section title="Health">
+            <Loaded query={check}>{(report) => <Findings report={report} />}</Loaded>
+          </Section>
+        )}
         <Section title="Recent events">
           <RecentEvents />
         </Section>
       </div>
-      {facts.data && (
+      {seesCluster && (
         <Section title="Nodes">
-          <NodeCards nodes={facts.data.nodes} />
+          <Loaded query={nodes}>{(all) => <NodeCards nodes={all} />}</Loaded>
         </Section>
       )}
     </Page>
@@ -121,36 +102,6 @@ function Stat({
         </p>
         <Bar share={share} />
       </dd>
-    </div>
-  );
-}
-
-function Findings({ all, isPartial }: { all: Finding[]; isPartial: boolean }): VNode {
-  return (
-    <div class="card">
-      <ul class="list grow">
-        {all.map(({ level, check, message, page }) => (
-          <li key={message} class={TONES[level]}>
-            <Icon name={TONES[level]} />
-            <p class="grow">
-              <span class="hidden">{level}: </span>
-              <Prose text={message} />
-            </p>
-            {page ? (
-              <a class="label" href={href(page)}>
-                {check}
-              </a>
-            ) : (
-              <span class="label">{check}</span>
-            )}
-          </li>
-        ))}
-      </ul>
-      {isPartial && (
-        <p class="card-foot muted">
-          <Prose text="`holm check` also contacts every node, and compares their clocks and states." />
-        </p>
-      )}
     </div>
   );
 }

@@ -1,0 +1,91 @@
+// The findings of `holm check`, which the node evaluates.
+
+import type { VNode } from 'preact';
+import { read } from '../api/client';
+import type { CheckReport, Finding } from '../api/types';
+import { type Query, useQuery } from '../live/query';
+import { href } from '../shell/router';
+import { count } from '../text/units';
+import { Badge } from '../widgets/badge';
+import { Icon } from '../widgets/icon';
+import { Prose } from '../widgets/prose';
+
+/** A node that stops responding causes no event while the cluster has no quorum. */
+const REFRESH_MS = 5000;
+/** Longer than the time for which a small cluster reuses a report. */
+const GAP_MS = 1500;
+
+const LEVELS: Finding['level'][] = ['wrong', 'note', 'ok'];
+const TONES = { wrong: 'bad', note: 'info', ok: 'good' } as const;
+
+/** The section with the details of each check. */
+const SECTIONS: Record<string, string> = {
+  cells: 'cells',
+  conditions: 'nodes',
+  copies: 'vms',
+  guests: 'nodes',
+  hypervisors: 'nodes',
+  nodes: 'nodes',
+  restores: 'vms',
+  scheduler: 'what-if',
+  snapshots: 'vms',
+  vms: 'vms',
+};
+
+export function useCheck(isAllowed: boolean): Query<CheckReport> {
+  return useQuery(isAllowed ? 'check' : null, (signal) => read('/v1/check', { signal }), {
+    refreshMs: () => REFRESH_MS,
+    gapMs: GAP_MS,
+  });
+}
+
+export function Verdict({ report }: { report: CheckReport }): VNode {
+  const problems = report.findings.filter((finding) => finding.level === 'wrong').length;
+  return (
+    <Badge label={problems > 0 ? count(problems, 'problem') : 'no problems'} tone={problems > 0 ? 'bad' : 'good'} />
+  );
+}
+
+/** The worst findings come first. Passed checks are folded away, except for the quorum. */
+export function Findings({ report }: { report: CheckReport }): VNode {
+  const isFolded = ({ level, check }: Finding): boolean => level === 'ok' && check !== 'quorum';
+  const folded = report.findings.filter(isFolded);
+  const shown = report.findings
+    .filter((finding) => !isFolded(finding))
+    .sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
+  return (
+    <div class="card">
+      <ul class="list grow">
+        {shown.map(({ level, check, message }) => {
+          const section = SECTIONS[check];
+          return (
+            <li key={`${check} ${message}`} class={TONES[level]}>
+              <Icon name={TONES[level]} />
+              <p class="grow">
+                <span class="hidden">{level}: </span>
+                <Prose text={message} />
+              </p>
+              {section ? (
+                <a class="label" href={href([section])}>
+                  {check}
+                </a>
+              ) : (
+                <span class="label">{check}</span>
+              )}
+            </li>
+          );
+        })}
+      </ul>
+      {folded.length > 0 && (
+        <details class="card-foot more">
+          <summary>{count(folded.length, 'other check')} passed</summary>
+          {folded.map(({ check, message }) => (
+            <p key={check} class="muted">
+              {check}: {message}
+            </p>
+          ))}
+        </details>
+      )}
+    </div>
+  );
+}
