@@ -1,6 +1,7 @@
 //! The real `holm` binary: its output, and its exit codes.
 
 mod access;
+mod alerts;
 mod backup_mounts;
 mod bad_values;
 mod catalog;
