@@ -87,6 +87,10 @@ groups:
         expr: |
           max by (job, project, vm) (holm_vm_copies_differing_bytes and on (job, instance) holm:source)
           or (holm:vm_copies_differing_bytes and on (job) holm:quorum == 0)
+      - record: holm:vm_last_backup_timestamp_seconds
+        expr: |
+          max by (job, project, vm) (holm_vm_last_backup_timestamp_seconds and on (job, instance) holm:source)
+          or (holm:vm_last_backup_timestamp_seconds and on (job) holm:quorum == 0)
 
       # The VMs that each member listed in its last successful scrape.
       - record: holm:vm_last_listed
@@ -233,3 +237,12 @@ groups:
           summary: >-
             The latest verification found differences between the copies of VM {{ $labels.project }}/{{ $labels.vm }}.
             After Holm has repaired them, run `holm vm copies verify {{ $labels.project }}/{{ $labels.vm }}`.
+
+      - alert: HolmBackupTooOld
+        expr: time() - holm:vm_last_backup_timestamp_seconds > 2 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The last backup of VM {{ $labels.project }}/{{ $labels.vm }} is older than 2 days.
+            Check the job that makes it, and run `holm vm show {{ $labels.project }}/{{ $labels.vm }}`.

@@ -223,3 +223,26 @@ tests:
         exp_alerts:
           - exp_labels: {job: holm, project: shop, vm: db, severity: warning}
             exp_annotations: *HolmVmCopiesDiffer
+
+  - name: a backup becomes too old after two days, until the next one
+    interval: 1m
+    input_series:
+      - {series: 'holm:source{job="holm", instance="a"}', values: 1x30}
+      # The tests begin at the time 0, so this backup is two days old after ten minutes.
+      - series: 'holm_vm_last_backup_timestamp_seconds{job="holm", instance="a", project="shop", vm="db"}'
+        values: -172200x19 1200x10
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: HolmBackupTooOld
+        exp_alerts: []
+      - eval_time: 12m
+        alertname: HolmBackupTooOld
+        exp_alerts:
+          - exp_labels: {job: holm, project: shop, vm: db, severity: warning}
+            exp_annotations:
+              summary: >-
+                The last backup of VM shop/db is older than 2 days.
+                Check the job that makes it, and run `holm vm show shop/db`.
+      - eval_time: 22m
+        alertname: HolmBackupTooOld
+        exp_alerts: []
