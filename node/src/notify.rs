@@ -49,6 +49,11 @@ impl Outgoing {
         Self { notice: Arc::new(notice), reached: Arc::default() }
     }
 
+    /// Whether some recipients have the message, although no attempt has succeeded.
+    pub fn has_reached_some(&self) -> bool {
+        !self.reached.lock().is_empty()
+    }
+
     /// Makes one attempt. It runs on its own thread, so that a slow server cannot delay the daemon's shutdown.
     pub async fn send(&self, channel: &Channel, limit: Duration) -> Sent {
         let (outgoing, channel) = (self.clone(), channel.clone());

@@ -60,7 +60,7 @@ pub enum TargetVerb {
 }
 
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("channel").required(true).args(["url", "to"])))]
+#[command(group(ArgGroup::new("channel").required(true).args(["url", "url_file", "to"])))]
 pub struct Create {
     /// The name. Use 1 to 63 letters, digits, `-`, `_` and `.`.
     pub name: String,
@@ -70,6 +70,9 @@ pub struct Create {
     /// The URL that receives a POST request for each message.
     #[arg(long = "webhook", value_name = "URL", help_heading = "Webhook")]
     pub url: Option<String>,
+    /// The file that contains the URL, which keeps a secret URL out of your shell's history. Use `-` for standard input.
+    #[arg(long = "webhook-file", value_name = "FILE", help_heading = "Webhook")]
+    pub url_file: Option<PathBuf>,
     /// The body of the request [default: json].
     #[arg(long, value_enum, conflicts_with = "to", help_heading = "Webhook")]
     pub format: Option<Format>,

@@ -19,6 +19,7 @@ const RENAMED: &[(&str, &str, &str)] = &[
     ("aggregate", "metadata.availability_zone", "zone"),
     ("aggregate", "metadata.availability_zone", "properties"),
     ("aggregate", "remove_nodes", "nodes"),
+    ("alert", "url", "url_file"),
     ("group", "max_server_per_host", "max_per_host"),
     ("image import", "body", "source"),
     ("image import", "file_name", "source"),

@@ -47,12 +47,14 @@ fn undelivered_alerts_survive_the_leader_and_arrive_in_one_message() {
     let leader = json(&dev, "alert target test ops")["node"].as_str().unwrap().to_owned();
     hook.respond_with(503);
     let create = ["vm", "create", "lost", "--image", "guest", "--memory", "64", "--selector", "rack=none"];
-    dev.bad(&[&create[..], &["--description", MARKUP]].concat());
+    dev.bad(&[&create[..], &["--on-no-host", "fail", "--description", MARKUP]].concat());
     let target = until("a failed delivery", || {
         Some(json(&dev, "alert target show ops")).filter(|target| target["problem"].is_string())
     });
     assert!(target["problem"].as_str().unwrap().contains("responded with 503"), "{target}");
     assert!(!target.to_string().contains("s3cret"), "{target}");
+    let findings = String::from_utf8(dev.holm_with(&["check"], &[]).stdout).unwrap();
+    assert!(findings.contains("alert target ops is failing"), "{findings}");
 
     kill_node(&dev, &leader);
     until("the alert about the node", || run(&dev, "alert list").contains("node-down").then_some(()));

@@ -17,14 +17,14 @@ pub const TEST_TIMEOUT_S: u64 = 30;
 pub struct Alert {
     /// Null in a test, and in the message that a node sends while it has no quorum.
     pub id: Option<u64>,
-    /// `node-down`, `node-unusable`, `no-quorum`, `disk-filling`, `vm-failed`, `vm-failed-over`, `vm-unprotected`,
+    /// `node-down`, `node-unusable`, `no-quorum`, `cell-down`, `disk-filling`, `vm-failed`, `vm-failed-over`, `vm-unprotected`,
     /// `backup-too-old` or `test`. Later releases can add kinds.
     pub kind: String,
     pub state: AlertState,
-    /// `node` or `vm`.
+    /// `node`, `cell` or `vm`.
     pub subject_kind: String,
     pub subject_id: String,
-    /// Name of the node or the VM when the alert began.
+    /// Name of the node, the cell or the VM when the alert began.
     pub name: String,
     /// Project of the VM.
     pub project: Option<String>,
@@ -92,7 +92,7 @@ pub struct AlertNotice {
     pub node: String,
     /// One line for people, which is also the subject of an email.
     pub summary: String,
-    /// The alerts that began or ended since the previous message, with the firing ones first.
+    /// The alerts that began or ended since the previous message, oldest first.
     pub alerts: Vec<Alert>,
     /// The number of further alerts that did not fit into the message, or that are no longer stored.
     pub omitted: u64,

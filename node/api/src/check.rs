@@ -1,6 +1,7 @@
 //! The rules of `holm check` and `GET /v1/check`. The CLI and the node each collect [`Observations`], and [`evaluate`] turns
 //! them into findings without I/O.
 
+mod alerts;
 mod evaluate;
 mod failover;
 mod observations;

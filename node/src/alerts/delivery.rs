@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use holm_model::alert::AlertTarget;
+use holm_model::alert::{AlertTarget, Channel};
 use holm_model::command::{Delivered, ReportDelivery};
-use holm_model::{Command, Message, Revision};
+use holm_model::{Command, Message, Revision, State};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -14,6 +14,9 @@ use super::{PERIOD, SEND_TIMEOUT, retry_pauses};
 use crate::app::{App, Shared};
 use crate::notify::{Outgoing, Sent, notice};
 use crate::propose::propose;
+
+/// How long one deferred recipient of an email can delay the next message to the others.
+const RECIPIENT_PATIENCE: Duration = Duration::from_secs(600);
 
 pub async fn run(app: &Shared) {
     let mut tasks: BTreeMap<(String, Revision), AbortOnDropHandle<()>> = BTreeMap::new();
@@ -54,29 +57,67 @@ async fn collect(app: &App, name: &str) {
     }
 }
 
-/// Tries until the target accepts a message. Each attempt includes the changes since the previous one.
+/// The messages that bring a target up to one revision.
+struct Batch {
+    messages: Vec<Outgoing>,
+    accepted: usize,
+    delivered: Delivered,
+    began: Instant,
+}
+
+impl Batch {
+    fn of(app: &App, target: &AlertTarget, state: &State) -> Self {
+        let messages =
+            notice::of_changes(state, app.raft.node_id(), target).into_iter().map(Outgoing::new).collect();
+        let delivered = Delivered { through: state.revision, dropped: target.dropped };
+        Self { messages, accepted: 0, delivered, began: Instant::now() }
+    }
+
+    /// Whether somebody would get a part of it twice if it were composed again.
+    fn has_begun(&self) -> bool {
+        self.accepted > 0 || self.messages.iter().any(Outgoing::has_reached_some)
+    }
+
+    async fn send(&mut self, channel: &Channel) -> Sent {
+        let mut sent = Sent::Accepted;
+        while let Some(message) = self.messages.get(self.accepted) {
+            sent = match message.send(channel, SEND_TIMEOUT).await {
+                Sent::Failed(problem)
+                    if message.has_reached_some() && self.began.elapsed() >= RECIPIENT_PATIENCE =>
+                {
+                    Sent::Partly(problem)
+                }
+                failed @ Sent::Failed(_) => return failed,
+                sent => sent,
+            };
+            self.accepted += 1;
+        }
+        sent
+    }
+}
+
+/// Tries until the target accepts the changes. Until it has a part of them, each attempt adds the latest ones.
 async fn deliver(app: &App, name: &str) {
-    let mut previous: Option<Outgoing> = None;
+    let mut begun: Option<Batch> = None;
     for pause in retry_pauses() {
         let published = app.raft.state();
-        let state = &published.state;
-        let Some(target) = state.alerts.targets.get(name).cloned() else { return };
-        let Some(notice) = notice::of_changes(state, app.raft.node_id(), &target) else { return };
-        let delivered = Delivered { through: state.revision, dropped: target.dropped };
+        let Some(target) = published.state.alerts.targets.get(name).cloned() else { return };
+        let mut batch = begun.take().unwrap_or_else(|| Batch::of(app, &target, &published.state));
         drop(published);
-        let outgoing =
-            previous.filter(|it| it.notice.id == notice.id).unwrap_or_else(|| Outgoing::new(notice));
-        let sent = outgoing.send(&target.channel, SEND_TIMEOUT).await;
+        if batch.messages.is_empty() {
+            return;
+        }
+        let sent = batch.send(&target.channel).await;
         if let Sent::Failed(problem) = &sent {
             report_failure(app, &target, problem).await;
         } else {
-            let report = report(&target, Some(delivered), sent.problem());
+            let report = report(&target, Some(batch.delivered), sent.problem());
             while propose(&app.raft, report.clone()).await.is_none() {
                 sleep(PERIOD).await;
             }
             return;
         }
-        previous = Some(outgoing);
+        begun = Some(batch).filter(Batch::has_begun);
         sleep(pause).await;
     }
 }

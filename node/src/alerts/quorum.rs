@@ -36,7 +36,8 @@ pub async fn run(app: &App, data_dir: &Path) {
             senders.clear();
             continue;
         }
-        let asked = (Instant::now(), app.raft.now());
+        // After a restart without a quorum, the log's clock is still that of the last entry.
+        let asked = (Instant::now(), app.raft.now().max(crate::clock::now()));
         if !matches!(app.raft.read(READ_TIMEOUT).await, Err(ReadError { lags: false, removed: false, .. })) {
             silent_since = None;
             senders.clear();

@@ -36,7 +36,7 @@ pub(super) fn send(email: &Email, notice: &AlertNotice, reached: &Mutex<BTreeSet
         let one = Envelope::new(envelope.from().cloned(), vec![to.clone()]).expect("it has a recipient");
         match transport.send_raw(&one, &bytes) {
             Ok(_) => drop(reached.lock().insert(to.to_string())),
-            Err(error) if error.status().is_some_and(|code| code.category == Category::MailSystem) => {
+            Err(error) if error.status().is_some_and(|code| code.category != Category::Unspecified3) => {
                 is_final &= error.is_permanent();
                 refusals.push(format!("{server} refused the email to {to}: {error}"));
             }

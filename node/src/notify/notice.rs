@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use holm_api::{Alert, AlertNotice, AlertState, Timestamp};
-use holm_model::alert::{self as model, AlertKind, AlertTarget, Subject};
+use holm_model::alert::{self as model, AlertKind, AlertTarget, Channel, Subject, WebhookFormat};
 use holm_model::names::qualified_name;
 use holm_model::{NodeId, State, codes};
 use holm_wording::Worded;
@@ -19,6 +19,7 @@ const NAMED_MAX: usize = 2;
 pub fn shown(alert: &model::Alert) -> Alert {
     let (subject_kind, subject_id) = match alert.subject {
         Subject::Node(node) => ("node", node.to_string()),
+        Subject::Cell(cell) => ("cell", cell.to_string()),
         Subject::Vm(vm) => ("vm", vm.to_string()),
     };
     let resolution = alert.resolution.as_ref();
@@ -38,14 +39,31 @@ pub fn shown(alert: &model::Alert) -> Alert {
     }
 }
 
-/// The message with all changes that `target` has yet to receive, if there are any.
-pub fn of_changes(state: &State, sender: NodeId, target: &AlertTarget) -> Option<AlertNotice> {
+/// The messages with the changes that `target` has yet to receive. A program gets every alert, and people get one message.
+pub fn of_changes(state: &State, sender: NodeId, target: &AlertTarget) -> Vec<AlertNotice> {
     let mut alerts = state.alerts.awaited_by(target);
-    let latest = alerts.iter().map(|alert| alert.revision).max()?;
-    alerts.sort_by_key(|alert| (alert.resolution.is_some(), alert.kind, alert.id));
-    let omitted = alerts.len().saturating_sub(ALERTS_MAX) as u64 + target.dropped;
-    let alerts = alerts.into_iter().take(ALERTS_MAX).map(shown).collect();
-    Some(notice(state, sender, &format!("{}-{latest}", target.created), alerts, omitted))
+    let Some(latest) = alerts.iter().map(|alert| alert.revision).max() else { return Vec::new() };
+    let is_for_program = matches!(&target.channel, Channel::Webhook(it) if it.format == WebhookFormat::Json);
+    match is_for_program {
+        // An alert that has ended comes before a later one about the same problem, so the last state is the current one.
+        true => alerts.sort_by_key(|alert| alert.id),
+        false => alerts.sort_by_key(|it| {
+            (matches!(it.subject, Subject::Vm(_)), it.resolution.is_some(), it.kind, it.id)
+        }),
+    }
+    let described = if is_for_program { alerts.len() } else { alerts.len().min(ALERTS_MAX) };
+    let omitted = (alerts.len() - described) as u64 + target.dropped;
+    let page = |(n, alerts): (usize, &[&model::Alert])| {
+        let alerts = alerts.iter().map(|alert| shown(alert)).collect();
+        notice(
+            state,
+            sender,
+            &format!("{}-{latest}-{n}", target.created),
+            alerts,
+            if n == 0 { omitted } else { 0 },
+        )
+    };
+    alerts[..described].chunks(ALERTS_MAX).enumerate().map(page).collect()
 }
 
 /// The message in which `sender` reports that it has had no quorum `since` then.
@@ -113,17 +131,18 @@ fn headline(alert: &Alert) -> String {
     let name =
         alert.project.as_ref().map_or_else(|| alert.name.clone(), |it| qualified_name(it, &alert.name));
     let (problem, recovery) = match alert.kind.as_str() {
-        "no-quorum" => ("has no quorum", "has a quorum again"),
-        "node-down" => ("is down", "is no longer down"),
-        "node-unusable" => ("has a fault", "no longer has a fault"),
-        "disk-filling" => ("is low on disk space", "is no longer low on disk space"),
+        "no-quorum" => ("has no quorum", "had no quorum"),
+        "node-down" => ("is down", "was down"),
+        "cell-down" => ("is unreachable", "was unreachable"),
+        "node-unusable" => ("has a fault", "had a fault"),
+        "disk-filling" => ("is low on disk space", "was low on disk space"),
         "vm-failed" => ("has failed", "had failed"),
-        "vm-failed-over" => ("is failing over", "has failed over"),
+        "vm-failed-over" => ("is failing over", "failed over"),
         "vm-unprotected" => ("has lost its second copy", "had lost its second copy"),
-        "backup-too-old" => ("needs a backup", "no longer needs a backup"),
+        "backup-too-old" => ("needs a backup", "needed a backup"),
         _ => ("sent a test", "sent a test"),
     };
-    let noun = if alert.subject_kind == "vm" { "VM" } else { "node" };
+    let noun = if alert.subject_kind == "vm" { "VM" } else { &alert.subject_kind };
     match alert.state {
         AlertState::Firing => format!("{noun} {name} {problem}"),
         AlertState::Resolved => format!("{noun} {name} {recovery} (resolved)"),
@@ -167,14 +186,14 @@ fn time(at: &Timestamp) -> String {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use holm_model::alert::{Channel, Resolution, Webhook};
+    use holm_model::alert::{Resolution, Webhook};
     use holm_model::secret::Secret;
     use holm_model::{Revision, VmId};
 
     use super::*;
 
-    /// The message about `count` failed VMs, of which the first runs again.
-    pub fn failures(count: u64, dropped: u64) -> AlertNotice {
+    /// The messages about `count` failed VMs, of which the first runs again.
+    pub fn failures(count: u64, dropped: u64, format: WebhookFormat) -> Vec<AlertNotice> {
         let mut state = State::default();
         for id in 1..=count {
             let (name, at) = (format!("vm{id}"), holm_model::Timestamp(1_000));
@@ -199,7 +218,7 @@ pub(super) mod tests {
             }
         }
         state.alerts.changed = Revision(5);
-        let webhook = Webhook { url: Secret::new(Vec::new()), format: Default::default(), token: None };
+        let webhook = Webhook { url: Secret::new(Vec::new()), format, token: None };
         let target = AlertTarget {
             name: "ops".into(),
             channel: Channel::Webhook(webhook),
@@ -211,30 +230,40 @@ pub(super) mod tests {
             dropped,
             problem: None,
         };
-        of_changes(&state, NodeId(1), &target).unwrap()
+        of_changes(&state, NodeId(1), &target)
     }
 
     #[test]
-    fn firing_alerts_come_before_resolved_ones() {
-        let notice = failures(2, 0);
-        assert_eq!(notice.summary, "[Holm ] VM shop/vm2 has failed, VM shop/vm1 had failed (resolved)");
-        let expected = "FIRING: VM vm2 has failed: killed. Run `holm vm show vm2`.
-  Since 1970-01-01 00:00:01 UTC
-  Description of the VM: <!channel> <img src=x> & co
-
-RESOLVED: VM vm1 runs again, on node n1.
+    fn text_describes_each_alert() {
+        let notice = &failures(2, 0, WebhookFormat::Json)[0];
+        assert_eq!(notice.summary, "[Holm ] VM shop/vm1 had failed (resolved), VM shop/vm2 has failed");
+        let expected = "RESOLVED: VM vm1 runs again, on node n1.
   The alert was: VM vm1 has failed: killed. Run `holm vm show vm1`.
   From 1970-01-01 00:00:01 UTC to 1970-01-01 00:01:01 UTC
 
+FIRING: VM vm2 has failed: killed. Run `holm vm show vm2`.
+  Since 1970-01-01 00:00:01 UTC
+  Description of the VM: <!channel> <img src=x> & co
+
 ";
-        assert!(text(&notice).starts_with(expected), "{}", text(&notice));
+        assert!(text(notice).starts_with(expected), "{}", text(notice));
     }
 
     #[test]
-    fn long_message_counts_the_alerts_that_it_omits() {
-        let notice = failures(60, 5);
+    fn people_get_one_message_that_counts_the_rest() {
+        let [notice] = &failures(60, 5, WebhookFormat::Slack)[..] else { panic!("there is not one message") };
         assert_eq!((notice.alerts.len(), notice.omitted), (50, 15));
         assert!(notice.summary.ends_with("VM shop/vm3 has failed, and 63 more"), "{}", notice.summary);
-        assert!(text(&notice).contains("\n15 more alerts began or ended."));
+        assert!(text(notice).contains("\n15 more alerts began or ended."));
+    }
+
+    #[test]
+    fn programs_get_every_alert() {
+        let pages = failures(60, 5, WebhookFormat::Json);
+        assert_eq!(
+            Vec::from_iter(pages.iter().map(|page| (page.alerts.len(), page.omitted))),
+            [(50, 5), (10, 0)]
+        );
+        assert_ne!(pages[0].id, pages[1].id);
     }
 }

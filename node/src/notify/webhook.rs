@@ -13,6 +13,9 @@ use url::Url;
 
 use super::{STEP_TIMEOUT, Sent, notice};
 
+/// Most bytes in a chat message. Slack splits or cuts longer texts, which would break the code block.
+const CHAT_MAX: usize = 3_500;
+
 /// The scheme, host and port of the webhook.
 pub fn origin(webhook: &Webhook) -> String {
     url(webhook).map(|url| url.origin().ascii_serialization()).unwrap_or_default()
@@ -65,13 +68,21 @@ fn body(format: WebhookFormat, notice: &AlertNotice) -> String {
     match format {
         WebhookFormat::Json => serde_json::to_string(notice).expect("a notice is plain data"),
         WebhookFormat::Slack => {
-            // Chat servers interpret no mentions or links inside a code block, so no text may close it.
-            let details = notice::text(notice).replace('`', "'");
-            let text = format!("{}\n```\n{details}```", notice.summary);
-            let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-            serde_json::json!({ "text": escaped }).to_string()
+            let mut notice = notice.clone();
+            while notice.alerts.len() > 1 && chat_text(&notice).len() > CHAT_MAX {
+                notice.alerts.pop();
+                notice.omitted += 1;
+            }
+            serde_json::json!({ "text": chat_text(&notice) }).to_string()
         }
     }
+}
+
+fn chat_text(notice: &AlertNotice) -> String {
+    // Chat servers interpret no mentions or links inside a code block, so no text may close it.
+    let details = notice::text(notice).replace('`', "'");
+    let text = format!("{}\n```\n{details}```", notice.summary);
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 fn advice_for_status(status: StatusCode) -> &'static str {
@@ -102,11 +113,13 @@ mod tests {
     use crate::notify::notice::tests::failures;
 
     #[test]
-    fn chat_message_has_no_markup_from_users() {
+    fn chat_message_is_short_and_has_no_markup_from_users() {
         let body: serde_json::Value =
-            serde_json::from_str(&body(WebhookFormat::Slack, &failures(2, 0))).unwrap();
+            serde_json::from_str(&body(WebhookFormat::Slack, &failures(50, 0, WebhookFormat::Slack)[0]))
+                .unwrap();
         let text = body["text"].as_str().unwrap();
         assert!(text.contains("&lt;!channel&gt; &lt;img src=x&gt; &amp; co"), "{text}");
         assert_eq!(text.matches('`').count(), 6, "{text}");
+        assert!(text.len() <= 3_500 && text.contains(" more alerts began or ended."), "{text}");
     }
 }

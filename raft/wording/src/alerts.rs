@@ -23,7 +23,12 @@ pub const TEXTS: &[(&str, &str)] = &[
         "the disk of node {node} is {percent}% full. Delete snapshots, images or VMs, or add storage. \
          `holm vm top --sort disk` lists the largest VMs",
     ),
-    ("alert_disk_full", "a disk of node {node} is full: {cause}. Run `holm node show {node}`"),
+    (
+        "alert_cell_down",
+        "cell {cell} is unreachable. Check the power and the link of its site, and run `holm cell show {cell}`",
+    ),
+    ("alert_cell_back", "cell {cell} is reachable again"),
+    ("alert_cell_removed", "cell {cell} was removed"),
     ("alert_disk_has_space", "the disk of node {node} is less than {percent}% full"),
     ("alert_vm_failed", "VM {vm} has failed: {cause}. Run `holm vm show {vm}`"),
     ("alert_vm_failing_over", "VM {vm} is failing over: {cause}. Run `holm vm show {vm}`"),

@@ -40,7 +40,7 @@ async fn get(cx: &Context, name: &str) -> Result<AlertTarget, Error> {
 async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
     let body = CreateAlertTarget {
         name: typed.name,
-        url: typed.url,
+        url: typed.url_file.map(|file| read_secret("--webhook-file", &file)).transpose()?.or(typed.url),
         format: typed.format.map(|format| match format {
             Format::Json => WebhookFormat::Json,
             Format::Slack => WebhookFormat::Slack,

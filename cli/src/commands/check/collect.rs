@@ -56,6 +56,7 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         access: client.get("/v1/access?consistency=stale").await.ok(),
         // Earlier releases have no cells, and a token of one project may not read them.
         cells: client.list("/v1/cells", &stale).await.unwrap_or_default(),
+        alert_targets: client.list("/v1/alert-targets", &stale).await.unwrap_or_default(),
     };
     // A node takes that long to report that it has no leader; repeating the question would not help.
     let once = Client::new(client.endpoints().to_vec()).with_retry_limit(LIMIT);

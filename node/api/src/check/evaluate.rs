@@ -35,6 +35,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     findings.extend(super::replication::all(&observed.vms, &observed.nodes, observed.policy.as_ref()));
     findings.extend(vms(observed));
     findings.extend(super::restores::unfinished(observed));
+    findings.extend(super::alerts::failing_targets(observed));
     findings.extend(super::snapshots::failing_schedules(observed));
     findings.extend(access(observed));
     findings.extend(cells(observed));

@@ -78,6 +78,7 @@ fn healthy() -> Observations {
         warnings: vec![],
         access: Some(access(AccessMode::Closed)),
         cells: Vec::new(),
+        alert_targets: Vec::new(),
         vms: vec![active()],
         policy: Some(cluster_policy()),
         now: NOW,

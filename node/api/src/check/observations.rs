@@ -35,6 +35,7 @@ pub struct Observations {
     pub access: Option<AccessStatus>,
     /// Clusters that have joined this one.
     pub cells: Vec<Cell>,
+    pub alert_targets: Vec<crate::AlertTarget>,
 }
 
 impl Observations {

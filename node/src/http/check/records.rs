@@ -24,6 +24,7 @@ pub fn observe(app: &App, state: &State) -> Result<Observations> {
         observer: node_name(state, app.raft.node_id()),
         nodes: all(&view, &ListQuery::default())?,
         cells: all(&view, &ListQuery::default())?,
+        alert_targets: all(&view, &ListQuery::default())?,
         vms,
         policy: Some(policy::shown(state)),
         access: Some(status::shown(state)),

@@ -21,6 +21,8 @@ use crate::values::version::rules_of;
 const KNOWS_GENERATIONS: u32 = 4;
 /// More nodes than lost entries can have admitted.
 const LOST_NODES: u64 = 1_000;
+/// More alerts than lost entries can have raised. Receivers must not see their ids again.
+const LOST_ALERTS: u64 = 1_000_000;
 
 /// Begins the next generation of a cluster from what `state` holds. `source` describes where that came from;
 /// `is_complete`: no acknowledged entry is missing in it; `off`: nodes whose machines were stated to be off.
@@ -64,6 +66,9 @@ pub fn begin_generation(
     if !is_complete {
         // Lost entries may have admitted nodes, whose ids are never used again.
         cx.state.last_node_id.0 += LOST_NODES;
+        if cx.state.alerts.is_enabled() {
+            cx.state.alerts.last_id += LOST_ALERTS;
+        }
         cx.end_jobs_after_recovery();
         cx.doubt_mirrors();
         cx.date_vms_before_recovery();

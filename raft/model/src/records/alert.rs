@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::values::id::{NodeId, Revision, Timestamp, VmId};
+use crate::values::id::{ClusterId, NodeId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::secret::Secret;
 
@@ -30,6 +30,7 @@ pub enum AlertKind {
     NoQuorum,
     NodeDown,
     NodeUnusable,
+    CellDown,
     DiskFilling,
     VmFailed,
     VmFailedOver,
@@ -44,6 +45,7 @@ impl AlertKind {
             Self::NoQuorum => "no-quorum",
             Self::NodeDown => "node-down",
             Self::NodeUnusable => "node-unusable",
+            Self::CellDown => "cell-down",
             Self::DiskFilling => "disk-filling",
             Self::VmFailed => "vm-failed",
             Self::VmFailedOver => "vm-failed-over",
@@ -57,6 +59,7 @@ impl AlertKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Subject {
     Node(NodeId),
+    Cell(ClusterId),
     Vm(VmId),
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::records::alert::{AlertKey, AlertKind, NO_BACKUP_TAG, Subject};
-use crate::records::condition::{DISK_FULL, REFUSING};
+use crate::records::cell::Cell;
 use crate::records::node::Node;
 use crate::records::vm::{Vm, VmStatus};
 use crate::rules::names::qualified_name;
@@ -41,12 +41,14 @@ pub enum Verdict {
 /// The keys of all alerts that the leader can begin.
 pub fn keys(state: &State) -> impl Iterator<Item = AlertKey> {
     let nodes = state.nodes.keys().flat_map(|node| NODE_KINDS.map(|kind| (kind, Subject::Node(*node))));
-    nodes.chain(state.vms.keys().flat_map(|vm| VM_KINDS.map(|kind| (kind, Subject::Vm(*vm)))))
+    let cells = state.cells.cells.keys().map(|cell| (AlertKind::CellDown, Subject::Cell(*cell)));
+    nodes.chain(cells).chain(state.vms.keys().flat_map(|vm| VM_KINDS.map(|kind| (kind, Subject::Vm(*vm)))))
 }
 
 pub fn verdict(state: &State, readings: &Readings, (kind, subject): AlertKey) -> Verdict {
     let verdict = match subject {
         Subject::Node(node) => state.nodes.get(&node).map(|node| of_node(state, readings, kind, node)),
+        Subject::Cell(cell) => state.cells.cells.get(&cell).map(of_cell),
         Subject::Vm(vm) => state.vms.get(&vm).map(|vm| of_vm(state, readings.now, kind, vm)),
     };
     verdict.unwrap_or(Verdict::Clear)
@@ -58,28 +60,29 @@ fn of_node(state: &State, readings: &Readings, kind: AlertKind, node: &Node) -> 
         AlertKind::NodeDown if has_planned_work(node, readings.now) => Verdict::Undecided,
         AlertKind::NodeDown => Verdict::Problem(codes::alert_node_down(&node.name)),
         _ if !node.up => Verdict::Undecided,
-        AlertKind::NodeUnusable => {
-            let mut conditions = node.conditions();
-            match conditions.find(|(name, _)| *name != DISK_FULL && REFUSING.contains(name)) {
-                Some((_, it)) => Verdict::Problem(codes::alert_node_unusable(&node.name, &it.message)),
-                None => Verdict::Clear,
-            }
-        }
+        AlertKind::NodeUnusable => match node.refusing_condition() {
+            Some((_, it)) => Verdict::Problem(codes::alert_node_unusable(&node.name, &it.message)),
+            None => Verdict::Clear,
+        },
         AlertKind::DiskFilling => of_disk(state, readings, node),
         _ => Verdict::Clear,
     }
 }
 
 fn of_disk(state: &State, readings: &Readings, node: &Node) -> Verdict {
-    // The condition also covers inodes, and the file system of the log.
-    if let Some((_, full)) = node.conditions().find(|(name, _)| *name == DISK_FULL) {
-        return Verdict::Problem(codes::alert_disk_full(&node.name, &full.message));
-    }
     let limit = state.alerts.policy.disk_percent;
     match readings.disk_percent.get(&node.id) {
         Some(used) if *used >= limit => Verdict::Problem(codes::alert_disk_filling(&node.name, used)),
         Some(used) if *used <= limit.saturating_sub(DISK_MARGIN_PERCENT) => Verdict::Clear,
         _ => Verdict::Undecided,
+    }
+}
+
+fn of_cell(cell: &Cell) -> Verdict {
+    match (cell.up, cell.enabled) {
+        (true, _) => Verdict::Clear,
+        (false, true) => Verdict::Problem(codes::alert_cell_down(&cell.name)),
+        (false, false) => Verdict::Undecided,
     }
 }
 
@@ -108,12 +111,18 @@ fn of_copies(state: &State, now: Timestamp, vm: &Vm) -> Verdict {
     let mut nodes = members.filter_map(|member| state.nodes.get(&member.node));
     match (protection.state, protection.reason) {
         (ProtectionState::Protected | ProtectionState::Removing, _) | (_, None) => Verdict::Clear,
-        (ProtectionState::Resynchronising, _) => Verdict::Undecided,
+        // Both copies are current. An alert about this would hide a later loss of one.
+        (_, Some(reason)) if is_about_failover(&reason) => Verdict::Clear,
+        (ProtectionState::Resynchronising | ProtectionState::RestartNeeded, _) => Verdict::Undecided,
         // A new VM has no copies to lose.
         _ if vm.status == VmStatus::Build && !vm.keeps_disks() => Verdict::Undecided,
         _ if nodes.any(|node| has_planned_work(node, now)) => Verdict::Undecided,
         (_, Some(reason)) => Verdict::Problem(codes::alert_vm_unprotected(&name(vm), &reason)),
     }
+}
+
+fn is_about_failover(reason: &Message) -> bool {
+    reason.as_coded().is_some_and(|it| matches!(it.code(), "other_node_cannot_run" | "failover_not_in_force"))
 }
 
 fn of_backup(state: &State, now: Timestamp, vm: &Vm) -> Verdict {
@@ -156,6 +165,10 @@ pub fn recovery(state: &State, (kind, subject): AlertKey) -> Message {
                 codes::alert_disk_has_space(&node.name, &state.alerts.policy.disk_percent)
             }
             (Some(node), _) => codes::alert_node_usable(&node.name),
+        },
+        Subject::Cell(cell) => match state.cells.cells.get(&cell) {
+            None => codes::alert_cell_removed(&former_name),
+            Some(cell) => codes::alert_cell_back(&cell.name),
         },
         Subject::Vm(vm) => match state.vms.get(&vm) {
             None => codes::alert_vm_deleted(&former_name),

@@ -96,6 +96,16 @@ fn lost_copy_is_a_problem_until_it_has_caught_up() {
 }
 
 #[test]
+fn cordoned_node_still_has_its_copy() {
+    let mut site = watched();
+    let mut node = site.state.nodes[&B].clone();
+    node.enabled = false;
+    site.state.nodes.insert(B, node);
+    assert_eq!(site.protection(), replication::ProtectionState::Degraded);
+    assert_eq!(verdict(&site, of_db(VmUnprotected)), "clear");
+}
+
+#[test]
 fn maintenance_explains_an_absence_for_one_hour() {
     let mut site = watched();
     let mut node = site.state.nodes[&B].clone();

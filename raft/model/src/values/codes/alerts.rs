@@ -11,8 +11,10 @@ codes! {
     alert_node_removed(node);
     alert_node_unusable(node, cause);
     alert_node_usable(node);
+    alert_cell_down(cell);
+    alert_cell_back(cell);
+    alert_cell_removed(cell);
     alert_disk_filling(node, percent);
-    alert_disk_full(node, cause);
     alert_disk_has_space(node, percent);
     alert_vm_failed(vm, cause);
     alert_vm_failing_over(vm, cause);

@@ -1,0 +1,14 @@
+//! Finds alert targets that do not receive their alerts, which no alert can report.
+
+use super::observations::Observations;
+use super::{Finding, Level};
+
+pub fn failing_targets(observed: &Observations) -> Vec<Finding> {
+    let findings = observed.alert_targets.iter().filter_map(|target| {
+        let (name, problem) = (&target.name, target.problem.as_ref()?);
+        let message =
+            format!("alert target {name} is failing: {problem}. Run `holm alert target show {name}`");
+        Some(Finding::new("alerts", Level::Wrong, message))
+    });
+    findings.collect()
+}
