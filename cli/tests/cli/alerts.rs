@@ -138,6 +138,19 @@ fn old_backup_and_full_disk_are_reported_by_email() {
 }
 
 #[test]
+fn top_reports_a_cell_that_it_cannot_reach() {
+    let (Some(top), Some(cell)) = (cluster(1), Dev::new()) else { return };
+    let hook = Hook::start();
+    run(&cell, "dev up --nodes 1 --hypervisor simulated");
+    run(&cell, &format!("cell join {} --name berlin", run(&top, "cell token create").trim()));
+    run(&top, &format!("alert target create ops --webhook {}", hook.url()));
+    kill_node(&cell, "n1");
+    assert_eq!(hook.wait("cell-down", "berlin", Firing).1.subject_kind, "cell");
+    run(&cell, "dev up");
+    hook.wait("cell-down", "berlin", Resolved);
+}
+
+#[test]
 fn test_of_a_target_reports_the_cause_and_no_secret() {
     let Some(dev) = cluster(2) else { return };
     let hook = Hook::start();
