@@ -2,6 +2,7 @@
 //! address does not keep the message from the others.
 
 use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
 
 use holm_api::AlertNotice;
 use holm_model::alert::{Email, SmtpTls};
@@ -41,13 +42,15 @@ pub(super) fn send(email: &Email, notice: &AlertNotice, reached: &Mutex<BTreeSet
                 refusals.push(format!("{server} refused the email to {to}: {error}"));
             }
             Err(error) => {
-                return Sent::Failed(format!("cannot send through {server}: {error}. {}", advice(&error)));
+                return Sent::Failed(format!("cannot send through {server}: {}", explain(&error, email.tls)));
             }
         }
     }
     match refusals.is_empty() {
         true => Sent::Accepted,
-        false if is_final && !reached.lock().is_empty() => Sent::Partly(refusals.join(". ")),
+        false if is_final && !reached.lock().is_empty() => {
+            Sent::Partly(format!("{}. The other recipients got the email", refusals.join(". ")))
+        }
         false => Sent::Failed(refusals.join(". ")),
     }
 }
@@ -85,10 +88,28 @@ fn message(email: &Email, notice: &AlertNotice) -> anyhow::Result<Message> {
     Ok(message.body(notice::text(notice))?)
 }
 
-fn advice(error: &smtp::Error) -> &'static str {
-    match error.status() {
-        Some(code) if code.category == Category::Unspecified3 => "Check the user and the password",
-        Some(_) => "Check the settings of the SMTP server",
-        None => "Check the server's address, its port and encryption, and the node's connection to it",
-    }
+/// The cause of a failure that affects all recipients, and the next step.
+fn explain(error: &smtp::Error, tls: SmtpTls) -> String {
+    let cause = std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<io::Error>());
+    let advice = match cause {
+        // A socket reports its read timeout as `WouldBlock`.
+        Some(cause) if matches!(cause.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+            let seconds = STEP_TIMEOUT.as_secs();
+            let advice = if tls == SmtpTls::Implicit {
+                ""
+            } else {
+                " If it expects TLS at once, use `--tls implicit`."
+            };
+            return format!(
+                "the server did not respond within {seconds} seconds.{advice} Check the port and the link"
+            );
+        }
+        Some(cause) if cause.get_ref().is_some_and(|cause| cause.is::<rustls::Error>()) => {
+            "Check the option `--tls`, the node's clock, and that its host trusts the server's certificate"
+        }
+        _ if error.status().is_some() => "Check the user and the password",
+        _ if error.is_client() && tls == SmtpTls::None => "The server may need `--tls starttls` for a login",
+        _ => "Check the server's address, its port and encryption, and the node's connection to it",
+    };
+    format!("{error}. {advice}")
 }

@@ -60,7 +60,7 @@ async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
     };
     let look = format!("holm alert target show {}", body.name);
     let target: AlertTarget = cx.client.write(Method::POST, "/v1/alert-targets", &body, &look).await?;
-    let (name, verb) = (&target.name, if body.replace { "set" } else { "created" });
+    let (name, verb) = (&target.name, if body.replace { "saved" } else { "created" });
     cx.output
         .done(&target, &format!("alert target {name} {verb}. Check it with `holm alert target test {name}`"))
 }

@@ -41,7 +41,11 @@ impl Record for AlertTarget {
         vec![
             self.name.clone(),
             self.kind.clone(),
-            if self.to.is_empty() { self.server.clone() } else { self.to.join(", ") },
+            if self.to.is_empty() {
+                self.server.clone()
+            } else {
+                format!("{} via {}", self.to.join(", "), self.server)
+            },
             status(self).to_owned(),
             self.undelivered.to_string(),
             self.delivered_at.as_ref().map(|at| now.age(at)).unwrap_or_default(),
