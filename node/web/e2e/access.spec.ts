@@ -50,6 +50,10 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await expect(page.getByRole('region', { name: 'Nodes' })).toBeVisible();
   await expect(page.getByRole('region', { name: 'Health' })).toContainText('connections are encrypted');
   await expect(link(page, 'Create VM')).toHaveCount(0);
+  await link(page, 'Alerts').click();
+  await expect(page.getByText('ask an administrator to add a webhook')).toBeVisible();
+  await expect(page.getByRole('main').getByRole('link')).toHaveCount(0);
+  await link(page, 'Overview').click();
 
   await cluster.sh('holm access token delete ruth');
   await expect(page.getByText('You are signed out')).toBeVisible();

@@ -46,7 +46,7 @@ test('the first view needs less than 150 KiB and no inline script', async ({ pag
   console.log(`The first view transferred ${kib.toFixed(1)} KiB.`);
   expect(kib).toBeGreaterThan(50);
   expect(kib).toBeLessThan(150);
-  expect([...firstOfEach.keys()].filter((name) => /terminal|plot/.test(name))).toEqual([]);
+  expect([...firstOfEach.keys()].filter((name) => /terminal|plot|alerts-page/.test(name))).toEqual([]);
   await screenshot(page, 'overview');
 });
 

@@ -104,6 +104,14 @@ export function dryRun<P extends Route<'post'>>(
   return sendForJson(urlOf(route, withQuery(options, { dry_run: true })), outgoing('post', options));
 }
 
+/** Sends a request that is not safe to repeat. It has no idempotency key, so `holm ui` does not repeat it either. */
+export function postOnce<P extends Route<'post'>>(
+  route: P,
+  options: Options<paths[P]['post']>,
+): Promise<Reply<paths[P]['post'], 200>> {
+  return sendForJson(urlOf(route, options), outgoing('post', options));
+}
+
 /** Performs a write at most once. It is repeated with the same idempotency key while the cluster has no leader. */
 export async function write<M extends Exclude<Method, 'get'>, P extends Route<M>>(
   method: M,

@@ -20,6 +20,7 @@ const TONES = { wrong: 'bad', note: 'info', ok: 'good' } as const;
 
 /** The section with the details of each check. */
 const SECTIONS: Record<string, string> = {
+  alerts: 'alerts',
   cells: 'cells',
   conditions: 'nodes',
   copies: 'vms',

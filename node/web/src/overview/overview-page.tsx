@@ -108,14 +108,6 @@ function Stat({
 
 function RecentEvents(): VNode {
   const history = useHistory({ key: 'recent', matches: (event) => !isRoutine(event), limit: 5, revisions: 20 });
-  const subject = ({ kind, id, name }: ClusterEvent): VNode =>
-    kind === 'vm' ? (
-      <a class="name" href={href(['vms', id])}>
-        {name}
-      </a>
-    ) : (
-      <span class="name">{name}</span>
-    );
   return (
     <Loaded query={history}>
       {(events) => (
@@ -124,7 +116,7 @@ function RecentEvents(): VNode {
           {events.map((event) => (
             <li key={`${event.revision}.${event.n}`}>
               <p class="grow">
-                {subject(event)} <span class="muted">{event.what}</span>
+                <Subject event={event} /> <span class="muted">{event.what}</span>
               </p>
               <time class="muted" dateTime={event.at}>
                 {shortTime(new Date(event.at))}
@@ -134,6 +126,16 @@ function RecentEvents(): VNode {
         </ul>
       )}
     </Loaded>
+  );
+}
+
+function Subject({ event: { kind, id, name, what } }: { event: ClusterEvent }): VNode {
+  const isAlert = kind === 'cluster' && what.startsWith('alert') && may('GET /v1/alerts');
+  if (kind !== 'vm' && !isAlert) return <span class="name">{name}</span>;
+  return (
+    <a class="name" href={href(isAlert ? ['alerts'] : ['vms', id])}>
+      {name}
+    </a>
   );
 }
 

@@ -7,14 +7,17 @@ type Scope = 'project' | 'cluster';
 
 export const RIGHTS = {
   'GET /v1/access-tokens': ['administrator', 'cluster'],
+  'GET /v1/alerts': ['reader', 'cluster'],
   'GET /v1/audit': ['administrator', 'cluster'],
   'GET /v1/cells': ['reader', 'cluster'],
   'GET /v1/nodes': ['reader', 'cluster'],
   'GET /v1/projects': ['reader', 'cluster'],
   'GET /v1/vms/{vm}/console': ['operator', 'project'],
   'GET /v1/what-if': ['reader', 'cluster'],
+  'PATCH /v1/alert-policy': ['administrator', 'cluster'],
   'PATCH /v1/nodes/{node}': ['administrator', 'cluster'],
   'PATCH /v1/vms/{vm}': ['operator', 'project'],
+  'POST /v1/alert-targets': ['administrator', 'cluster'],
   'POST /v1/images': ['operator', 'project'],
   'POST /v1/join-tokens': ['administrator', 'cluster'],
   'POST /v1/keypairs': ['operator', 'project'],

@@ -13,6 +13,7 @@ import { VmPage } from '../vm/vm-page';
 import { VmsPage } from '../vms/vms-page';
 import { VolumesPage } from '../volumes/volumes-page';
 import type { IconName } from '../widgets/icon';
+import { LazyPage } from './lazy-page';
 
 /** An entry of the navigation, and the pages below its path. */
 export interface Section {
@@ -43,6 +44,14 @@ export const SECTIONS: Section[] = [
     group: 'Cluster',
     requires: 'GET /v1/nodes',
     page: ([node]) => (node ? <NodePage key={node} name={node} /> : <NodesPage />),
+  },
+  {
+    path: 'alerts',
+    label: 'Alerts',
+    icon: 'bell',
+    group: 'Cluster',
+    requires: 'GET /v1/alerts',
+    page: () => <LazyPage title="Alerts" load={async () => (await import('../alerts/alerts-page')).AlertsPage} />,
   },
   {
     path: 'what-if',

@@ -55,6 +55,8 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
               Node: vm.node ? <NodeLink name={vm.node} cell={vm.cell} /> : 'Not placed',
               'If its node fails': onNodeFailure(vm),
               Protection: vm.protected && 'Cannot be deleted or overwritten',
+              // The top has no record of the backups in its cells.
+              'Last backup': vm.last_backup_at ? <Time at={vm.last_backup_at} /> : !vm.cell && 'None recorded',
               Project: vm.project,
               Created: <Time at={vm.created_at} />,
               Id: <span class="mono">{vm.id}</span>,

@@ -14,6 +14,7 @@ const PATHS = {
   branch: 'M1.5 8H6l3-4h5M6 8l3 4h5M12 2l2 2l-2 2M12 10l2 2l-2 2',
   cell: `${CIRCLE}M1.75 8h12.5M8 1.75c-3.5 3.5-3.5 9 0 12.5c3.5-3.5 3.5-9 0-12.5`,
   activity: 'M1.5 8.5h3l2-5.5l3 10l2-4.5h3',
+  bell: 'M2.5 11.5h11L12 9V6a4 4 0 0 0-8 0v3zM6.5 14h3',
   key: 'M5 8a3 3 0 1 0 0 6a3 3 0 0 0 0-6zM7.2 8.8L13.5 2.5M11 5l2 2',
   camera: 'M2 5h3l1-2h4l1 2h3v8H2zM8 6.8a2 2 0 1 0 0 4a2 2 0 0 0 0-4z',
   terminal: 'M2 3h12v10H2zM4.5 6.2L6.5 8l-2 1.8M8.5 10h3',
