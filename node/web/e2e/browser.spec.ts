@@ -121,7 +121,7 @@ test('pages fit on a phone', async ({ page, cluster }) => {
   const overflow = (): Promise<number> => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
   await expectLoaded(page);
   expect(await overflow()).toBe(0);
-  for (const section of ['Overview', 'Images', 'Nodes', 'Access', 'VMs']) {
+  for (const section of ['Overview', 'Images', 'Nodes', 'Alerts', 'Access', 'VMs']) {
     await button(page, 'Menu').click();
     await link(page.getByRole('navigation', { name: 'Main' }), section).click();
     await expect(page.getByRole('heading', { level: 1 })).toHaveText(section);
