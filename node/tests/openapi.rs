@@ -27,7 +27,9 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
             let is_upload = path.starts_with("/v1/uploads/") || path == "/v1/vms/{vm}/disk";
             // Sessions are not part of the cluster state.
             let is_session = operation["tags"][0] == "sessions";
-            let is_write = method != "get" && !is_upload && !is_session;
+            // A test message changes nothing in the cluster.
+            let is_test = path == "/v1/alert-targets/{target}/test";
+            let is_write = method != "get" && !is_upload && !is_session && !is_test;
             assert_eq!(names.contains(&"Idempotency-Key"), is_write, "{method} {path}: {names:?}");
             assert!(ids.insert(operation["operationId"].to_string()), "{method} {path}: its id is taken");
         }
