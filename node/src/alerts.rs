@@ -5,19 +5,12 @@
 
 mod delivery;
 mod quorum;
+mod timing;
 mod watch;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use crate::app::Shared;
-
-/// How often the tasks look at the state.
-const PERIOD: Duration = Duration::from_secs(1);
-/// Longest attempt to send one message.
-const SEND_TIMEOUT: Duration = Duration::from_secs(120);
-/// The pause after a failed attempt doubles from [`PERIOD`] up to this.
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// Runs until the daemon stops.
 pub async fn run(app: Shared, data_dir: PathBuf) {
@@ -38,9 +31,4 @@ async fn while_leading(app: &Shared) {
         }
     }
     app.stopping.cancelled().await;
-}
-
-/// The pauses between the attempts to send one message.
-fn retry_pauses() -> impl Iterator<Item = Duration> {
-    std::iter::successors(Some(PERIOD), |pause| Some((*pause * 2).min(RETRY_PAUSE_MAX)))
 }

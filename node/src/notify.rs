@@ -1,5 +1,6 @@
 //! Sends one message about alerts to one target. The callers decide when to send it, and when to try again.
 
+mod attempt;
 mod email;
 pub mod notice;
 mod webhook;
@@ -13,29 +14,9 @@ use holm_model::alert::Channel;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+pub use self::attempt::Sent;
 pub use self::email::server;
 pub use self::webhook::origin;
-
-/// Longest wait for a connection, or for a server's next response.
-const STEP_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The result of one attempt.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Sent {
-    Accepted,
-    /// The server refused some recipients permanently, and accepted the others.
-    Partly(String),
-    Failed(String),
-}
-
-impl Sent {
-    pub fn problem(&self) -> Option<&str> {
-        match self {
-            Self::Accepted => None,
-            Self::Partly(problem) | Self::Failed(problem) => Some(problem),
-        }
-    }
-}
 
 /// A message, and the recipients that earlier attempts have reached.
 #[derive(Clone)]

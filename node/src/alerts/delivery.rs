@@ -10,7 +10,7 @@ use holm_model::{Command, Message, Revision, State};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{PERIOD, SEND_TIMEOUT, retry_pauses};
+use super::timing::{PERIOD, SEND_TIMEOUT, retry_pauses};
 use crate::app::{App, Shared};
 use crate::notify::{Outgoing, Sent, notice};
 use crate::propose::propose;

@@ -13,7 +13,7 @@ use holm_vmm::durable::{self, Sync};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{PERIOD, SEND_TIMEOUT, retry_pauses};
+use super::timing::{PERIOD, SEND_TIMEOUT, retry_pauses};
 use crate::app::App;
 use crate::notify::{Outgoing, Sent, notice};
 use crate::propose::propose;

@@ -8,7 +8,7 @@ use holm_model::alerts::Readings;
 use holm_model::{NodeId, State};
 use holm_sched::controllers::AlertWatch;
 
-use super::PERIOD;
+use super::timing::PERIOD;
 use crate::app::App;
 use crate::ops::usage::current;
 

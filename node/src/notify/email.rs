@@ -16,7 +16,8 @@ use lettre::transport::smtp::{self, SmtpTransport};
 use lettre::{Address, Message, Transport};
 use parking_lot::Mutex;
 
-use super::{STEP_TIMEOUT, Sent, notice};
+use super::attempt::{STEP_TIMEOUT, Sent};
+use super::notice;
 
 /// The SMTP server as `HOST:PORT`.
 pub fn server(Email { host, port, .. }: &Email) -> String {

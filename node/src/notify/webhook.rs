@@ -11,7 +11,8 @@ use ureq::http::{StatusCode, header};
 use ureq::tls::{RootCerts, TlsConfig};
 use url::Url;
 
-use super::{STEP_TIMEOUT, Sent, notice};
+use super::attempt::{STEP_TIMEOUT, Sent};
+use super::notice;
 
 /// Most bytes in a chat message. Slack splits or cuts longer texts, which would break the code block.
 const CHAT_MAX: usize = 3_500;
