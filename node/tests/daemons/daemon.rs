@@ -299,6 +299,14 @@ impl Daemon {
     pub fn signal(&self, signal: nix::sys::signal::Signal) {
         let pid = nix::unistd::Pid::from_raw(self.process.pid().expect("the daemon runs"));
         nix::sys::signal::kill(pid, signal).expect("our child can get signals");
+        // The other threads keep running until the one that takes the signal is scheduled.
+        let (process, start) = (holm_harness::Process::find(pid.as_raw()), Instant::now());
+        while signal == nix::sys::signal::Signal::SIGSTOP
+            && process.as_ref().is_some_and(|it| !it.is_stopped())
+        {
+            assert!(start.elapsed() < Duration::from_secs(60), "the daemon does not stop");
+            std::thread::sleep(Duration::from_millis(1));
+        }
     }
 
     /// Stops the daemon as a service manager does.
