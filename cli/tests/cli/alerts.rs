@@ -178,6 +178,10 @@ fn test_of_a_target_reports_the_cause_and_no_secret() {
         assert!(error.contains(expected), "{line}: {error}");
     }
     assert!(refused(&dev, "alert policy set --delay 2d").contains("--delay must be at most 1 day"));
-    run(&dev, "alert target delete ops");
+    refused(&dev, "vm create lost --image guest --memory 64 --selector rack=none --on-no-host fail");
+    let deleted = dev.holm_with(&["alert", "target", "delete", "ops"], &[]);
+    let notes = String::from_utf8(deleted.stderr).unwrap();
+    assert!(deleted.status.success() && notes.contains("ops had 1 undelivered alert,"), "{notes}");
+    assert!(notes.contains("alerts are off"), "{notes}");
     assert_eq!(run(&dev, "alert target list -o name"), "");
 }

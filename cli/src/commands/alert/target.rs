@@ -9,9 +9,12 @@ use holm_api::{AlertTarget, AlertTest, CreateAlertTarget, TestAlertTargetQuery};
 use hyper::Method;
 
 use crate::args::alert::{Create, Format, TargetVerb, Tls};
+use crate::args::delete::Delete;
 use crate::client::{Client, path};
 use crate::commands::{Context, named};
 use crate::error::Error;
+use crate::output::note;
+use crate::output::text::count;
 use crate::{secrets, text_file};
 
 const COLLECTION: &str = "alert-targets";
@@ -29,12 +32,27 @@ pub async fn run(cx: &Context, verb: TargetVerb) -> Result<(), Error> {
         }
         TargetVerb::Show { target } => cx.output.one(&get(cx, &target).await?),
         TargetVerb::Test { target, node } => test(cx, &target, node).await,
-        TargetVerb::Delete(typed) => named::delete(cx, COLLECTION, "alert target", &typed).await,
+        TargetVerb::Delete(typed) => delete(cx, &typed).await,
     }
 }
 
 async fn get(cx: &Context, name: &str) -> Result<AlertTarget, Error> {
     cx.client.get(&path::of(COLLECTION, name, "")?).await
+}
+
+/// Deletes targets, and reports the alerts that they will never receive.
+async fn delete(cx: &Context, typed: &Delete) -> Result<(), Error> {
+    let before = super::targets(cx).await?;
+    named::delete(cx, COLLECTION, "alert target", typed).await?;
+    let (deleted, kept): (Vec<_>, Vec<_>) = before.iter().partition(|it| typed.names.contains(&it.name));
+    for AlertTarget { name, undelivered, .. } in deleted.iter().filter(|it| it.undelivered > 0) {
+        let alerts = count(usize::try_from(*undelivered).unwrap_or(usize::MAX), "undelivered alert");
+        note(&format!("warning: {name} had {alerts}, which it will not receive"));
+    }
+    if kept.is_empty() {
+        note(super::TURN_ON);
+    }
+    Ok(())
 }
 
 async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
