@@ -72,6 +72,8 @@ fn answered(question: &[u8]) -> Option<(DhcpMessageType, Ipv4Addr)> {
     let packet = DhcpPacket::new_checked(&answer[42..]).unwrap();
     let repr = DhcpRepr::parse(&packet).unwrap();
     assert_eq!(repr.transaction_id, 7);
+    let receiver = if repr.message_type == DhcpMessageType::Nak { [0xff; 6] } else { GUEST };
+    assert_eq!(answer[..6], receiver, "{:?}", repr.message_type);
     Some((repr.message_type, repr.your_ip))
 }
 
