@@ -27,6 +27,7 @@ pub mod rebalance;
 pub mod reboot;
 pub mod resize;
 pub mod scheduler;
+pub mod security_group;
 pub mod snapshot;
 pub mod ui;
 pub mod usage;
@@ -36,6 +37,7 @@ pub mod vm_backup;
 pub mod vm_copies;
 pub mod vm_copy;
 pub mod vm_create;
+pub mod vm_interface;
 pub mod vm_metadata;
 pub mod vm_migrate;
 pub mod vm_settings;
@@ -165,6 +167,9 @@ pub enum Noun {
     /// Manage the networks that VMs connect to.
     #[command(subcommand)]
     Network(network::Verb),
+    /// Manage security groups, which restrict the connections of VMs.
+    #[command(subcommand)]
+    SecurityGroup(security_group::Verb),
     /// Manage the public SSH keys for logging in to VMs.
     #[command(subcommand)]
     Keypair(keypair::Verb),
@@ -281,7 +286,12 @@ impl Noun {
             }
             Self::Flavor(verb) => matches!(verb, flavor::Verb::List | flavor::Verb::Show(_)),
             Self::Image(verb) => matches!(verb, image::Verb::List(_) | image::Verb::Show(_)),
-            Self::Network(verb) => matches!(verb, network::Verb::List(_) | network::Verb::Show(_)),
+            Self::Network(verb) => {
+                matches!(verb, network::Verb::List(_) | network::Verb::Show(_) | network::Verb::Explain(_))
+            }
+            Self::SecurityGroup(verb) => {
+                matches!(verb, security_group::Verb::List(_) | security_group::Verb::Show(_))
+            }
             Self::Keypair(verb) => matches!(verb, keypair::Verb::List(_) | keypair::Verb::Show(_)),
             Self::Volume(verb) => matches!(verb, volume::Verb::List(_) | volume::Verb::Show(_)),
             Self::Disk(_) => true,

@@ -28,6 +28,7 @@ mod operation;
 mod project;
 mod quota;
 mod scheduler;
+mod security_group;
 mod snapshot;
 mod ssh_keys;
 mod ui;
@@ -156,7 +157,8 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Node(verb) => node::run(cx, verb).await,
         Noun::Flavor(verb) => flavor::run(cx, verb).await,
         Noun::Image(verb) => Box::pin(image::run(cx, verb)).await,
-        Noun::Network(verb) => network::run(cx, verb).await,
+        Noun::Network(verb) => Box::pin(network::run(cx, verb)).await,
+        Noun::SecurityGroup(verb) => Box::pin(security_group::run(cx, verb)).await,
         Noun::Keypair(verb) => keypair::run(cx, verb).await,
         Noun::Volume(verb) => Box::pin(volume::run(cx, verb)).await,
         Noun::Disk(verb) => disk::run(cx, verb).await,

@@ -57,6 +57,7 @@ fn log(event: &Event) {
         | Kind::Snapshot
         | Kind::Alert
         | Kind::AlertTarget
+        | Kind::SecurityGroup
         | Kind::Cell => true,
         Kind::Vm => what == "error" || what == "waiting",
         Kind::Flavor | Kind::Image | Kind::Group | Kind::Zone | Kind::Label => false,

@@ -37,6 +37,7 @@ impl WantedHardware {
             .iter()
             .map(|volume| AttachedVolume { id: volume.id, size_gib: volume.size_gib });
         Hardware {
+            interfaces: Default::default(),
             vcpus: self.vcpus,
             memory_mib: self.memory_mib,
             disk_gib: self.disk_gib,

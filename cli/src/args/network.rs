@@ -1,9 +1,10 @@
 //! `holm network …` as typed.
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 
 use super::delete::Delete;
 use super::project::ListOfProject;
+use super::security_group::Family;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -15,6 +16,13 @@ pub enum Verb {
     List(ListOfProject),
     /// Show a network.
     Show(Target),
+    /// Change the IPv6, DNS or encryption settings of a network.
+    Set(Set),
+    /// Say whether a connection would pass, and which rule, route or node condition decides it.
+    ///
+    /// For example, `holm network explain till-1 db:5432`. No packet is sent. With `-o name`, the command prints only
+    /// `allowed`, `blocked` or `unknown`.
+    Explain(Explain),
     /// Delete a network that no VM is connected to.
     Delete(Delete),
     /// Print the configuration that puts a host's interface into a bridge.
@@ -62,10 +70,83 @@ pub struct Create {
     /// The address of the LAN's router.
     #[arg(long, requires = "device", requires = "subnet", value_name = "ADDRESS")]
     pub gateway: Option<String>,
+    #[command(flatten)]
+    pub settings: Settings,
     /// Create the network even if its subnet contains a node's address, or a network manager controls --device. Only
     /// administrators can use this option.
     #[arg(long)]
     pub force: bool,
+}
+
+/// The settings of a network that can change later.
+#[derive(Debug, Args)]
+pub struct Settings {
+    /// Whether the VMs of a `nat` network get IPv6 addresses [default for a new network: off].
+    #[arg(long, value_enum)]
+    pub ipv6: Option<Switch>,
+    /// Turn IPv6 on with this subnet, for example `fd12:3456:789a:1::/64` [default: a free unique local subnet].
+    #[arg(long, value_name = "SUBNET")]
+    pub subnet6: Option<String>,
+    /// A DNS server for names other than those of VMs. Can be given up to three times [default: those of each node].
+    #[arg(long = "resolver", value_name = "ADDRESS", value_delimiter = ',')]
+    pub resolvers: Vec<String>,
+    /// The search domain of the VMs [default for a `nat` network: NAME.internal].
+    #[arg(long)]
+    pub domain: Option<String>,
+    /// Whether the traffic of a `nat` network is encrypted between nodes. This needs a closed cluster and WireGuard, and
+    /// lowers the MTU of the VMs [default for a new network: on where possible].
+    #[arg(long = "encryption", value_enum, value_name = "ENCRYPTION")]
+    pub encrypted: Option<Switch>,
+}
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("change").required(true).multiple(true).args([
+    "ipv6", "subnet6", "resolvers", "domain", "encrypted", "default_resolvers", "default_domain"])))]
+pub struct Set {
+    /// The name or id of the network.
+    pub network: String,
+    #[command(flatten)]
+    pub settings: Settings,
+    /// Use the DNS servers of each node again.
+    #[arg(long, conflicts_with = "resolvers")]
+    pub default_resolvers: bool,
+    /// Use the default search domain again.
+    #[arg(long, conflicts_with = "domain")]
+    pub default_domain: bool,
+    /// Accept a --subnet6 that contains a node's address. Only administrators can use this option.
+    #[arg(long)]
+    pub force: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct Explain {
+    /// The VM, node or IP address that opens the connection.
+    pub from: String,
+    /// The VM, node or IP address that receives it, with the port: `db:5432`, `db:53/udp` or `[fd00::7]:443`. For a
+    /// published port, name a node.
+    #[arg(value_name = "TO:PORT")]
+    pub to: String,
+    /// `tcp`, `udp`, `icmp`, or the name or number of another IP protocol [default: tcp].
+    #[arg(long)]
+    pub protocol: Option<String>,
+    /// The version of IP [default: that of the given addresses, otherwise ipv4].
+    #[arg(long, value_enum)]
+    pub family: Option<Family>,
+    /// The network to use, if the VMs have several.
+    #[arg(long)]
+    pub network: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Switch {
+    On,
+    Off,
+}
+
+impl Switch {
+    pub fn is_on(self) -> bool {
+        self == Self::On
+    }
 }
 
 /// How the VMs of a network reach other networks.

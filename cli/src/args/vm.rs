@@ -61,6 +61,9 @@ pub enum Verb {
     ///
     /// If the VM is running, unmount the volume in the guest first.
     Detach(super::volume::Attachment),
+    /// Attach, change or detach a network interface, also while the VM is running.
+    #[command(subcommand)]
+    Interface(super::vm_interface::Verb),
     /// Show the CPU, memory, disk and network use of VMs.
     ///
     /// On a terminal, the table is refreshed every five seconds until you press Ctrl-C. Without a terminal, or with

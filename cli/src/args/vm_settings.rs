@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use super::value::duration;
+use super::vm_interface::SecurityGroups;
 use super::vm_metadata::Metadata;
 
 /// The networks of a VM.
@@ -14,7 +15,7 @@ pub struct Networks {
     #[arg(long = "network", value_name = "NETWORK")]
     pub names: Vec<String>,
     /// Do not connect the VM to any network.
-    #[arg(long, conflicts_with_all = ["names", "ip", "mac", "publish"])]
+    #[arg(long, conflicts_with_all = ["names", "ip", "mac", "publish", "security_groups"])]
     pub no_network: bool,
     /// The VM's IP address on its first network [default: a free address].
     #[arg(long, value_name = "ADDRESS")]
@@ -30,6 +31,8 @@ pub struct Networks {
     /// option.
     #[arg(long)]
     pub allow_reserved_ports: bool,
+    #[command(flatten)]
+    pub groups: SecurityGroups,
 }
 
 /// How a VM is kept running.
@@ -61,7 +64,7 @@ pub struct Recovery {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
     .args(["availability", "copies", "disk_loss", "restart_policy", "start_order", "start_delay", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
-        "tags", "untag", "description", "protected", "unprotect"])))]
+        "security_groups", "no_security_groups", "tags", "untag", "description", "protected", "unprotect"])))]
 pub struct Set {
     /// The name or id of the VM.
     pub vm: String,

@@ -37,6 +37,7 @@ pub fn of(collection: &str, name: &str, rest: &str) -> Result<String, Error> {
             "join-tokens" => "a join token",
             "availability-zones" => "an availability zone",
             "networks" => "a network",
+            "security-groups" => "a security group",
             "keypairs" => "a key pair",
             "cells" => "a cell",
             _ => "a node",

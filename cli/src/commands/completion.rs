@@ -54,6 +54,7 @@ fn with_names(command: Command, noun: &str) -> Command {
 fn collection(argument: &str, noun: &str) -> Option<&'static str> {
     Some(match (argument, noun) {
         ("target" | "names", "alert") => "alert-targets",
+        ("security_groups", _) | ("group" | "names", "security-group") => "security-groups",
         ("group" | "token", "alert") => return None,
         ("vm" | "vms" | "different_host" | "same_host", _) => "vms",
         ("node" | "nodes" | "lose", _) => "nodes",

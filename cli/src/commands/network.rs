@@ -2,6 +2,8 @@
 
 mod bridge_config;
 mod create;
+mod explain;
+mod set;
 
 use holm_api::Network;
 
@@ -20,6 +22,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
             let network: Network = cx.client.get(&path::of("networks", &typed.network, "")?).await?;
             cx.output.one(&network)
         }
+        Verb::Set(typed) => set::run(cx, typed).await,
+        Verb::Explain(typed) => explain::run(cx, typed).await,
         Verb::BridgeConfig(typed) => bridge_config::run(cx, &typed).await,
         Verb::Delete(typed) => named::delete(cx, "networks", "network", &typed).await,
     }

@@ -9,6 +9,7 @@ mod create;
 mod delete;
 mod evacuate;
 mod explain;
+mod interface;
 mod list;
 mod log;
 mod migrate;
@@ -55,6 +56,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Usage(typed) => super::usage::print_history(cx, "vms", &typed.vm, &typed.period).await,
         Verb::Attach(typed) => Box::pin(attach::attach(cx, &typed)).await,
         Verb::Detach(typed) => Box::pin(attach::detach(cx, &typed)).await,
+        Verb::Interface(verb) => Box::pin(interface::run(cx, verb)).await,
         Verb::Log(typed) => log::run(cx, &typed).await,
         Verb::Console(typed) => Box::pin(console::run(cx, &typed)).await,
         Verb::Ssh(typed) => Box::pin(ssh::run(cx, &typed)).await,

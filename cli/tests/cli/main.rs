@@ -16,6 +16,7 @@ mod keep_running;
 mod killed;
 mod manual;
 mod migrating_drain;
+mod networks;
 mod operations;
 mod output;
 mod ova;

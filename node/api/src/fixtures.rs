@@ -90,6 +90,7 @@ pub fn building() -> Vm {
             mac: "52:54:00:12:34:56".into(),
             ip: Some("10.86.0.2".into()),
             publish: vec!["8080:80".into()],
+            ..Default::default()
         }],
         id: id(0x17),
         name: "web".into(),

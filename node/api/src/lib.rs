@@ -38,6 +38,7 @@ pub mod project;
 pub mod quantity;
 pub mod query;
 pub mod quota;
+pub mod reachability;
 pub mod rebalance;
 pub mod reboot;
 pub mod replication;
@@ -45,6 +46,7 @@ pub mod resize;
 pub mod restore;
 pub mod scheduler;
 pub mod scheduling;
+pub mod security_group;
 pub mod sentences;
 pub mod session;
 pub mod snapshot;
@@ -102,8 +104,8 @@ pub use migration::{
     MigrateVm, MigrateVmQuery, MigrationCost, MigrationObstacle, MigrationPlan, VmMigration,
 };
 pub use network::{
-    CreateNetwork, HostInterface, HostInterfaces, Network, NetworkKind, PatchVmNetworks, Port, PortRequest,
-    SetVmNetworks,
+    CreateNetwork, HostInterface, HostInterfaces, InterfaceOptions, Network, NetworkKind, PatchNetwork,
+    PatchVmNetworks, Port, PortRequest, SetVmNetworks,
 };
 pub use node::{
     Condition, DrainPinned, Fence, Hypervisor, HypervisorKind, Inventory, InventoryOverride, LostVm,
@@ -122,6 +124,7 @@ pub use query::{
     RemoveNodeQuery, TunnelQuery, UploadQuery, VmListQuery,
 };
 pub use quota::{LendQuota, Quota, QuotaClass, SetQuota};
+pub use reachability::{Reachability, ReachabilityQuery, ReachabilityStep, ReachabilityVerdict};
 pub use rebalance::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, UnmovableVms};
 pub use reboot::{RebootCluster, RebootClusterQuery, RebootNode, RebootStep, RebootSummary, RollingReboot};
 pub use replication::{DiskCopy, KeepCopy, NodeReplication, Replication, ReplicationPolicy, Verification};
@@ -129,6 +132,9 @@ pub use resize::{PendingHardware, ResizeVm};
 pub use restore::{BeginRestore, Origin, Predecessor, Restore, RestoreVolume};
 pub use scheduler::{NPlusOne, SchedulerPolicy, SetSchedulerPolicy};
 pub use scheduling::{Effect, Operator, Requirement, Scheduling, Taint, Toleration};
+pub use security_group::{
+    CreateSecurityGroup, NewSecurityRule, PatchSecurityGroup, SecurityGroup, SecurityRule,
+};
 pub use snapshot::{
     CreateSnapshot, CreateSnapshotQuery, RestoreSnapshot, SetSnapshotSchedule, Snapshot, SnapshotCost,
     SnapshotDisk, SnapshotSchedule,

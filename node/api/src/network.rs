@@ -25,11 +25,25 @@ pub struct Network {
     pub device: Option<String>,
     /// With `bridge`, the VLAN on that device.
     pub vlan: Option<u16>,
+    /// The IPv6 subnet of a `nat` network. Null if it has no IPv6.
+    #[serde(default)]
+    pub subnet6: Option<String>,
+    #[serde(default)]
+    pub gateway6: Option<String>,
+    /// The network's own DNS servers. Empty if it uses those of each node.
+    #[serde(default)]
+    pub resolvers: Vec<String>,
+    /// The search domain of the guests.
+    #[serde(default)]
+    pub domain: Option<String>,
+    /// Whether the traffic between nodes is encrypted with WireGuard.
+    #[serde(default)]
+    pub encrypted: bool,
     /// Number of VMs on the network.
     pub vm_count: u64,
     pub created_at: Timestamp,
     pub revision: u64,
-    /// Warnings about nodes on which the network might not work. They are returned only when it is created.
+    /// Warnings about nodes on which the network might not work. They are returned only when it is created or changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -88,8 +102,48 @@ pub struct CreateNetwork {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 4094)]
     pub vlan: Option<u16>,
+    /// With `nat`, gives the network IPv6, with a unique local subnet unless you set `subnet6`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ipv6: bool,
+    /// With `nat`, an IPv6 subnet with the prefix length 64, such as `fd12:3456:789a:1::/64`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet6: Option<String>,
+    /// Up to three DNS servers for names other than those of VMs. By default, each node uses its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub resolvers: Vec<String>,
+    /// The search domain of the guests. The default for a `nat` network is `NAME.internal`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<String>,
+    /// With `nat`, whether to encrypt the traffic between nodes. By default, it is encrypted if the cluster is closed and
+    /// all nodes can use WireGuard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encrypted: Option<bool>,
     /// Creates the network even if it contains addresses of the nodes, or if systemd-networkd or NetworkManager manages
     /// `device`. For administrators only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
+}
+
+/// Body of `PATCH /v1/networks/{network}`. A setting that you omit is kept.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PatchNetwork {
+    /// With `nat`, turns IPv6 on or off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ipv6: Option<bool>,
+    /// With `nat`, an IPv6 subnet with the prefix length 64.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet6: Option<String>,
+    /// Up to three DNS servers. An empty list means those of each node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resolvers: Option<Vec<String>>,
+    /// The search domain. An empty string restores the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<String>,
+    /// With `nat`, whether to encrypt the traffic between nodes. This changes the MTU of the guests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encrypted: Option<bool>,
+    /// Accepts a `subnet6` that contains addresses of the nodes. For administrators only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub force: bool,
 }
@@ -118,7 +172,7 @@ pub struct HostInterface {
     pub vlan_device: Option<String>,
 }
 
-/// A network for a VM, with an optional fixed address.
+/// A network for a VM, with an optional fixed address. If the VM is already on the network, omitted fields keep their values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PortRequest {
@@ -130,6 +184,49 @@ pub struct PortRequest {
     /// MAC address, such as `52:54:00:12:34:56`. Holm chooses a free one if you omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mac: Option<String>,
+    /// Names or ids of the interface's security groups. With an empty list, it passes all connections.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security_groups: Option<Vec<String>>,
+    /// Limit of the traffic towards the guest, in bits per second. 0 means no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ingress_bits_per_s: Option<u64>,
+    /// Limit of the traffic from the guest, in bits per second. 0 means no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub egress_bits_per_s: Option<u64>,
+    /// Addresses or subnets that the guest may use in addition to its own, each optionally with a MAC, such as
+    /// `10.90.0.250@00:00:5e:00:01:01`. Only administrators can add them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extra_addresses: Option<Vec<String>>,
+}
+
+impl PortRequest {
+    pub fn options(&self) -> InterfaceOptions {
+        InterfaceOptions {
+            security_groups: self.security_groups.clone(),
+            ingress_bits_per_s: self.ingress_bits_per_s,
+            egress_bits_per_s: self.egress_bits_per_s,
+            extra_addresses: self.extra_addresses.clone(),
+        }
+    }
+}
+
+/// Body of `PATCH /v1/vms/{vm}/interfaces/{network}`. An option that you omit is kept.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InterfaceOptions {
+    /// Names or ids of the interface's security groups. With an empty list, it passes all connections.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security_groups: Option<Vec<String>>,
+    /// Limit of the traffic towards the guest, in bits per second. 0 means no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ingress_bits_per_s: Option<u64>,
+    /// Limit of the traffic from the guest, in bits per second. 0 means no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub egress_bits_per_s: Option<u64>,
+    /// Addresses or subnets that the guest may use in addition to its own, each optionally with a MAC, such as
+    /// `10.90.0.250@00:00:5e:00:01:01`. Only administrators can add them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extra_addresses: Option<Vec<String>>,
 }
 
 /// Body of `PUT /v1/vms/{vm}/networks`, which replaces the networks of a VM. The VM must be off, unless only `publish`
@@ -147,7 +244,8 @@ pub struct SetVmNetworks {
     pub allow_reserved_ports: bool,
 }
 
-/// Body of `PATCH /v1/vms/{vm}/networks`, which publishes and closes individual ports and keeps the others.
+/// Body of `PATCH /v1/vms/{vm}/networks`, which publishes and closes individual ports and keeps the others. It can
+/// also set the security groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchVmNetworks {
@@ -157,6 +255,9 @@ pub struct PatchVmNetworks {
     /// Published ports to close, such as `8080`, `8080:80` or `5353/udp`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unpublish: Vec<String>,
+    /// Replaces the security groups of all interfaces. With an empty list, they pass all connections.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security_groups: Option<Vec<String>>,
     /// Allows ports that the nodes need themselves: 22, 7460, 7461, 4789/udp and the configured ports of their daemons.
     /// For administrators only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -164,7 +265,7 @@ pub struct PatchVmNetworks {
 }
 
 /// A network interface of a VM.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Port {
     /// Name of the network.
     pub network: String,
@@ -175,4 +276,19 @@ pub struct Port {
     /// Node ports that are forwarded to the VM, such as `8080:80` or `5353:53/udp`.
     #[serde(default)]
     pub publish: Vec<String>,
+    /// IPv6 address of the VM, if its `nat` network has IPv6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ip6: Option<String>,
+    /// Names of the interface's security groups. Without any, it passes all connections.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub security_groups: Vec<String>,
+    /// Limit of the traffic towards the guest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ingress_bits_per_s: Option<u64>,
+    /// Limit of the traffic from the guest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub egress_bits_per_s: Option<u64>,
+    /// Addresses that the guest may use in addition to its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub extra_addresses: Vec<String>,
 }

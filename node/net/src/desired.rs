@@ -1,11 +1,18 @@
 //! The wanted state of this node's networks: plain data, which the agent makes from the replicated state.
 
+mod addresses;
+
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use holm_model::VmId;
-use ipnet::Ipv4Net;
+use holm_model::firewall::Policy;
+use holm_model::port::{ExtraAddress, PortOptions};
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
+
+pub(crate) use self::addresses::LINK_LOCAL;
+pub use self::addresses::link_local;
 
 /// A MAC address.
 pub type Mac = [u8; 6];
@@ -23,12 +30,18 @@ pub struct DesiredState {
     /// Addresses of the other nodes. Tunnels accept frames from these only.
     #[serde(default)]
     pub members: BTreeSet<IpAddr>,
+    /// The address by which other nodes know this one over IPv6. It forwards connections to published ports from there.
+    #[serde(default)]
+    pub ipv6_address: Option<Ipv6Addr>,
     /// The id of this node.
     #[serde(default)]
     pub node: u64,
     /// The traffic from other nodes that the copies of disks on this node need.
     #[serde(default)]
     pub replication: BTreeSet<Inbound>,
+    /// The rules and the members of the security groups that this node enforces.
+    #[serde(default)]
+    pub policy: Policy,
 }
 
 /// Packets that another node sends to a port of this host.
@@ -43,7 +56,7 @@ pub struct Inbound {
 /// A port on which a daemon listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
-    pub node: Ipv4Addr,
+    pub node: IpAddr,
     pub protocol: Protocol,
     pub port: u16,
     /// Whether the daemon is on this node, whose services can be reached at any address of the host.
@@ -66,6 +79,37 @@ pub struct Network {
     pub departed: Vec<Ipv4Addr>,
     #[serde(default)]
     pub relays: Vec<Relay>,
+    /// The IPv6 prefix of a `nat` network.
+    #[serde(default)]
+    pub subnet6: Option<Ipv6Net>,
+    /// The network's own DNS servers. Empty for those of the host.
+    #[serde(default)]
+    pub resolvers: Vec<IpAddr>,
+    /// The search domain.
+    #[serde(default)]
+    pub domain: Option<String>,
+    /// Whether the user set the domain, so that other servers can have names in it too.
+    #[serde(default)]
+    pub is_domain_shared: bool,
+    /// The VMs on the network, on all nodes, whose addresses Holm knows.
+    #[serde(default)]
+    pub names: Vec<Name>,
+    /// The extra addresses of the network's ports on all nodes.
+    #[serde(default)]
+    pub extra_addresses: BTreeSet<ExtraAddress>,
+    /// This node's address in the WireGuard mesh, if the network is encrypted. The addresses in `remote` and `relays`
+    /// are then those of the mesh as well.
+    #[serde(default)]
+    pub mesh_address: Option<Ipv4Addr>,
+}
+
+/// The name of a VM, and its addresses on one network.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Name {
+    pub host_name: String,
+    pub project: String,
+    pub ip: Ipv4Addr,
+    pub ip6: Option<Ipv6Addr>,
 }
 
 /// Sends a migrated guest's TCP connections that this node does not know to a node on which the guest ran before.
@@ -106,7 +150,7 @@ pub struct Lan {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Port {
     pub vm: VmId,
-    /// Index of the interface in the VM, from 0.
+    /// The index from which the name of the tap follows.
     pub index: u8,
     pub mac: Mac,
     /// Address of the port; none if the site's own DHCP gives it.
@@ -120,6 +164,13 @@ pub struct Port {
     /// Whether the VM is migrating to this node. Its tap exists, but its traffic still goes to the other node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_incoming: bool,
+    #[serde(default)]
+    pub options: PortOptions,
+    #[serde(default)]
+    pub project: String,
+    /// Whether the guest can have connections that began on another node.
+    #[serde(default)]
+    pub has_migrated: bool,
 }
 
 /// A port of the node that leads to a port of the guest.
@@ -151,7 +202,7 @@ pub struct RemotePort {
 pub struct PublishedElsewhere {
     pub protocol: Protocol,
     pub node_port: u16,
-    pub node: Ipv4Addr,
+    pub node: IpAddr,
 }
 
 impl DesiredState {
@@ -172,7 +223,23 @@ impl Network {
     /// A network without guests.
     pub fn new(number: u16, name: String, kind: Kind) -> Self {
         let (ports, remote, departed, relays) = Default::default();
-        Self { number, name, kind, ports, remote, departed, relays }
+        let (subnet6, resolvers, domain, names, extra_addresses, mesh_address) = Default::default();
+        Self {
+            number,
+            name,
+            kind,
+            ports,
+            remote,
+            departed,
+            relays,
+            subnet6,
+            resolvers,
+            domain,
+            is_domain_shared: false,
+            names,
+            extra_addresses,
+            mesh_address,
+        }
     }
 
     /// The address to which guests send all packets that leave their subnet.

@@ -1,11 +1,16 @@
 //! Network interfaces that Holm makes on a host, with their settings. Wanted and existing interfaces have the same
 //! types, so that a comparison gives the steps between them.
 
+mod nat;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use crate::desired::{DesiredState, Kind as NetworkKind, Mac, Network, RemotePort};
+use ipnet::IpNet;
+
+use crate::desired::{DesiredState, Kind as NetworkKind, Mac, Network};
 use crate::lan::Lans;
+use crate::mesh;
 use crate::names::{Scope, tap_name};
 
 /// Interfaces by name.
@@ -48,16 +53,19 @@ pub enum Kind {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bridge {
     pub mac: Mac,
-    pub addresses: BTreeSet<Ipv4Addr>,
+    pub addresses: BTreeSet<IpAddr>,
     /// Addresses of guests that are on this host or have migrated from it, and of the nodes that it relays to. Each has
     /// a route of its own: another daemon here may have guests in the same subnet.
     pub routes: BTreeSet<Ipv4Addr>,
-    /// Guests on other nodes, for whom the host answers ARP requests.
-    pub neighbours: BTreeMap<Ipv4Addr, Mac>,
+    /// The IPv6 addresses of the same guests, and their extra addresses. Other bridges may have routes to these too.
+    pub shared_routes: BTreeSet<IpNet>,
+    /// Guests on other nodes, for whom the host answers ARP requests and neighbour solicitations.
+    pub neighbours: BTreeMap<IpAddr, Mac>,
     /// Guests of other daemons on this host: the host answers for them, and routes packets to them.
-    pub proxied: BTreeSet<Ipv4Addr>,
+    pub proxied: BTreeSet<IpAddr>,
     /// Whether the host routes the packets of its guests, and reaches them from its own loopback addresses.
     pub is_router: bool,
+    pub is_ipv6_router: bool,
 }
 
 /// A tunnel that carries frames to other nodes.
@@ -69,8 +77,19 @@ pub struct Tunnel {
     pub mac: Mac,
     /// The node of each guest on another node, by the guest's MAC.
     pub guests: BTreeMap<Mac, IpAddr>,
-    /// Whether the tunnel neither learns nor floods, so that it carries only frames to known guests.
-    pub is_quiet: bool,
+    /// The nodes that receive broadcasts, and frames for unknown MACs.
+    pub floods_to: BTreeSet<IpAddr>,
+    /// None if the tunnel is only partly configured.
+    pub mode: Option<TunnelMode>,
+}
+
+/// How a tunnel finds the node for a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TunnelMode {
+    /// The tunnel neither learns nor floods, so it carries only frames to known guests.
+    Quiet,
+    /// The tunnel also works like a switch, because only the guests decide where an extra address is.
+    Flooding,
 }
 
 /// This node's connection to the other nodes.
@@ -89,10 +108,19 @@ const OVERHEAD_IPV6: u32 = 70;
 const ETHERNET: u32 = 1500;
 
 impl Underlay {
-    /// The largest packet that a guest may send, so that it fits into a tunnel.
-    pub fn guest_mtu(self) -> u32 {
-        let overhead = if self.local.is_ipv4() { OVERHEAD_IPV4 } else { OVERHEAD_IPV6 };
+    /// The largest packet that a guest of a `nat` network may send, so that it fits into the tunnel.
+    pub fn guest_mtu(self, network: &Network) -> u32 {
+        let overhead = match (network.mesh_address, self.local) {
+            (Some(_), _) => mesh::OVERHEAD_BYTES + OVERHEAD_IPV4,
+            (None, IpAddr::V4(_)) => OVERHEAD_IPV4,
+            (None, IpAddr::V6(_)) => OVERHEAD_IPV6,
+        };
         self.mtu.min(ETHERNET).saturating_sub(overhead)
+    }
+
+    /// The address from which the tunnel of a network sends.
+    pub fn tunnel_address(self, network: &Network) -> IpAddr {
+        network.mesh_address.map_or(self.local, IpAddr::V4)
     }
 }
 
@@ -101,7 +129,7 @@ pub fn devices(scope: Scope, wanted: &DesiredState, underlay: Underlay, owner: u
     let mut devices = Devices::new();
     for network in &wanted.networks {
         let (name, mtu) = match &network.kind {
-            NetworkKind::Nat { .. } => (scope.bridge(network.number), underlay.guest_mtu()),
+            NetworkKind::Nat { .. } => (scope.bridge(network.number), underlay.guest_mtu(network)),
             NetworkKind::Lan(lan) => match lans.get(lan) {
                 Some(place) => (place.bridge.clone(), place.mtu),
                 None => continue,
@@ -120,48 +148,12 @@ pub fn devices(scope: Scope, wanted: &DesiredState, underlay: Underlay, owner: u
             devices.extend(lans.get(lan).into_iter().flat_map(|place| place.devices.clone()));
             continue;
         }
-        if let Some(tunnel) = tunnel(network, underlay, wanted.node) {
+        let local = underlay.tunnel_address(network);
+        if let Some(tunnel) = nat::tunnel(network, local, wanted.node) {
             devices.insert(scope.tunnel(network.number), part(Kind::Tunnel(tunnel)));
         }
-        let bridge = Device { bridge: None, ..part(Kind::Bridge(bridge(network, underlay))) };
+        let bridge = Device { bridge: None, ..part(Kind::Bridge(nat::bridge(network, local))) };
         devices.insert(name, bridge);
     }
     devices
-}
-
-/// The guests on other nodes, and the nodes to which connections are relayed.
-fn remote(network: &Network) -> impl Iterator<Item = RemotePort> {
-    let nodes = network.relays.iter().map(|relay| RemotePort {
-        mac: network.node_mac(relay.node),
-        ip: Some(network.next_hop(relay.node)),
-        node: relay.address,
-    });
-    network.remote.iter().copied().chain(nodes)
-}
-
-fn bridge(network: &Network, underlay: Underlay) -> Bridge {
-    let (near, far): (Vec<_>, Vec<_>) = remote(network).partition(|port| port.node == underlay.local);
-    let proxied: BTreeSet<Ipv4Addr> = near.iter().filter_map(|port| port.ip).collect();
-    let here = network.ports.iter().filter(|port| !port.is_incoming).filter_map(|port| port.ip);
-    // The daemon that has a guest on this host also has the route to it.
-    let departed = network.departed.iter().copied().filter(|ip| !proxied.contains(ip));
-    let next_hops = network.relays.iter().map(|relay| network.next_hop(relay.node));
-    Bridge {
-        mac: network.gateway_mac(),
-        addresses: network.gateway().into_iter().collect(),
-        routes: here.chain(departed).chain(next_hops).collect(),
-        neighbours: far.iter().filter_map(|port| Some((port.ip?, port.mac))).collect(),
-        proxied,
-        is_router: true,
-    }
-}
-
-/// The tunnel of a network; none while no guest of the network is on another node.
-fn tunnel(network: &Network, underlay: Underlay, node: u64) -> Option<Tunnel> {
-    let reachable = remote(network).filter(|port| port.node.is_ipv4() == underlay.local.is_ipv4());
-    // Several nodes on one host reach each other's guests by the host's routes.
-    let guests: BTreeMap<Mac, IpAddr> =
-        reachable.filter(|port| port.node != underlay.local).map(|port| (port.mac, port.node)).collect();
-    let (number, mac) = (u32::from(network.number), network.node_mac(node));
-    (!guests.is_empty()).then_some(Tunnel { number, local: underlay.local, mac, guests, is_quiet: true })
 }

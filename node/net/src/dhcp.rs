@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use hickory_proto::rr::Name;
+use hickory_proto::serialize::binary::BinEncodable;
 use ipnet::Ipv4Net;
 use smoltcp::phy::ChecksumCapabilities;
 use smoltcp::wire::{
@@ -34,24 +36,29 @@ pub struct Server {
     pub mac: Mac,
     pub mtu: u16,
     pub resolvers: Vec<Ipv4Addr>,
-    /// Whether guests find a resolver at the server's address.
-    pub answers_names: bool,
+    /// The search domain.
+    pub domain: Option<String>,
 }
 
 /// Duration of a lease. Guests renew it after half of that, so their networks work for days without a daemon.
 const LEASE_S: u32 = 7 * 24 * 3600;
 const SERVER_PORT: u16 = 67;
 const CLIENT_PORT: u16 = 68;
+/// A longer domain does not fit twice into the 576 bytes that every client accepts. Without a search list, clients
+/// search their domain.
+const SEARCH_LIST_MAX_BYTES: usize = 80;
 
 /// Options of DHCP by their numbers.
 mod option {
     pub const RESOLVERS: u8 = 6;
     pub const HOST_NAME: u8 = 12;
+    pub const DOMAIN: u8 = 15;
     pub const MTU: u8 = 26;
     pub const REQUESTED_IP: u8 = 50;
     pub const MESSAGE_TYPE: u8 = 53;
     pub const SERVER: u8 = 54;
     pub const CLIENT: u8 = 61;
+    pub const SEARCH_LIST: u8 = 119;
 }
 
 /// A guest's DHCP request.
@@ -125,6 +132,8 @@ fn message(lease: &Lease, question: &DhcpRequest, kind: DhcpMessageType) -> Opti
     let is_lease = !is_refusal && question.kind != DhcpMessageType::Inform;
     let resolvers: Vec<u8> = lease.server.resolvers.iter().flat_map(|ip| ip.octets()).collect();
     let mtu = lease.server.mtu.to_be_bytes();
+    let domain = lease.server.domain.as_deref();
+    let search_list = domain.and_then(search_list);
     let option = |kind, data| DhcpOption { kind, data };
     let mut options = Vec::new();
     if let Some(client) = &question.client {
@@ -138,6 +147,8 @@ fn message(lease: &Lease, question: &DhcpRequest, kind: DhcpMessageType) -> Opti
         if !lease.host_name.is_empty() {
             options.push(option(option::HOST_NAME, lease.host_name.as_bytes()));
         }
+        options.extend(domain.map(|domain| option(option::DOMAIN, domain.as_bytes())));
+        options.extend(search_list.as_deref().map(|list| option(option::SEARCH_LIST, list)));
     }
     let repr = DhcpRepr {
         message_type: kind,
@@ -165,6 +176,12 @@ fn message(lease: &Lease, question: &DhcpRequest, kind: DhcpMessageType) -> Opti
     let mut bytes = vec![0; repr.buffer_len()];
     repr.emit(&mut DhcpPacket::new_unchecked(&mut bytes[..])).ok()?;
     Some(bytes)
+}
+
+/// A search list with one domain, which has the wire format of DNS (RFC 3397).
+fn search_list(domain: &str) -> Option<Vec<u8>> {
+    let list = Name::from_labels(domain.split('.').map(str::as_bytes)).ok()?.to_bytes().ok()?;
+    (list.len() <= SEARCH_LIST_MAX_BYTES).then_some(list)
 }
 
 /// The MAC and the address to which a response goes (RFC 2131, section 4.1).

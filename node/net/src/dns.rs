@@ -1,65 +1,131 @@
-//! Name service for guests: their gateway forwards questions to the host's own resolvers, and answers back, unchanged.
+//! The DNS server on the gateway of a `nat` network. It resolves the names of VMs from the desired state, and forwards
+//! other queries unchanged. The source address identifies the guest, because the bridge drops forged addresses.
+
+mod directory;
+mod forward;
+mod limits;
+mod reply;
+mod zone;
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::os::fd::AsRawFd;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::socket::{
     AddressFamily, SockFlag, SockType, SockaddrIn, bind, setsockopt, socket, sockopt::BindToDevice,
 };
-use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
-use tokio::sync::Semaphore;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+pub use self::directory::{Directory, directories};
+use self::forward::{Transport, read_message, write_message};
+use self::limits::{Allowance, Limits};
+use self::reply::{Reply, reply};
 use crate::resolvers::Resolvers;
 
 const PORT: u16 = 53;
-/// Time limit for a question; most guests give up earlier.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// After this long without an answer, the next resolver is asked.
-const PATIENCE_WITH_ONE: Duration = Duration::from_secs(2);
-/// Time limit for a TCP connection; only a faulty guest keeps one open for longer.
-const CONVERSATION: Duration = Duration::from_secs(60);
-/// Number of questions under way at the same time; guests have to repeat further ones.
-const AT_ONCE: usize = 512;
+/// Size of the largest query.
+const QUERY_MAX_BYTES: usize = 4096;
+/// Time limit for each query on a TCP connection, including the wait for it.
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Answers DNS at `gateway` for guests on the bridge.
+/// The data from which a server responds.
+#[derive(Clone)]
+pub struct Sources {
+    pub directory: watch::Receiver<Arc<Directory>>,
+    pub of_host: Resolvers,
+}
+
+impl Sources {
+    fn directory(&self) -> Arc<Directory> {
+        Arc::clone(&self.directory.borrow())
+    }
+
+    /// The response of the network's resolvers, or `failure` if none of them responds.
+    async fn forward(&self, transport: Transport, query: &[u8], failure: Vec<u8>) -> Vec<u8> {
+        let resolvers = self.directory().resolvers(&self.of_host);
+        forward::exchange(&resolvers, transport, query).await.unwrap_or(failure)
+    }
+}
+
+/// Serves the guests on `bridge`.
 ///
 /// # Errors
-/// When the address was removed or another program has it.
-pub async fn serve(bridge: &str, gateway: Ipv4Addr, resolvers: &Resolvers) -> io::Result<()> {
+/// When the gateway's address was removed or another program uses its port.
+pub async fn serve(bridge: &str, sources: &Sources) -> io::Result<()> {
+    let gateway = sources.directory().gateway;
     let datagrams = Arc::new(datagrams(bridge, gateway)?);
     let connections = connections(bridge, gateway)?;
-    let places = Arc::new(Semaphore::new(AT_ONCE));
-    let mut question = [0; 4096];
+    let (mut limits, mut tasks) = (Limits::default(), JoinSet::new());
+    let (mut buffer, mut changes) = ([0; QUERY_MAX_BYTES], sources.directory.clone());
     loop {
         tokio::select! {
-            received = datagrams.recv_from(&mut question) => {
+            // A new network can take over the number and the bridge of a deleted one.
+            Ok(()) = changes.changed() => {
+                if sources.directory().gateway != gateway {
+                    return Err(io::ErrorKind::AddrNotAvailable.into());
+                }
+            }
+            Some(_) = tasks.join_next() => {}
+            received = datagrams.recv_from(&mut buffer) => {
                 let (length, guest) = received?;
-                let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
-                let (question, socket) = (question[..length].to_vec(), Arc::clone(&datagrams));
-                let resolvers = resolvers.of_host();
-                tokio::spawn(async move {
-                    if let Ok(Some(answer)) = timeout(PATIENCE, ask(&resolvers, &question)).await {
-                        // A guest that gets no answer asks again.
-                        let _ = socket.send_to(&answer, guest).await;
+                let (query, directory) = (&buffer[..length], sources.directory());
+                let allowance = limits.of(&directory, guest.ip());
+                if !allowance.take_query(Instant::now()) {
+                    continue;
+                }
+                // A guest that gets no response repeats its query.
+                match reply(directory.zones_of(guest.ip()), query, Transport::Udp) {
+                    Reply::Ignore => {}
+                    Reply::Send(response) => drop(datagrams.try_send_to(&response, guest)),
+                    Reply::Forward { failure } => {
+                        let Some(permit) = allowance.forward() else { continue };
+                        let (query, socket, sources) = (query.to_vec(), Arc::clone(&datagrams), sources.clone());
+                        tasks.spawn(async move {
+                            let response = sources.forward(Transport::Udp, &query, failure).await;
+                            let _ = socket.send_to(&response, guest).await;
+                            drop(permit);
+                        });
                     }
-                    drop(place);
-                });
+                }
             }
             accepted = connections.accept() => {
-                let (guest, _) = accepted?;
-                let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
-                let resolvers = resolvers.of_host();
-                tokio::spawn(async move {
-                    let _ = timeout(CONVERSATION, connect(guest, &resolvers)).await;
-                    drop(place);
+                let (stream, guest) = accepted?;
+                let allowance = limits.of(&sources.directory(), guest.ip());
+                let Some(permit) = allowance.connect() else { continue };
+                let mut connection = Connection { stream, guest: guest.ip(), allowance, sources: sources.clone() };
+                tasks.spawn(async move {
+                    while let Ok(Some(())) = timeout(EXCHANGE_TIMEOUT, connection.exchange()).await {}
+                    drop(permit);
                 });
             }
         }
+    }
+}
+
+/// A guest's TCP connection.
+struct Connection {
+    stream: TcpStream,
+    guest: IpAddr,
+    allowance: Arc<Allowance>,
+    sources: Sources,
+}
+
+impl Connection {
+    /// Responds to the next query. Returns `None` if the connection must end.
+    async fn exchange(&mut self) -> Option<()> {
+        let query = read_message(&mut self.stream, QUERY_MAX_BYTES).await.ok()?;
+        self.allowance.take_query(Instant::now()).then_some(())?;
+        let response = match reply(self.sources.directory().zones_of(self.guest), &query, Transport::Tcp) {
+            Reply::Ignore => return None,
+            Reply::Send(response) => response,
+            Reply::Forward { failure } => self.sources.forward(Transport::Tcp, &query, failure).await,
+        };
+        write_message(&mut self.stream, &response).await.ok()
     }
 }
 
@@ -81,35 +147,5 @@ fn connections(bridge: &str, gateway: Ipv4Addr) -> io::Result<TcpListener> {
     socket.listen(64)
 }
 
-/// Asks the host's resolvers one after another, and returns the first answer.
-async fn ask(resolvers: &[IpAddr], question: &[u8]) -> Option<Vec<u8>> {
-    for resolver in resolvers {
-        if let Ok(Ok(answer)) = timeout(PATIENCE_WITH_ONE, ask_one(*resolver, question)).await {
-            return Some(answer);
-        }
-    }
-    None
-}
-
-async fn ask_one(resolver: IpAddr, question: &[u8]) -> io::Result<Vec<u8>> {
-    // Each question gets a port of its own, which an attacker outside cannot guess.
-    let any: IpAddr = if resolver.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { [0_u8; 16].into() };
-    let socket = UdpSocket::bind((any, 0)).await?;
-    socket.connect(SocketAddr::new(resolver, PORT)).await?;
-    socket.send(question).await?;
-    let mut answer = vec![0; 1 << 16];
-    let length = socket.recv(&mut answer).await?;
-    answer.truncate(length);
-    Ok(answer)
-}
-
-async fn connect(mut guest: TcpStream, resolvers: &[IpAddr]) -> io::Result<()> {
-    for resolver in resolvers {
-        let connecting = timeout(PATIENCE_WITH_ONE, TcpStream::connect((*resolver, PORT)));
-        if let Ok(Ok(mut resolver)) = connecting.await {
-            copy_bidirectional(&mut guest, &mut resolver).await?;
-            return Ok(());
-        }
-    }
-    Ok(())
-}
+#[cfg(test)]
+mod tests;

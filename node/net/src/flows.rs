@@ -4,50 +4,52 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 
-use crate::desired::{DesiredState, Kind, Protocol};
+use crate::desired::{DesiredState, Protocol};
 use crate::listeners::Listeners;
 use crate::nft::conntrack::{self, Direction};
+use crate::nft::table::Family;
 use crate::observe::ObservedHost;
+
+/// Destinations by IP version and port.
+type Ports = BTreeMap<(Family, u16), SocketAddr>;
 
 /// The destinations of the UDP ports that this host publishes.
 #[derive(Clone, Debug, Default)]
 pub struct Targets {
-    /// By port, at the host's loopback addresses.
-    on_loopback: BTreeMap<u16, SocketAddrV4>,
-    /// By port, at `addresses`.
-    outside: BTreeMap<u16, SocketAddrV4>,
-    addresses: BTreeSet<Ipv4Addr>,
+    /// At the host's IPv4 loopback addresses.
+    on_loopback: Ports,
+    /// At `addresses`.
+    outside: Ports,
+    addresses: BTreeSet<IpAddr>,
     /// Guests of `nat` networks on this host.
-    guests: BTreeSet<Ipv4Addr>,
+    guests: BTreeSet<IpAddr>,
 }
 
 impl Targets {
     /// The destinations that the rules for `wanted` give.
     pub fn of(wanted: &DesiredState, listeners: &Listeners, observed: &ObservedHost) -> Self {
-        let nat = wanted.networks.iter().filter(|network| matches!(network.kind, Kind::Nat { .. }));
-        let guests =
-            nat.flat_map(|network| &network.ports).filter_map(|port| Some((port.ip?, &port.publish)));
-        let here = guests.clone().flat_map(|(ip, publish)| {
-            publish
-                .iter()
-                .map(move |one| (one.protocol, one.node_port, SocketAddrV4::new(ip, one.guest_port)))
-        });
+        let here = || {
+            wanted.nat_guests().flat_map(|(ip, port)| {
+                let publish = port.publish.iter();
+                publish.map(move |one| (one.protocol, one.node_port, SocketAddr::new(ip, one.guest_port)))
+            })
+        };
         let elsewhere = wanted.published_elsewhere.iter();
         let elsewhere =
-            elsewhere.map(|far| (far.protocol, far.node_port, SocketAddrV4::new(far.node, far.node_port)));
-        let gateways = wanted.gateways();
+            elsewhere.map(|far| (far.protocol, far.node_port, SocketAddr::new(far.node, far.node_port)));
+        let gateways = wanted.gateway_addresses();
         let addresses = observed.interfaces.values().flat_map(|interface| &interface.addresses);
-        let addresses = addresses.filter_map(|address| match address.ip {
-            IpAddr::V4(ip) if !gateways.contains(&ip) => Some(ip),
-            _ => None,
+        let addresses = addresses.map(|address| address.ip).filter(|ip| match ip {
+            IpAddr::V4(_) => true,
+            IpAddr::V6(ip) => !ip.is_loopback() && !ip.is_unicast_link_local(),
         });
         Self {
-            on_loopback: free_udp_ports(here.clone(), &listeners.loopback),
-            outside: free_udp_ports(here.chain(elsewhere), &listeners.outside),
-            addresses: addresses.collect(),
-            guests: guests.map(|(ip, _)| ip).collect(),
+            on_loopback: free_udp_ports(here(), &listeners.loopback),
+            outside: free_udp_ports(here().chain(elsewhere), &listeners.outside),
+            addresses: addresses.filter(|ip| !gateways.contains(ip)).collect(),
+            guests: wanted.nat_guests().map(|(ip, _)| ip).collect(),
         }
     }
 
@@ -56,26 +58,27 @@ impl Targets {
     /// # Errors
     /// When UDP ports are published, and the kernel refuses to list or delete flows.
     pub fn forget_stale_flows(&self) -> io::Result<()> {
-        if self.guests.is_empty() && self.outside.is_empty() {
-            return Ok(());
-        }
-        let deleted = conntrack::delete_udp_flows(|original, reply| self.is_stale(original, reply));
+        let published = self.outside.keys().map(|(family, _)| *family);
+        let families: BTreeSet<Family> = self.guests.iter().copied().map(family).chain(published).collect();
+        let deleted = families.into_iter().try_for_each(|family| {
+            conntrack::delete_udp_flows(family, |original, reply| self.is_stale(original, reply))
+        });
         if self.outside.is_empty() { Ok(()) } else { deleted }
     }
 
-    fn target(&self, to: SocketAddrV4) -> Option<SocketAddrV4> {
+    fn target(&self, to: SocketAddr) -> Option<SocketAddr> {
         let ports = match to.ip() {
-            ip if ip.is_loopback() => &self.on_loopback,
-            ip if self.addresses.contains(ip) => &self.outside,
+            IpAddr::V4(ip) if ip.is_loopback() => &self.on_loopback,
+            ip if self.addresses.contains(&ip) => &self.outside,
             _ => return None,
         };
-        ports.get(&to.port()).copied()
+        ports.get(&(family(to.ip()), to.port())).copied()
     }
 
     fn is_stale(&self, original: Direction, reply: Direction) -> bool {
         let leads_elsewhere = match self.target(original.to) {
             Some(target) => reply.from != target,
-            None => reply.from != original.to && self.guests.contains(reply.from.ip()),
+            None => reply.from != original.to && self.guests.contains(&reply.from.ip()),
         };
         // A guest that sent from the port's number got that port of the host, and now receives its packets as replies.
         let captures_port =
@@ -84,13 +87,17 @@ impl Targets {
     }
 }
 
+fn family(ip: IpAddr) -> Family {
+    if ip.is_ipv4() { Family::Ipv4 } else { Family::Ipv6 }
+}
+
 fn free_udp_ports(
-    published: impl Iterator<Item = (Protocol, u16, SocketAddrV4)>,
+    published: impl Iterator<Item = (Protocol, u16, SocketAddr)>,
     taken: &BTreeSet<(Protocol, u16)>,
-) -> BTreeMap<u16, SocketAddrV4> {
+) -> Ports {
     let free = published
         .filter(|(protocol, port, _)| *protocol == Protocol::Udp && !taken.contains(&(*protocol, *port)));
-    free.map(|(_, port, target)| (port, target)).collect()
+    free.map(|(_, port, target)| ((family(target.ip()), port), target)).collect()
 }
 
 #[cfg(test)]
@@ -100,7 +107,7 @@ mod tests {
     #[test]
     fn only_flows_that_contradict_a_published_port_are_stale() {
         let targets = Targets {
-            outside: [(5000, "10.86.0.3:5000".parse().unwrap())].into(),
+            outside: [((Family::Ipv4, 5000), "10.86.0.3:5000".parse().unwrap())].into(),
             addresses: [[192, 0, 2, 1].into()].into(),
             guests: [[10, 86, 0, 2].into(), [10, 86, 0, 3].into()].into(),
             ..Targets::default()

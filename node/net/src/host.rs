@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use crate::desired::{DesiredState, Kind};
 use crate::devices::{Devices, Kind as DeviceKind, Underlay, devices};
 use crate::flows;
+use crate::ipv6::{self, Routing};
 use crate::lan::{self, Lans};
 use crate::listeners::Listeners;
 use crate::managers::Managers;
@@ -46,6 +47,8 @@ pub enum Error {
     Step(#[from] StepError),
     #[error("cannot enable packet forwarding on {interface}")]
     Forward { interface: String, source: io::Error },
+    #[error("cannot change the forwarding of IPv6 packets")]
+    Ipv6(#[source] io::Error),
     #[error("cannot redirect existing UDP flows to the VMs that publish their ports")]
     Flows(#[source] io::Error),
 }
@@ -67,8 +70,9 @@ pub struct HostPlan {
     pub udp_ports: flows::Targets,
     pub observed: ObservedHost,
     pub listeners: Listeners,
-    /// Greatest MTU of a guest.
-    pub mtu: u32,
+    pub ipv6_routing: Routing,
+    /// The numbers of the networks whose IPv6 subnet this host cannot serve.
+    pub without_ipv6: BTreeSet<u16>,
     /// Why some networks are left out on this host.
     pub problems: Vec<Problem>,
     pub lans: Lans,
@@ -109,10 +113,11 @@ impl Host {
         let left_out = problems::overlaps(self.scope, wanted, &observed);
         let mut wanted = wanted.clone();
         wanted.networks.retain(|network| !left_out.iter().any(|(number, _)| *number == network.number));
-        self.localize(&mut wanted, &observed);
-        let wanted = &wanted;
         let mtu = observed.interface_with(self.address).map_or(u32::MAX, |interface| interface.mtu);
         let underlay = Underlay { local: self.address, mtu };
+        localize(&mut wanted, underlay, &observed);
+        let without_ipv6 = ipv6::remove_unavailable(self.scope, &mut wanted, underlay, &observed);
+        let wanted = &wanted;
         let lan = lan::plan(self.scope, wanted, &observed);
         let devices: Devices = devices(self.scope, wanted, underlay, self.owner, &lan.lans);
         let forward = closed_ways_back(wanted, &observed);
@@ -124,14 +129,18 @@ impl Host {
             (false, false) => (BTreeSet::new(), routing_for_us.clone()),
         };
         // Listing them takes the kernel tens of milliseconds, for which a starting VM would wait.
-        let mut listeners =
-            if wanted.publishes() { Listeners::look(&wanted.gateways()) } else { Listeners::default() };
+        let mut listeners = if wanted.publishes() {
+            Listeners::look(&wanted.gateway_addresses())
+        } else {
+            Listeners::default()
+        };
         // DRBD listens only while it waits for its peer, but needs its port at any time.
         listeners.outside.extend(wanted.replication.iter().map(|inbound| (inbound.protocol, inbound.port)));
         let circumstances = HostFacts {
             listeners: listeners.clone(),
             routing_for_us: routing_for_us.clone(),
             tunnels: Tunnels::of(self.address, wanted, &devices, &observed),
+            has_taps: observed.devices.values().any(|device| device.is_in_use),
         };
         Ok(HostPlan {
             tables: tables(self.scope, wanted, &circumstances),
@@ -142,22 +151,17 @@ impl Host {
             stop_forwarding,
             routing_for_us,
             udp_ports: flows::Targets::of(wanted, &listeners, &observed),
+            ipv6_routing: Routing::of(self.scope, wanted, &observed),
             observed,
             listeners,
-            mtu: underlay.guest_mtu(),
-            problems: left_out.into_iter().map(|(_, problem)| problem).chain(lan.problems).collect(),
+            without_ipv6: without_ipv6.iter().map(|(number, _)| *number).collect(),
+            problems: left_out
+                .into_iter()
+                .chain(without_ipv6)
+                .map(|(_, problem)| problem)
+                .chain(lan.problems)
+                .collect(),
         })
-    }
-
-    /// Replaces addresses of other daemons of this host, which others may know by another address of the host.
-    fn localize(&self, wanted: &mut DesiredState, observed: &ObservedHost) {
-        let is_here = |node: IpAddr| node.is_loopback() || observed.interface_with(node).is_some();
-        let remote = wanted.networks.iter_mut().flat_map(|network| &mut network.remote);
-        remote.filter(|port| is_here(port.node)).for_each(|port| port.node = self.address);
-        // These daemons share this host's tracked connections.
-        wanted.networks.iter_mut().for_each(|network| network.relays.retain(|to| !is_here(to.address)));
-        // These daemons publish their ports themselves.
-        wanted.published_elsewhere.retain(|port| !is_here(port.node.into()));
     }
 
     /// Performs the steps. An error in one part does not stop the others.
@@ -176,7 +180,10 @@ impl Host {
             return errors;
         }
         // Networks also work on a kernel that cannot relay.
-        errors.extend(self.replace(&[Family::Ipv4], &todo.tables).map_err(Error::Relays).err());
+        for family in [Family::Ipv4, Family::Ipv6] {
+            errors.extend(self.replace(&[family], &todo.tables).map_err(Error::Relays).err());
+        }
+        errors.extend(todo.ipv6_routing.apply(self.scope).map_err(Error::Ipv6).err());
         for interface in &todo.forward {
             let error = |source| Error::Forward { interface: interface.clone(), source };
             errors.extend(settings::forward(interface, true).map_err(error).err());
@@ -232,6 +239,20 @@ pub(crate) fn replace_named(name: &str, families: &[Family], tables: &[Table]) -
         }
     }
     if messages.is_empty() { Ok(()) } else { Nftables::transact(&messages) }
+}
+
+/// Replaces addresses of other daemons of this host, which others may know by another address of the host.
+fn localize(wanted: &mut DesiredState, underlay: Underlay, observed: &ObservedHost) {
+    let is_here = |node: IpAddr| node.is_loopback() || observed.interface_with(node).is_some();
+    for network in &mut wanted.networks {
+        let local = underlay.tunnel_address(network);
+        network.remote.iter_mut().filter(|port| is_here(port.node)).for_each(|port| port.node = local);
+        // These daemons share this host's tracked connections.
+        network.relays.retain(|to| !is_here(to.address));
+    }
+    wanted.ipv6_address.take_if(|ip| !is_here(IpAddr::V6(*ip)));
+    // These daemons publish their ports themselves.
+    wanted.published_elsewhere.retain(|port| !is_here(port.node));
 }
 
 /// Interfaces through which the host reaches others, but which do not route the answers for guests.

@@ -1,8 +1,11 @@
 //! Describes the host's own interfaces, so that a node can check a new network against every host of the cluster.
 
 use std::io;
+use std::net::{IpAddr, Ipv6Addr};
 
 use ipnet::IpNet;
+use netlink_packet_route::RouteNetlinkMessage;
+use netlink_packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage, AddressScope};
 
 use crate::bridge_config;
 use crate::managers::{Manager, Managers};
@@ -42,4 +45,32 @@ pub fn list(managers: &Managers) -> io::Result<Vec<HostInterface>> {
         vlan: interface.vlan.and_then(|(id, over)| Some((id, observed.interfaces.get(&over)?.name.clone()))),
     });
     Ok(described.collect())
+}
+
+/// A lasting, routable IPv6 address of the interface that has the address `own`. A static one is preferred.
+///
+/// # Errors
+/// When the kernel refuses a query.
+pub fn ipv6_address(own: IpAddr) -> io::Result<Option<Ipv6Addr>> {
+    let listed = Netlink::open()?.list(RouteNetlinkMessage::GetAddress(AddressMessage::default()))?;
+    let mut addresses = listed.iter().filter_map(|message| {
+        let RouteNetlinkMessage::NewAddress(address) = message else { return None };
+        address.attributes.iter().find_map(|attribute| match attribute {
+            AddressAttribute::Address(ip) => Some((*ip, &address.header)),
+            _ => None,
+        })
+    });
+    let all = addresses.clone();
+    let Some((_, of_own)) = addresses.find(|(ip, _)| *ip == own) else { return Ok(None) };
+    // For IPv6, `Secondary` marks the temporary addresses of the privacy extensions.
+    let passing =
+        AddressHeaderFlags::Secondary | AddressHeaderFlags::Deprecated | AddressHeaderFlags::Tentative;
+    let lasting = all.filter_map(|(ip, header)| {
+        let IpAddr::V6(ip) = ip else { return None };
+        let fits = header.index == of_own.index
+            && header.scope == AddressScope::Universe
+            && !header.flags.intersects(passing);
+        fits.then_some((!header.flags.contains(AddressHeaderFlags::Permanent), ip))
+    });
+    Ok(lasting.min().map(|(_, ip)| ip))
 }

@@ -2,6 +2,8 @@
 //! ([`observe`]); pure functions derive devices, firewall rules, DHCP answers and single steps from it; a thin shell
 //! talks with the kernel. [`Networks`] combines all of it for one daemon.
 
+mod advertise;
+mod bandwidth;
 mod bridge_config;
 pub mod desired;
 pub mod devices;
@@ -12,8 +14,9 @@ mod firewall;
 mod flows;
 pub mod host;
 pub mod interfaces;
+mod ipv6;
 pub mod lan;
-pub mod leases;
+mod leases;
 mod listeners;
 pub mod managers;
 pub mod mesh;
@@ -22,6 +25,7 @@ pub mod netlink;
 mod networks;
 pub mod nft;
 pub mod observe;
+mod packet_socket;
 pub mod perform;
 pub mod plan;
 mod problems;

@@ -1,7 +1,7 @@
 //! Ports on which programs of this host listen: publishing a guest's port never takes one of them away.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use crate::desired::Protocol;
 
@@ -19,12 +19,12 @@ pub struct Listeners {
 enum ListenScope {
     Everywhere,
     Loopback,
-    Address(Option<Ipv4Addr>),
+    Address(Option<IpAddr>),
 }
 
 impl Listeners {
     /// Reads the ports in the network namespace of the calling thread. Servers at one of the `gateways` are for guests.
-    pub fn look(gateways: &BTreeSet<Ipv4Addr>) -> Self {
+    pub fn look(gateways: &BTreeSet<IpAddr>) -> Self {
         let files = [
             ("tcp", Protocol::Tcp),
             ("tcp6", Protocol::Tcp),
@@ -66,15 +66,15 @@ fn read(table: &str, protocol: Protocol) -> Vec<(ListenScope, u16)> {
 
 /// Reads an address as the kernel writes it: in words of the host's byte order.
 fn place(address: &str) -> ListenScope {
-    const LOOPBACK_IPV6: &str = "00000000000000000000000001000000";
-    if address.bytes().all(|digit| digit == b'0') {
-        return ListenScope::Everywhere;
+    let words = address.as_bytes().chunks(8);
+    let words = words.filter_map(|word| u32::from_str_radix(std::str::from_utf8(word).ok()?, 16).ok());
+    let bytes: Vec<u8> = words.flat_map(u32::to_ne_bytes).collect();
+    let ipv4 = <[u8; 4]>::try_from(bytes.as_slice()).map(IpAddr::from);
+    match ipv4.or_else(|_| <[u8; 16]>::try_from(bytes.as_slice()).map(IpAddr::from)).ok() {
+        Some(ip) if ip.is_unspecified() => ListenScope::Everywhere,
+        Some(ip) if ip.is_loopback() => ListenScope::Loopback,
+        ip => ListenScope::Address(ip),
     }
-    let ip = u32::from_str_radix(address, 16).ok().map(|word| Ipv4Addr::from(word.to_ne_bytes()));
-    if address == LOOPBACK_IPV6 || ip.is_some_and(|ip| ip.is_loopback()) {
-        return ListenScope::Loopback;
-    }
-    ListenScope::Address(ip)
 }
 
 #[cfg(test)]
@@ -88,7 +88,7 @@ mod tests {
                      1: 0100007F:0277 00000000:0000 0A 00000000:00000000\n\
                      2: 640200C0:1F90 650200C0:D431 01 00000000:00000000\n\
                      3: 0100560A:0035 00000000:0000 0A 00000000:00000000\n";
-        let gateway = ListenScope::Address(Some(Ipv4Addr::new(10, 86, 0, 1)));
+        let gateway = ListenScope::Address(Some(IpAddr::from([10, 86, 0, 1])));
         assert_eq!(
             read(table, Protocol::Tcp),
             [(ListenScope::Everywhere, 22), (ListenScope::Loopback, 631), (gateway, 53)]

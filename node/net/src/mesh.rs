@@ -32,7 +32,7 @@ use crate::plan::{Change, Step};
 /// [`Network::next_hop`](crate::desired::Network::next_hop) uses the rest of that range, because no network has number 0.
 pub const SUBNET: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(240, 0, 0, 0), 16);
 /// The headers of IPv6, UDP and WireGuard.
-const OVERHEAD_BYTES: u32 = 80;
+pub(crate) const OVERHEAD_BYTES: u32 = 80;
 /// The assumed MTU of the way to a peer that has no route at present.
 const ETHERNET_MTU: u32 = 1500;
 
@@ -171,8 +171,11 @@ fn changes(name: &str, config: &Config, mtu: u32, observed: &ObservedHost) -> Ve
     let mut changes = Vec::new();
     changes.extend(found.is_none_or(|(_, it)| it.mtu != mtu).then_some(Change::SetMtu(mtu)));
     // The kernel removes the routes with the last address, so the new address comes first.
-    changes.extend((!addresses.contains(&config.address)).then_some(Change::AddAddress(config.address)));
-    changes.extend(addresses.into_iter().filter(|ip| *ip != config.address).map(Change::RemoveAddress));
+    changes
+        .extend((!addresses.contains(&config.address)).then_some(Change::AddAddress(config.address.into())));
+    changes.extend(
+        addresses.into_iter().filter(|ip| *ip != config.address).map(|ip| Change::RemoveAddress(ip.into())),
+    );
     changes.extend(found.is_none_or(|(_, it)| !it.is_up).then_some(Change::SwitchOn));
     changes.extend(peers.difference(&routes).copied().map(Change::AddRoute));
     changes.extend(routes.difference(&peers).copied().map(Change::RemoveRoute));
@@ -230,7 +233,7 @@ mod tests {
             changes("hmesh-abc", &config(&[2]), 1420, &ObservedHost::default()),
             [
                 Change::SetMtu(1420),
-                Change::AddAddress(inner(1)),
+                Change::AddAddress(inner(1).into()),
                 Change::SwitchOn,
                 Change::AddRoute(inner(2))
             ]

@@ -41,7 +41,12 @@ impl Scope {
 
     /// The tunnel of network `number` to other nodes.
     pub fn tunnel(self, number: u16) -> String {
-        format!("hv{self}-{number}")
+        format!("{}{number}", self.tunnels())
+    }
+
+    /// Prefix of the names of this daemon's tunnels, and of no others.
+    pub fn tunnels(self) -> String {
+        format!("hv{self}-")
     }
 
     /// Prefix of the names of this daemon's taps, and of no others.
@@ -82,6 +87,11 @@ impl Scope {
         format!("holm_{self}")
     }
 
+    /// The table that a daemon has while it needs the host to forward IPv6 packets.
+    pub fn routing_table(self) -> String {
+        format!("{}{ROUTING}", self.table())
+    }
+
     /// The WireGuard interface. The networks of guests leave it alone, so [`owns`](Self::owns) does not include it.
     pub fn mesh(self) -> String {
         format!("{MESHES}{self}")
@@ -116,6 +126,13 @@ impl fmt::Debug for Scope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Scope({self})")
     }
+}
+
+const ROUTING: &str = "_routing";
+
+/// Whether some daemon's [`Scope::routing_table`] gives this name.
+pub fn is_routing_table(name: &str) -> bool {
+    name.starts_with("holm_") && name.ends_with(ROUTING)
 }
 
 /// Whether some daemon's [`Scope::lan`] gives this name.

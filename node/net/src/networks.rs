@@ -6,11 +6,11 @@ use std::path::PathBuf;
 
 use holm_model::ClusterId;
 
+use crate::bandwidth;
 use crate::desired::DesiredState;
 use crate::devices::{Device, Kind};
 use crate::firewall::Firewall;
 use crate::host::{Error, Host, HostPlan};
-use crate::leases::leases;
 use crate::managers::Managers;
 use crate::names::Scope;
 use crate::netlink::Netlink;
@@ -68,6 +68,7 @@ impl Networks {
     /// Continues with the networks that a daemon with the same run directory left.
     pub fn open(settings: Settings) -> Self {
         let scope = Scope::of(&settings.run_dir);
+        let memory = SavedState::read(&settings.run_dir, &settings.cluster.0.to_string());
         Self {
             host: Host {
                 scope,
@@ -75,8 +76,8 @@ impl Networks {
                 address: settings.address,
                 managers: settings.managers.clone(),
             },
-            memory: SavedState::read(&settings.run_dir, &settings.cluster.0.to_string()),
-            servers: Servers::new(settings.resolvers.clone()),
+            servers: Servers::new(settings.resolvers.clone()).after(&memory.wanted),
+            memory,
             firewall: Firewall::default(),
             settings,
         }
@@ -111,21 +112,25 @@ impl Networks {
         memory.routing_for_us.clone_from(&todo.routing_for_us);
         self.remember(memory);
         let errors = self.host.perform(&mut netlink, &todo);
-        let mtu = u16::try_from(todo.mtu).unwrap_or(u16::MAX);
-        let resolvers = self.settings.resolvers.for_guests();
         let is_unchanged = todo.steps.is_empty() && todo.moves.is_empty();
         let after = match is_unchanged {
             true => todo,
             false => self.host.compare(&mut netlink, &self.memory.wanted, &self.memory.routing_for_us)?,
         };
-        self.servers.serve(leases(self.host.scope, &self.memory.wanted, mtu, &resolvers, &after.lans));
+        let (scope, wanted) = (self.host.scope, &self.memory.wanted);
+        self.servers.serve(scope, wanted, &after);
+        let unlimited = bandwidth::apply(&mut netlink, scope, wanted, &after.observed);
+        if urgency == Urgency::Normal {
+            bandwidth::clean_up(&mut netlink, scope, wanted, &after.observed);
+        }
         let taps = after.observed.devices.iter().filter(|(name, device)| {
             let is_complete = !after.steps.iter().any(|step| step.device == **name);
             matches!(device.kind, Kind::Tap { .. }) && device.is_up && is_complete
         });
         let mtu = |device: &Device| u16::try_from(device.mtu).unwrap_or(u16::MAX);
         let taps = taps.map(|(name, device)| (name.clone(), mtu(device))).collect();
-        let problems = self.problems(&after, &errors, urgency);
+        let mut problems = self.problems(&after, &errors, urgency);
+        problems.extend(unlimited);
         Ok(Outcome { taps, problems, is_settled: after.steps.is_empty() && after.moves.is_empty() })
     }
 

@@ -1,27 +1,27 @@
 //! Observes this host: the devices of one daemon, and the other interfaces, addresses and routes that affect them.
 
+mod links;
 mod neighbours;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 
-use netlink_packet_core::Nla;
+use ipnet::IpNet;
 use netlink_packet_route::address::{AddressAttribute, AddressMessage};
-use netlink_packet_route::link::{
-    InfoBridgePort, InfoData, InfoPortData, InfoTun, InfoVlan, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo,
-    LinkMessage,
-};
+use netlink_packet_route::link::LinkMessage;
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 
+use self::links::link_of;
+pub use self::links::port_settings;
 use self::neighbours::{guests, neighbours};
 use crate::desired::Mac;
-use crate::devices::{Bridge, Device, Devices, Kind, Tunnel};
+use crate::devices::{Bridge, Devices, Kind};
 use crate::managers::Manager;
 use crate::names::Scope;
 use crate::netlink::Netlink;
-use crate::perform::TUNNEL_PORT;
+use crate::perform::shared_metric;
 use crate::settings;
 
 /// The observed state of the host.
@@ -132,6 +132,7 @@ pub fn observe(netlink: &mut Netlink, scope: Scope) -> io::Result<ObservedHost> 
     for (name, device) in &mut observed.devices {
         if let Kind::Bridge(bridge) = &mut device.kind {
             bridge.is_router = settings::is_router(name);
+            bridge.is_ipv6_router = settings::ipv6::is_router(name);
         }
     }
     Ok(observed)
@@ -139,106 +140,6 @@ pub fn observe(netlink: &mut Netlink, scope: Scope) -> io::Result<ObservedHost> 
 
 fn attribute<'a, T, R>(attributes: &'a [T], find: impl Fn(&'a T) -> Option<R>) -> Option<R> {
     attributes.iter().find_map(find)
-}
-
-/// An interface, and the device that it is if Holm makes such devices.
-fn link_of(link: &LinkMessage) -> (Interface, Option<Device>) {
-    let (mut interface, mut info, mut under) = (Interface::default(), &[][..], None);
-    interface.is_up = link.header.flags.contains(LinkFlags::Up);
-    for one in &link.attributes {
-        match one {
-            LinkAttribute::IfName(name) => interface.name.clone_from(name),
-            LinkAttribute::Controller(number) => interface.bridge = Some(*number),
-            LinkAttribute::Address(bytes) => interface.mac = bytes.as_slice().try_into().unwrap_or_default(),
-            LinkAttribute::Mtu(mtu) => interface.mtu = *mtu,
-            LinkAttribute::Link(number) => under = Some(*number),
-            LinkAttribute::LinkInfo(infos) => info = infos,
-            _ => {}
-        }
-    }
-    let data = attribute(info, |one| match one {
-        LinkInfo::Data(data) => Some(data),
-        _ => None,
-    });
-    let port = attribute(info, |one| match one {
-        LinkInfo::PortData(InfoPortData::BridgePort(port)) => Some(port.as_slice()),
-        _ => None,
-    });
-    let port = port.unwrap_or_default();
-    let kind = match data {
-        Some(InfoData::Bridge(_)) => Some(Kind::Bridge(Bridge { mac: interface.mac, ..Bridge::default() })),
-        Some(InfoData::Vxlan(data)) => tunnel(data, interface.mac, is_quiet(port)),
-        Some(InfoData::Tun(data)) => Some(Kind::Tap {
-            owner: owner(data),
-            is_hairpin: port.contains(&InfoBridgePort::HairpinMode(true)),
-            is_multi_queue: Some(is_multi_queue(data)),
-        }),
-        Some(InfoData::Vlan(data)) => attribute(data, |one| match one {
-            InfoVlan::Id(id) => Some(Kind::Vlan { id: *id, over: String::new() }),
-            _ => None,
-        }),
-        _ => None,
-    };
-    interface.is_bridge = matches!(kind, Some(Kind::Bridge(_)));
-    if let Some(Kind::Vlan { id, .. }) = &kind {
-        interface.vlan = Some(*id).zip(under);
-    }
-    if let (Some(Kind::Tunnel(tunnel)), Some(InfoData::Vxlan(data))) = (&kind, data) {
-        interface.vxlan_id = data.contains(&InfoVxlan::Port(TUNNEL_PORT)).then_some(tunnel.number);
-    }
-    let device = kind.map(|kind| Device {
-        is_in_use: matches!(kind, Kind::Tap { .. }) && link.header.flags.contains(LinkFlags::LowerUp),
-        kind,
-        mtu: interface.mtu,
-        is_up: interface.is_up,
-        bridge: None,
-    });
-    (interface, device)
-}
-
-fn is_quiet(port: &[InfoBridgePort]) -> bool {
-    QUIET.iter().all(|setting| port.contains(setting))
-}
-
-/// Settings of a bridge port that carries only frames to known guests, and behind which the bridge answers for all.
-pub const QUIET: [InfoBridgePort; 5] = [
-    InfoBridgePort::Learning(false),
-    InfoBridgePort::UnicastFlood(false),
-    InfoBridgePort::MulticastFlood(false),
-    InfoBridgePort::BroadcastFlood(false),
-    InfoBridgePort::NeighSupress(true),
-];
-
-fn tunnel(data: &[InfoVxlan], mac: Mac, is_quiet: bool) -> Option<Kind> {
-    let number = attribute(data, |one| if let InfoVxlan::Id(id) = one { Some(*id) } else { None })?;
-    let local = attribute(data, |one| match one {
-        InfoVxlan::Local(ip) => Some(IpAddr::V4(*ip)),
-        InfoVxlan::Local6(ip) => Some(IpAddr::V6(*ip)),
-        _ => None,
-    });
-    let local = local.unwrap_or(IpAddr::V6(Ipv6Addr::UNSPECIFIED));
-    Some(Kind::Tunnel(Tunnel { number, local, mac, guests: BTreeMap::new(), is_quiet }))
-}
-
-fn is_multi_queue(data: &[InfoTun]) -> bool {
-    const MULTI_QUEUE: u16 = 7;
-    data.iter().filter(|one| one.kind() == MULTI_QUEUE && one.value_len() == 1).any(|one| {
-        let mut flag = [0];
-        one.emit_value(&mut flag);
-        flag != [0]
-    })
-}
-
-fn owner(data: &[InfoTun]) -> u32 {
-    const OWNER: u16 = 1;
-    let owner = attribute(data, |one| {
-        let mut bytes = [0; 4];
-        (one.kind() == OWNER && one.value_len() == bytes.len()).then(|| {
-            one.emit_value(&mut bytes);
-            u32::from_ne_bytes(bytes)
-        })
-    });
-    owner.unwrap_or(u32::MAX)
 }
 
 fn addresses(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<()> {
@@ -254,7 +155,12 @@ fn addresses(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<(
         // `Address` is the address of the peer on a point-to-point link.
         let Some(ip) = of(true).or(of(false)) else { continue };
         let Some(interface) = observed.interfaces.get_mut(&address.header.index) else { continue };
-        if let (Some(bridge), IpAddr::V4(ip)) = (bridge_of(&mut observed.devices, &interface.name), ip) {
+        // The bridge of a VLAN can have further IPv6 addresses from the site's routers.
+        let is_like_gateway = match ip {
+            IpAddr::V4(_) => true,
+            IpAddr::V6(ip) => ip.is_unicast_link_local() || address.header.prefix_len == 128,
+        };
+        if let Some(bridge) = bridge_of(&mut observed.devices, &interface.name).filter(|_| is_like_gateway) {
             bridge.addresses.insert(ip);
         }
         interface.addresses.push(Address { ip, prefix: address.header.prefix_len, message: address });
@@ -282,14 +188,21 @@ fn routes(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<()> 
             });
             let Some(interface) = interface.filter(|_| route.header.table == MAIN) else { continue };
             let to = attribute(&route.attributes, |one| match one {
-                RouteAttribute::Destination(RouteAddress::Inet(to)) => Some(*to),
+                RouteAttribute::Destination(RouteAddress::Inet(to)) => Some(IpAddr::V4(*to)),
+                RouteAttribute::Destination(RouteAddress::Inet6(to)) => Some(IpAddr::V6(*to)),
                 _ => None,
             });
+            let to = to.and_then(|to| IpNet::new(to, route.header.destination_prefix_length).ok());
+            let is_shared = route.attributes.contains(&RouteAttribute::Priority(shared_metric(interface)));
             let name = observed.interfaces.get(&interface).map_or("", |interface| &interface.name);
-            if let (Some(bridge), Some(to), 32) =
-                (bridge_of(&mut observed.devices, name), to, route.header.destination_prefix_length)
-            {
-                bridge.routes.insert(to);
+            match (bridge_of(&mut observed.devices, name), to) {
+                (Some(bridge), Some(to)) if is_shared => {
+                    bridge.shared_routes.insert(to);
+                }
+                (Some(bridge), Some(IpNet::V4(to))) if to.prefix_len() == 32 => {
+                    bridge.routes.insert(to.addr());
+                }
+                _ => {}
             }
             observed.routes.push(Route { interface, message: route });
         }

@@ -1,26 +1,26 @@
 //! Performs steps. A step that was performed before is no error: the thing may already exist, or be gone.
 
-use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+mod entries;
 
-use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE};
+use std::io;
+use std::net::IpAddr;
+
+use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE};
+use netlink_packet_route::RouteNetlinkMessage as Message;
 use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessage};
 use netlink_packet_route::link::{
     InfoBridgePort, InfoData, InfoKind, InfoPortData, InfoPortKind, InfoVlan, InfoVxlan, LinkAttribute,
     LinkFlags, LinkInfo, LinkMessage,
 };
-use netlink_packet_route::neighbour::{
-    NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage, NeighbourState,
-};
-use netlink_packet_route::route::{
-    RouteAddress, RouteAttribute, RouteFlags, RouteMessage, RouteProtocol, RouteScope, RouteType,
-};
-use netlink_packet_route::{AddressFamily, RouteNetlinkMessage as Message};
+use netlink_packet_route::neighbour::NeighbourFlags;
+use netlink_packet_route::route::{RouteAttribute, RouteFlags, RouteMessage};
 use nix::libc;
 
-use crate::desired::Mac;
+pub(crate) use self::entries::{EVERY_MAC, shared_metric};
+use self::entries::{address, flood, guest, neighbour, proxy, route, shared_route};
+use crate::devices::TunnelMode;
 use crate::netlink::Netlink;
-use crate::observe::QUIET;
+use crate::observe::port_settings;
 use crate::plan::{Change, Step};
 use crate::{settings, tap};
 
@@ -77,11 +77,17 @@ fn change(netlink: &mut Netlink, name: &str, change: &Change) -> io::Result<()> 
         Change::SetMac(mac) => set(netlink, number(name)?, LinkAttribute::Address(mac.to_vec())),
         Change::SetMtu(mtu) => set(netlink, number(name)?, LinkAttribute::Mtu(*mtu)),
         Change::PutInto { bridge } => set(netlink, number(name)?, LinkAttribute::Controller(number(bridge)?)),
-        Change::Quieten => set_bridge_port(netlink, number(name)?, QUIET.to_vec()),
+        Change::SetTunnelMode(mode) => {
+            let learning = InfoData::Vxlan(vec![InfoVxlan::Learning(*mode == TunnelMode::Flooding)]);
+            let info = vec![LinkInfo::Kind(InfoKind::Vxlan), LinkInfo::Data(learning)];
+            set(netlink, number(name)?, LinkAttribute::LinkInfo(info))?;
+            set_bridge_port(netlink, number(name)?, port_settings(*mode).to_vec())
+        }
         Change::SetHairpin(on) => {
             set_bridge_port(netlink, number(name)?, vec![InfoBridgePort::HairpinMode(*on)])
         }
         Change::Route => settings::make_router(name),
+        Change::RouteIpv6(on) => settings::ipv6::set_router(name, *on),
         Change::SwitchOn => {
             let mut link = link(number(name)?);
             link.header.flags = LinkFlags::Up;
@@ -102,10 +108,19 @@ fn change(netlink: &mut Netlink, name: &str, change: &Change) -> io::Result<()> 
             netlink.change(Message::NewAddress(address(number(name)?, *ip)), NLM_F_CREATE | NLM_F_REPLACE)
         }
         Change::RemoveAddress(ip) => netlink.change(Message::DelAddress(address(number(name)?, *ip)), 0),
-        Change::AddRoute(ip) => {
-            netlink.change(Message::NewRoute(route(number(name)?, *ip)), NLM_F_CREATE | NLM_F_EXCL)
+        Change::AddRoute(ip) => netlink.change(
+            Message::NewRoute(route(number(name)?, IpAddr::V4(*ip).into())),
+            NLM_F_CREATE | NLM_F_EXCL,
+        ),
+        Change::RemoveRoute(ip) => {
+            netlink.change(Message::DelRoute(route(number(name)?, IpAddr::V4(*ip).into())), 0)
         }
-        Change::RemoveRoute(ip) => netlink.change(Message::DelRoute(route(number(name)?, *ip)), 0),
+        Change::AddSharedRoute(to) => {
+            netlink.change(Message::NewRoute(shared_route(number(name)?, *to)), NLM_F_CREATE | NLM_F_REPLACE)
+        }
+        Change::RemoveSharedRoute(to) => {
+            netlink.change(Message::DelRoute(shared_route(number(name)?, *to)), 0)
+        }
         Change::AddNeighbour(ip, mac) => {
             let neighbour = neighbour(number(name)?, *ip, Some(*mac));
             netlink.change(Message::NewNeighbour(neighbour), NLM_F_CREATE | NLM_F_REPLACE)
@@ -132,6 +147,10 @@ fn change(netlink: &mut Netlink, name: &str, change: &Change) -> io::Result<()> 
                 }
             })
         }
+        Change::StartFlooding(node) => {
+            netlink.change(Message::NewNeighbour(flood(number(name)?, *node)), NLM_F_CREATE | NLM_F_APPEND)
+        }
+        Change::StopFlooding(node) => netlink.change(Message::DelNeighbour(flood(number(name)?, *node)), 0),
     }
 }
 
@@ -193,60 +212,4 @@ fn rerouted(route: &RouteMessage, through: u32) -> RouteMessage {
         }
     }
     route
-}
-
-fn address(number: u32, ip: Ipv4Addr) -> AddressMessage {
-    let mut address = AddressMessage::default();
-    address.header.family = AddressFamily::Inet;
-    address.header.prefix_len = 32;
-    address.header.index = number;
-    address.attributes = vec![AddressAttribute::Local(ip.into()), AddressAttribute::Address(ip.into())];
-    address
-}
-
-fn route(number: u32, ip: Ipv4Addr) -> RouteMessage {
-    const MAIN: u8 = 254;
-    let mut route = RouteMessage::default();
-    route.header.address_family = AddressFamily::Inet;
-    route.header.destination_prefix_length = 32;
-    route.header.table = MAIN;
-    route.header.protocol = RouteProtocol::Static;
-    route.header.scope = RouteScope::Link;
-    route.header.kind = RouteType::Unicast;
-    route.attributes = vec![RouteAttribute::Destination(RouteAddress::Inet(ip)), RouteAttribute::Oif(number)];
-    route
-}
-
-fn neighbour(number: u32, ip: Ipv4Addr, mac: Option<Mac>) -> NeighbourMessage {
-    let mut neighbour = NeighbourMessage::default();
-    neighbour.header.family = AddressFamily::Inet;
-    neighbour.header.ifindex = number;
-    neighbour.header.state = NeighbourState::Permanent;
-    neighbour.attributes = vec![NeighbourAttribute::Destination(NeighbourAddress::Inet(ip))];
-    neighbour.attributes.extend(mac.map(|mac| NeighbourAttribute::LinkLayerAddress(mac.to_vec())));
-    neighbour
-}
-
-fn proxy(number: u32, ip: Ipv4Addr) -> NeighbourMessage {
-    let mut proxy = neighbour(number, ip, None);
-    proxy.header.flags = NeighbourFlags::Proxy;
-    proxy
-}
-
-/// The forwarding entry of a guest: the bridge needs it to find the port, and the tunnel to find the node.
-fn guest(number: u32, mac: Mac, node: IpAddr) -> NeighbourMessage {
-    /// State of an entry that is neither verified nor forgotten; iproute2 calls it static.
-    const STATIC: u16 = 0x42;
-    let mut entry = NeighbourMessage::default();
-    entry.header.family = AddressFamily::Bridge;
-    entry.header.ifindex = number;
-    entry.header.state = NeighbourState::Other(STATIC);
-    entry.header.flags = NeighbourFlags::Own | NeighbourFlags::Controller;
-    let node = match node {
-        IpAddr::V4(ip) => NeighbourAddress::Inet(ip),
-        IpAddr::V6(ip) => NeighbourAddress::Inet6(ip),
-    };
-    entry.attributes =
-        vec![NeighbourAttribute::LinkLayerAddress(mac.to_vec()), NeighbourAttribute::Destination(node)];
-    entry
 }

@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
+use ipnet::IpNet;
 use netlink_packet_route::address::AddressMessage;
 use netlink_packet_route::route::RouteMessage;
 
 use crate::desired::Mac;
-use crate::devices::{Bridge, Device, Devices, Kind, Tunnel};
+use crate::devices::{Bridge, Device, Devices, Kind, Tunnel, TunnelMode};
 
 /// One change of one interface.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,10 +42,10 @@ pub enum Change {
     PutInto {
         bridge: String,
     },
-    /// Makes a port neither learn nor flood, while the host answers for the guests behind it.
-    Quieten,
+    SetTunnelMode(TunnelMode),
     SetHairpin(bool),
     Route,
+    RouteIpv6(bool),
     SwitchOn,
     /// Takes the interface out of its bridge.
     TakeOut,
@@ -53,16 +54,20 @@ pub enum Change {
     Take(Box<AddressMessage>),
     /// Sends a route through this interface instead of another one.
     Reroute(Box<RouteMessage>),
-    AddAddress(Ipv4Addr),
-    RemoveAddress(Ipv4Addr),
+    AddAddress(IpAddr),
+    RemoveAddress(IpAddr),
     AddRoute(Ipv4Addr),
     RemoveRoute(Ipv4Addr),
-    AddNeighbour(Ipv4Addr, Mac),
-    RemoveNeighbour(Ipv4Addr),
-    AddProxy(Ipv4Addr),
-    RemoveProxy(Ipv4Addr),
+    AddSharedRoute(IpNet),
+    RemoveSharedRoute(IpNet),
+    AddNeighbour(IpAddr, Mac),
+    RemoveNeighbour(IpAddr),
+    AddProxy(IpAddr),
+    RemoveProxy(IpAddr),
     AddGuest(Mac, IpAddr),
     RemoveGuest(Mac, IpAddr),
+    StartFlooding(IpAddr),
+    StopFlooding(IpAddr),
 }
 
 impl Change {
@@ -129,9 +134,11 @@ fn changes(wanted: &Device, there: Option<&Device>) -> Vec<Change> {
             Kind::Vlan { id, over } => Change::MakeVlan { id: *id, over: over.clone() },
         });
     }
-    if there.is_none_or(|there| there.mtu != wanted.mtu) {
-        changes.push(Change::SetMtu(wanted.mtu));
-    }
+    let mut mtu = there.is_none_or(|there| there.mtu != wanted.mtu).then_some(Change::SetMtu(wanted.mtu));
+    // A small MTU makes the kernel remove IPv6 by itself, after which the steps that remove it would fail.
+    let is_ipv6_router = |device: &Device| matches!(&device.kind, Kind::Bridge(it) if it.is_ipv6_router);
+    let loses_ipv6 = there.is_some_and(is_ipv6_router) && !is_ipv6_router(wanted);
+    changes.extend(mtu.take_if(|_| !loses_ipv6));
     if let Some(bridge) = &wanted.bridge
         && there.is_none_or(|there| there.bridge.as_ref() != Some(bridge))
     {
@@ -142,8 +149,8 @@ fn changes(wanted: &Device, there: Option<&Device>) -> Vec<Change> {
         (Kind::Bridge(bridge), _) => bridge_changes(bridge, &Bridge { mac: bridge.mac, ..Bridge::default() }),
         (Kind::Tunnel(tunnel), Some(Kind::Tunnel(there))) => tunnel_changes(tunnel, there),
         (Kind::Tunnel(tunnel), _) => {
-            let empty = Tunnel { mac: [0; 6], guests: [].into(), is_quiet: false, ..tunnel.clone() };
-            tunnel_changes(tunnel, &empty)
+            let (guests, floods_to) = Default::default();
+            tunnel_changes(tunnel, &Tunnel { mac: [0; 6], guests, floods_to, mode: None, ..*tunnel })
         }
         (Kind::Tap { is_hairpin, .. }, there) => {
             let was_hairpin = matches!(there, Some(Kind::Tap { is_hairpin: true, .. }));
@@ -152,13 +159,15 @@ fn changes(wanted: &Device, there: Option<&Device>) -> Vec<Change> {
         (Kind::Vlan { .. }, _) => Vec::new(),
     };
     // Routes need an interface that is on; nothing may pass a tunnel before it stops flooding.
-    let (before, after): (Vec<_>, Vec<_>) =
-        of_kind.into_iter().partition(|change| matches!(change, Change::SetMac(_) | Change::Quieten));
+    let (before, after): (Vec<_>, Vec<_>) = of_kind.into_iter().partition(|change| {
+        matches!(change, Change::SetMac(_) | Change::SetTunnelMode(_) | Change::RouteIpv6(_))
+    });
     changes.extend(before);
     if wanted.is_up && there.is_none_or(|there| !there.is_up) {
         changes.push(Change::SwitchOn);
     }
     changes.extend(after);
+    changes.extend(mtu);
     changes
 }
 
@@ -168,9 +177,16 @@ fn bridge_changes(wanted: &Bridge, there: &Bridge) -> Vec<Change> {
         changes.push(Change::SetMac(wanted.mac));
     }
     changes.extend(there.routes.difference(&wanted.routes).copied().map(Change::RemoveRoute));
-    changes.extend(there.addresses.difference(&wanted.addresses).copied().map(Change::RemoveAddress));
+    let gone = there.shared_routes.difference(&wanted.shared_routes);
+    changes.extend(gone.copied().map(Change::RemoveSharedRoute));
+    // The kernel gives every bridge a link-local address.
+    let is_link_local = |ip: &IpAddr| matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
+    let gone = there.addresses.difference(&wanted.addresses).filter(|ip| !is_link_local(ip));
+    changes.extend(gone.copied().map(Change::RemoveAddress));
     changes.extend(wanted.addresses.difference(&there.addresses).copied().map(Change::AddAddress));
     changes.extend(wanted.routes.difference(&there.routes).copied().map(Change::AddRoute));
+    let new = wanted.shared_routes.difference(&there.shared_routes);
+    changes.extend(new.copied().map(Change::AddSharedRoute));
     let gone = there.neighbours.keys().filter(|ip| !wanted.neighbours.contains_key(ip));
     changes.extend(gone.copied().map(Change::RemoveNeighbour));
     let new = wanted.neighbours.iter().filter(|(ip, mac)| there.neighbours.get(ip) != Some(mac));
@@ -180,6 +196,9 @@ fn bridge_changes(wanted: &Bridge, there: &Bridge) -> Vec<Change> {
     if wanted.is_router && !there.is_router {
         changes.push(Change::Route);
     }
+    if wanted.is_ipv6_router != there.is_ipv6_router {
+        changes.push(Change::RouteIpv6(wanted.is_ipv6_router));
+    }
     changes
 }
 
@@ -188,9 +207,9 @@ fn tunnel_changes(wanted: &Tunnel, there: &Tunnel) -> Vec<Change> {
     if wanted.mac != there.mac {
         changes.push(Change::SetMac(wanted.mac));
     }
-    if wanted.is_quiet && !there.is_quiet {
-        changes.push(Change::Quieten);
-    }
+    changes.extend(wanted.mode.filter(|_| wanted.mode != there.mode).map(Change::SetTunnelMode));
+    changes.extend(there.floods_to.difference(&wanted.floods_to).copied().map(Change::StopFlooding));
+    changes.extend(wanted.floods_to.difference(&there.floods_to).copied().map(Change::StartFlooding));
     let gone = there.guests.iter().filter(|(mac, _)| !wanted.guests.contains_key(*mac));
     changes.extend(gone.map(|(mac, node)| Change::RemoveGuest(*mac, *node)));
     let new = wanted.guests.iter().filter(|(mac, node)| there.guests.get(*mac) != Some(node));

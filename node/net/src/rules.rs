@@ -2,16 +2,22 @@
 //! bridge learns anything from it; the table for packets translates addresses, publishes ports and separates networks.
 //! A third table relays the connections of migrated guests. None affects traffic outside Holm's networks.
 
+pub(crate) mod addresses;
 mod frames;
-mod matching;
+pub(crate) mod matching;
 mod mesh;
 mod packets;
+mod published;
 mod relays;
+mod routing;
+mod sources;
 mod tunnels;
 
 use std::collections::BTreeSet;
 
+use self::addresses::Version;
 pub(crate) use self::mesh::table as mesh_table;
+pub(crate) use self::routing::table as routing_table;
 pub use self::tunnels::Tunnels;
 use crate::desired::DesiredState;
 use crate::listeners::Listeners;
@@ -27,13 +33,16 @@ pub struct HostFacts {
     pub routing_for_us: BTreeSet<String>,
     /// This daemon's tunnels, which accept frames from members only.
     pub tunnels: Option<Tunnels>,
+    /// Whether a process has a tap open. A guest can keep the tap of a detached interface.
+    pub has_taps: bool,
 }
 
 /// The tables for frames, for packets and for relays.
 pub fn tables(scope: Scope, wanted: &DesiredState, circumstances: &HostFacts) -> Vec<Table> {
-    if wanted.networks.is_empty() && wanted.published_elsewhere.is_empty() {
+    if wanted.networks.is_empty() && wanted.published_elsewhere.is_empty() && !circumstances.has_taps {
         return Vec::new();
     }
     let always = [frames::frames(scope, wanted), packets::packets(scope, wanted, circumstances)];
-    always.into_iter().chain(relays::table(scope, wanted)).collect()
+    let relays = Version::used_by(wanted).filter_map(|version| relays::table(scope, wanted, version));
+    always.into_iter().chain(relays).collect()
 }

@@ -1,5 +1,7 @@
 //! Settings of interfaces that the kernel offers as files. They belong to the network namespace of the calling thread.
 
+pub mod ipv6;
+
 use std::{fs, io};
 
 /// Settings that make a bridge the gateway of guests: it routes their packets, carries answers from published ports to

@@ -1,13 +1,15 @@
 //! The facts about this host that decide whether a running guest can migrate to it.
 
 use std::collections::BTreeSet;
+use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use holm_model::migration_facts::MigrationFacts;
 use holm_model::network::{Network, NetworkKind};
-use holm_model::{NetworkId, State};
+use holm_model::{NetworkId, NodeId, State};
 use holm_net::Problem;
 
+use super::peer_addresses;
 use crate::app::Shared;
 
 /// The first cluster version whose reports have these facts.
@@ -34,8 +36,11 @@ impl MigrationProbe {
         let has_networks = app.networks.is_enabled(PROBE_TIMEOUT).await;
         let published = app.raft.state();
         let state = &published.state;
+        let ipv6_address = ipv6_address(state, app.raft.node_id()).await;
         let has_device = |name: &str| nix::net::if_::if_nametoindex(name).is_ok();
         (state.version() >= FIRST_VERSION).then(|| MigrationFacts {
+            lacks_filtering: false,
+            ipv6_address,
             cpu_features: self.cpu_features.clone(),
             can_reflink: self.can_reflink,
             missing_networks: match has_networks {
@@ -47,10 +52,23 @@ impl MigrationProbe {
     }
 }
 
+fn has_ipv6(state: &State) -> bool {
+    state.networks.values().any(|network| network.settings.subnet6.is_some())
+}
+
+/// The address to which other nodes forward IPv6 connections. It is reported only while a network has IPv6.
+async fn ipv6_address(state: &State, me: NodeId) -> Option<Ipv6Addr> {
+    let peer = state.nodes.get(&me).filter(|_| has_ipv6(state))?.peer_addr.clone();
+    let probe = tokio::task::spawn_blocking(move || {
+        holm_net::interfaces::ipv6_address(*peer_addresses::resolve(&peer).first()?).ok()?
+    });
+    tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()?.ok()?
+}
+
 /// Whether the facts are the same in both states. The scheduler compares the facts of two nodes, so all nodes must update them at once.
 pub fn has_same_inputs(before: &State, now: &State) -> bool {
-    let has_same_networks =
-        before.networks.ptr_eq(&now.networks) || before.networks.keys().eq(now.networks.keys());
+    let has_same_networks = before.networks.ptr_eq(&now.networks)
+        || before.networks.keys().eq(now.networks.keys()) && has_ipv6(before) == has_ipv6(now);
     before.version() == now.version() && has_same_networks
 }
 
@@ -106,7 +124,17 @@ mod tests {
             let (project, created_at, revision) = ("default".into(), Timestamp(0), Revision(1));
             state.networks.insert(
                 id,
-                Network { id, project, name, kind, number, last_given: None, created_at, revision },
+                Network {
+                    id,
+                    project,
+                    name,
+                    kind,
+                    number,
+                    last_given: None,
+                    settings: Default::default(),
+                    created_at,
+                    revision,
+                },
             );
         }
         assert!(has_same_inputs(&state, &state.clone()) && !has_same_inputs(&State::default(), &state));

@@ -1,17 +1,20 @@
 //! `/v1/networks`: networks that VMs are connected to.
 
 mod hosts;
+mod reachability;
+mod security_groups;
 
 use axum::extract::State;
-use holm_api::{CreateNetwork, Deleted, List, Network, ProjectListQuery, ReadQuery};
+use axum::http::StatusCode;
+use holm_api::{CreateNetwork, Deleted, List, Network, PatchNetwork, ProjectListQuery, ReadQuery};
 use holm_model::network::{self, NetworkKind};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{NetworkId, State as Model};
 
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, ProjectHeader, Record, Route,
-    ShowRequest, View, WriteHeaders, created, route,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Record,
+    Route, ShowRequest, View, WriteHeaders, changed, created, route,
 };
 use crate::ops::{self, Project, Result, timestamp};
 
@@ -20,9 +23,12 @@ pub fn routes() -> Vec<Route> {
         route!(create, Operator, Project),
         route!(list, Reader, Project),
         route!(show, Reader, Project),
+        route!(update, Operator, Project),
         route!(delete, Operator, Project),
     ];
     routes.extend(hosts::routes());
+    routes.extend(reachability::routes());
+    routes.extend(security_groups::routes());
     routes
 }
 
@@ -56,6 +62,23 @@ async fn show(request: ShowRequest<Network>) -> Result<Answer<Network>> {
     request.answer().await
 }
 
+/// Change the IPv6, DNS or encryption settings of a network.
+#[utoipa::path(patch, path = "/v1/networks/{network}", tag = "networks",
+    params(("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    request_body = PatchNetwork,
+    responses((status = 200, body = Network)))]
+async fn update(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<PatchNetwork>,
+) -> Result<Answer<Network>> {
+    let Change { body, intent } = change;
+    let (accepted, warnings) = ops::networks::update(&app, &intent, &name, &body).await?;
+    let mut answer: Answer<Network> = changed(&app, &intent, StatusCode::OK, &accepted)?;
+    answer.body.warnings = warnings;
+    Ok(answer)
+}
+
 /// Delete a network.
 ///
 /// The request is refused while a VM is connected to the network.
@@ -84,6 +107,11 @@ fn shown(view: &View<'_>, network: &network::Network) -> Network {
         range: network.range().map(|(first, last)| format!("{first}-{last}")),
         device: bridge.map(|bridge| bridge.device.clone()),
         vlan: bridge.and_then(|bridge| bridge.vlan),
+        subnet6: network.settings.subnet6.map(|subnet| subnet.to_string()),
+        gateway6: network.gateway6().map(|gateway| gateway.to_string()),
+        resolvers: network.settings.resolvers.iter().map(ToString::to_string).collect(),
+        domain: network.domain(),
+        encrypted: network.settings.is_encrypted,
         vm_count: vm_count as u64,
         created_at: timestamp(network.created_at),
         revision: network.revision.0,

@@ -25,7 +25,7 @@ pub mod upgrade;
 pub mod websocket;
 
 pub use self::answer::Answer;
-pub use self::extract::{Change, Named, NoBody};
+pub use self::extract::{Change, Named, NamedPair, NoBody};
 pub use self::openapi::{MatchHeader, ProjectHeader, WriteHeaders};
 pub use self::page::{Keys, checked_limit};
 pub use self::project::take_project_from_path;

@@ -10,7 +10,8 @@ mod copy;
 pub mod create;
 pub mod disk;
 pub mod flavors;
-pub mod keypairs;
+pub mod interfaces;
+mod keypairs;
 mod migrate;
 mod networks;
 pub mod records;
@@ -36,6 +37,7 @@ pub fn routes() -> Vec<Route> {
         console::routes(),
         tunnel::routes(),
         networks::routes(),
+        interfaces::routes(),
         attachments::routes(),
         backup::routes(),
         disk::routes(),

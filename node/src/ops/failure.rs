@@ -103,6 +103,7 @@ fn list_hint(kind: Kind) -> &'static str {
         Kind::Snapshot => "`holm snapshot list` lists the snapshots",
         Kind::Alert => "`holm alert list --all` lists the alerts",
         Kind::AlertTarget => "`holm alert target list` lists the alert targets",
+        Kind::SecurityGroup => "`holm security-group list` lists the security groups",
         Kind::Operation => "`holm operation list` lists the running and the latest finished operations",
         Kind::Zone => "`holm az list` lists the zones",
         Kind::Label => "`holm node list` lists the nodes",

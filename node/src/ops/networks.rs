@@ -3,19 +3,24 @@
 mod conflicts;
 pub mod hosts;
 pub mod request;
+mod settings;
 
 use std::net::Ipv4Addr;
 
-use holm_api::{Code, CreateNetwork, Port};
+use holm_api::{Code, CreateNetwork, PatchNetwork, Port};
 use holm_model::access::AccessRole;
-use holm_model::network::{self, Bridge, NetworkKind};
+use holm_model::network::{self, Bridge, NetworkKind, NetworkSettings};
 use holm_model::reply::Kind;
-use holm_model::{Command, NetworkId, State as Model, VmId, command, port};
+use holm_model::vm::WantPower;
+use holm_model::{Command, NetworkId, SecurityGroupId, State as Model, VmId, command, port};
 use ipnet::Ipv4Net;
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use self::hosts::Host;
-use super::{Accepted, Basis, Failure, Intent, Project, Result, attempt, checked_name, perform};
+use super::{
+    Accepted, Basis, Failure, Intent, Project, Result, attempt, checked_name, perform, perform_until_current,
+};
 use crate::app::App;
 
 /// How often another free subnet is chosen because a concurrent request took the last one.
@@ -36,6 +41,15 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<
     }
     let hosts = hosts::survey(app).await;
     let id = NetworkId(Uuid::now_v7());
+    let asked = PatchNetwork {
+        ipv6: body.ipv6.then_some(true),
+        subnet6: body.subnet6.clone(),
+        resolvers: Some(body.resolvers.clone()),
+        domain: body.domain.clone(),
+        encrypted: body.encrypted,
+        force: body.force,
+    };
+    let unencrypted = Mutex::new(None);
     let build = |state: &Model| {
         let kind = match &wanted {
             Some(NetworkKind::Bridge(bridge)) => {
@@ -46,16 +60,24 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<
             Some(kind) => kind.clone(),
             None => NetworkKind::Nat { subnet: free_subnet(state, &hosts)? },
         };
+        let mut settings = settings::changed(state, id, &NetworkSettings::default(), &asked)?;
+        if body.encrypted.is_none() && matches!(kind, NetworkKind::Nat { .. }) {
+            let default = settings::encrypts_by_default(state, &body.name);
+            settings.is_encrypted = default == Ok(true);
+            *unencrypted.lock() = default.err();
+        }
         if !body.force {
             conflicts::check(&kind, &hosts)?;
+            conflicts::check_subnet6(settings.subnet6, &hosts)?;
         }
-        Ok(Command::CreateNetwork(command::CreateNetwork { id, name: body.name.clone(), kind }))
+        Ok(Command::CreateNetwork(command::CreateNetwork { id, name: body.name.clone(), kind, settings }))
     };
     let mut intent = intent.clone();
     for _ in 0..SUBNET_TRIES {
-        let refused = match attempt(&app.raft, &intent, Basis::Local, &build).await {
+        let refused = match attempt(&app.raft, &intent, Basis::Fresh, &build).await {
             Ok(Ok(accepted)) => {
                 let mut warnings = conflicts::unchecked(&hosts);
+                warnings.extend(unencrypted.lock().take());
                 if let Some(NetworkKind::Bridge(bridge)) = &wanted {
                     warnings.extend(conflicts::missing_device(bridge, &hosts));
                     warnings.extend(conflicts::managed_vlans(bridge, &hosts));
@@ -74,6 +96,37 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<
     }
     let busy = "concurrent requests took every subnet that was chosen for this network";
     Err(Failure::new(Code::Unavailable, busy).hint("try again, or specify a subnet"))
+}
+
+/// Changes the settings of a network. Also returns warnings.
+pub async fn update(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    body: &PatchNetwork,
+) -> Result<(Accepted, Vec<String>)> {
+    intent.require(AccessRole::Operator)?;
+    if *body == (PatchNetwork { force: body.force, ..PatchNetwork::default() }) {
+        return Err(Failure::missing("ipv6", "is required, unless the request changes another setting"));
+    }
+    if body.force {
+        intent.caller.require(AccessRole::Administrator, "`--force`")?;
+    }
+    let hosts = if body.subnet6.is_some() && !body.force { hosts::survey(app).await } else { Vec::new() };
+    let warnings = Mutex::new(Vec::new());
+    let build = |state: &Model| {
+        let id = find(state, &intent.project, name)?;
+        let network = state.networks.get(&id).ok_or_else(|| Failure::not_found(Kind::Network, name))?;
+        let settings = settings::changed(state, id, &network.settings, body)?;
+        conflicts::check_subnet6(settings.subnet6, &hosts)?;
+        let is_used = state.users_of_network(id).any(|vm| vm.power.want != WantPower::Off);
+        *warnings.lock() = if is_used { settings::effects_on_guests(network, &settings) } else { Vec::new() };
+        // The command repeats the settings that the request omits, so it must not overwrite a later change of them.
+        let expected = intent.expected.or(Some(network.revision));
+        Ok(Command::UpdateNetwork(command::UpdateNetwork { id, settings, expected }))
+    };
+    let accepted = perform_until_current(&app.raft, intent, &build).await?;
+    Ok((accepted, [conflicts::unchecked(&hosts), warnings.into_inner()].concat()))
 }
 
 /// Finds a network that the project may change.
@@ -119,12 +172,18 @@ fn free_subnet(state: &Model, hosts: &[Host]) -> Result<Ipv4Net> {
 
 /// The interfaces of a VM, in the order in which its guest has them.
 pub fn ports(state: &Model, vm: VmId) -> Vec<Port> {
+    let group = |id: &SecurityGroupId| state.security_groups.get(id).map(|group| group.name.clone());
     let port = |port: &port::Port| Port {
         network: state.networks.get(&port.network).map(|network| network.name.clone()).unwrap_or_default(),
         network_id: port.network.0,
         mac: port.mac.to_string(),
         ip: port.ip.map(|ip| ip.to_string()),
         publish: port.publish.iter().map(ToString::to_string).collect(),
+        ip6: state.networks.get(&port.network).and_then(|it| it.ipv6_of(port.mac)).map(|ip| ip.to_string()),
+        security_groups: port.options.groups.iter().filter_map(group).collect(),
+        ingress_bits_per_s: port.options.ingress_bits_per_s,
+        egress_bits_per_s: port.options.egress_bits_per_s,
+        extra_addresses: port.options.extra_addresses.iter().map(ToString::to_string).collect(),
     };
     state.ports_of(vm).iter().map(port).collect()
 }

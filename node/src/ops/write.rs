@@ -88,6 +88,23 @@ pub fn perform<'a>(
     perform_boxed(raft, intent, basis, Box::new(build))
 }
 
+/// Makes a write whose command names the revision of the record that it was computed from. If another request changed the
+/// record first, the command is computed again, unless the client itself asked for a revision.
+pub async fn perform_until_current(raft: &Handle, intent: &Intent, build: &Build<'_>) -> Result<Accepted> {
+    const TRIES: usize = 128;
+    let mut intent = intent.clone();
+    for _ in 0..TRIES {
+        match perform(raft, &intent, Basis::Fresh, build).await {
+            Err(failure) if failure.code == Code::RevisionMismatch && intent.expected.is_none() => {
+                intent = intent.next_try();
+            }
+            outcome => return outcome,
+        }
+    }
+    let detail = "the change was not made, because other requests kept changing the same record";
+    Err(Failure::new(Code::WrongState, detail).hint("try again"))
+}
+
 fn perform_boxed<'a>(
     raft: &'a Handle,
     intent: &'a Intent,

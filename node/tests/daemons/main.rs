@@ -54,6 +54,7 @@ mod repair;
 mod resize;
 mod rolling_reboot;
 mod rotation;
+mod security_groups;
 mod snapshots;
 mod snapshots_killed;
 mod steering;

@@ -36,11 +36,13 @@ mod migration;
 mod mirror;
 mod moving;
 mod network;
+mod network_settings;
 mod node;
 mod operation;
 mod placement;
 mod policy;
 mod port;
+mod port_options;
 mod preemption;
 mod project;
 mod reboot_turn;
@@ -54,6 +56,7 @@ mod restore;
 mod restored_volumes;
 mod rolling_reboot;
 mod scheduling;
+mod security_group;
 mod snapshot_restore;
 mod snapshot_schedule;
 mod storage;
@@ -290,6 +293,10 @@ impl Cx<'_> {
             Command::ReportQuorumLoss(c) => self.report_quorum_loss(c),
             Command::ReportDelivery(c) => self.report_delivery(c),
             Command::RecordBackup(c) => self.record_backup(c),
+            Command::CreateSecurityGroup(c) => self.create_security_group(c),
+            Command::UpdateSecurityGroup(c) => self.update_security_group(c),
+            Command::DeleteSecurityGroup(c) => self.delete_security_group(c),
+            Command::UpdateNetwork(c) => self.update_network(c),
         }
     }
 }

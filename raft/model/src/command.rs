@@ -15,6 +15,7 @@ mod image;
 mod member;
 mod migration;
 mod mirror;
+mod name;
 mod network;
 mod node;
 mod operation;
@@ -22,6 +23,7 @@ mod project;
 mod resize;
 mod restore;
 mod rolling_reboot;
+mod security_group;
 mod version;
 mod vm;
 mod vm_actions;
@@ -59,7 +61,7 @@ pub use self::mirror::{
     ChangeMirror, CopyChoice, KeepCopy, MirrorChange, MirrorReport, PlaceCopy, ReportMirror, VerifyCopies,
 };
 pub use self::network::{
-    CreateKeypair, CreateNetwork, DeleteKeypair, DeleteNetwork, NewGuest, NewPort, SetVmPorts,
+    CreateKeypair, CreateNetwork, DeleteKeypair, DeleteNetwork, NewGuest, NewPort, SetVmPorts, UpdateNetwork,
 };
 pub use self::node::{
     AddNode, DrainRequest, FenceNode, RemoveNode, ReportNode, SetNodeDrain, SetNodeEnabled,
@@ -72,6 +74,7 @@ pub use self::restore::{BeginRestore, CloseRestore};
 pub use self::rolling_reboot::{
     AdvanceReboot, BeginReboot, CancelReboot, RebootDecision, RebootReport, ReportReboot, ResumeReboot,
 };
+pub use self::security_group::{CreateSecurityGroup, DeleteSecurityGroup, UpdateSecurityGroup};
 pub use self::vm::{
     BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EvacuateVm, MoveVms, NoHost, PlaceVms, Placement,
     PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm, SetVmPolicies,
@@ -290,152 +293,10 @@ pub enum Command {
     ReportQuorumLoss(ReportQuorumLoss),
     ReportDelivery(ReportDelivery),
     RecordBackup(RecordBackup),
-}
-
-impl Command {
-    /// The command's name in the log, shown in refusals and log lines.
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::InitCluster(_) => "InitCluster",
-            Self::BeginLeadership(_) => "BeginLeadership",
-            Self::AddNode(_) => "AddNode",
-            Self::ReportNode(_) => "ReportNode",
-            Self::SetNodeUp(_) => "SetNodeUp",
-            Self::SetNodeEnabled(_) => "SetNodeEnabled",
-            Self::RemoveNode(_) => "RemoveNode",
-            Self::CreateFlavor(_) => "CreateFlavor",
-            Self::DeleteFlavor(_) => "DeleteFlavor",
-            Self::CreateImage(_) => "CreateImage",
-            Self::ReportImage(_) => "ReportImage",
-            Self::DeleteImage(_) => "DeleteImage",
-            Self::CreateVm(_) => "CreateVm",
-            Self::PlaceVms(_) => "PlaceVms",
-            Self::NoHost(_) => "NoHost",
-            Self::SetVmPower(_) => "SetVmPower",
-            Self::DeleteVm(_) => "DeleteVm",
-            Self::DiscardVm(_) => "DiscardVm",
-            Self::SetVmPaused(_) => "SetVmPaused",
-            Self::RenameVm(_) => "RenameVm",
-            Self::ReportVms(_) => "ReportVms",
-            Self::Released(_) => "Released",
-            Self::UpdateNode(_) => "UpdateNode",
-            Self::CreateAggregate(_) => "CreateAggregate",
-            Self::UpdateAggregate(_) => "UpdateAggregate",
-            Self::DeleteAggregate(_) => "DeleteAggregate",
-            Self::CreateGroup(_) => "CreateGroup",
-            Self::UpdateGroup(_) => "UpdateGroup",
-            Self::DeleteGroup(_) => "DeleteGroup",
-            Self::SetSchedulerPolicy(_) => "SetSchedulerPolicy",
-            Self::SetQuota(_) => "SetQuota",
-            Self::CreateVms(_) => "CreateVms",
-            Self::FenceNode(_) => "FenceNode",
-            Self::UnfenceNode(_) => "UnfenceNode",
-            Self::SetNodeDrain(_) => "SetNodeDrain",
-            Self::SetNodeMaintenance(_) => "SetNodeMaintenance",
-            Self::SetClusterPolicy(_) => "SetClusterPolicy",
-            Self::SettleLeaseTtl(_) => "SettleLeaseTtl",
-            Self::SetFreeze(_) => "SetFreeze",
-            Self::EndFreeze(_) => "EndFreeze",
-            Self::SetVmPolicies(_) => "SetVmPolicies",
-            Self::VacateVms(_) => "VacateVms",
-            Self::StopForDrain(_) => "StopForDrain",
-            Self::RestartVm(_) => "RestartVm",
-            Self::TaskOverdue(_) => "TaskOverdue",
-            Self::EvacuateVm(_) => "EvacuateVm",
-            Self::ResetVmState(_) => "ResetVmState",
-            Self::PreemptVms(_) => "PreemptVms",
-            Self::MoveVms(_) => "MoveVms",
-            Self::SetClock(_) => "SetClock",
-            Self::SetAgreedClock(_) => "SetAgreedClock",
-            Self::CreateProject(_) => "CreateProject",
-            Self::UpdateProject(_) => "UpdateProject",
-            Self::DeleteProject(_) => "DeleteProject",
-            Self::CreateVolume(_) => "CreateVolume",
-            Self::DeleteVolume(_) => "DeleteVolume",
-            Self::CreateLocalVolume(_) => "CreateLocalVolume",
-            Self::CreateVolumeFromImage(_) => "CreateVolumeFromImage",
-            Self::ResizeVolume(_) => "ResizeVolume",
-            Self::DeleteVolumeData(_) => "DeleteVolumeData",
-            Self::AttachVolume(_) => "AttachVolume",
-            Self::DetachVolume(_) => "DetachVolume",
-            Self::ReportVolume(_) => "ReportVolume",
-            Self::ShortenLease(_) => "ShortenLease",
-            Self::RaiseVersion(_) => "RaiseVersion",
-            Self::CreateNetwork(_) => "CreateNetwork",
-            Self::DeleteNetwork(_) => "DeleteNetwork",
-            Self::SetVmPorts(_) => "SetVmPorts",
-            Self::CreateKeypair(_) => "CreateKeypair",
-            Self::DeleteKeypair(_) => "DeleteKeypair",
-            Self::SetAuthority(_) => "SetAuthority",
-            Self::SetNodeKey(_) => "SetNodeKey",
-            Self::SetAccessMode(_) => "SetAccessMode",
-            Self::CreateJoinToken(_) => "CreateJoinToken",
-            Self::DeleteJoinToken(_) => "DeleteJoinToken",
-            Self::CreateAccessToken(_) => "CreateAccessToken",
-            Self::DeleteAccessToken(_) => "DeleteAccessToken",
-            Self::AdmitNode(_) => "AdmitNode",
-            Self::RecordVoters(_) => "RecordVoters",
-            Self::AddMember(_) => "AddMember",
-            Self::RotateKeys(_) => "RotateKeys",
-            Self::ReplaceAuthority(_) => "ReplaceAuthority",
-            Self::AddCell(_) => "AddCell",
-            Self::SetCellEnabled(_) => "SetCellEnabled",
-            Self::RemoveCell(_) => "RemoveCell",
-            Self::CreateCellVms(_) => "CreateCellVms",
-            Self::ChooseCells(_) => "ChooseCells",
-            Self::ReportCell(_) => "ReportCell",
-            Self::RefuseCellVm(_) => "RefuseCellVm",
-            Self::DeleteCellVm(_) => "DeleteCellVm",
-            Self::RetryCellVm(_) => "RetryCellVm",
-            Self::SetTop(_) => "SetTop",
-            Self::CopyCommon(_) => "CopyCommon",
-            Self::LendQuota(_) => "LendQuota",
-            Self::MoveCellVm(_) => "MoveCellVm",
-            Self::ReportCellMove(_) => "ReportCellMove",
-            Self::ResizeVm(_) => "ResizeVm",
-            Self::ResizeCellVm(_) => "ResizeCellVm",
-            Self::ReportHardware(_) => "ReportHardware",
-            Self::BeginRestore(_) => "BeginRestore",
-            Self::CloseRestore(_) => "CloseRestore",
-            Self::AdvanceOperation(_) => "AdvanceOperation",
-            Self::CancelOperation(_) => "CancelOperation",
-            Self::FinishJob(_) => "FinishJob",
-            Self::BeginMigration(_) => "BeginMigration",
-            Self::ReserveMigration(_) => "ReserveMigration",
-            Self::HandOver(_) => "HandOver",
-            Self::FailMigration(_) => "FailMigration",
-            Self::FinishMigration(_) => "FinishMigration",
-            Self::BeginReboot(_) => "BeginReboot",
-            Self::ResumeReboot(_) => "ResumeReboot",
-            Self::CancelReboot(_) => "CancelReboot",
-            Self::AdvanceReboot(_) => "AdvanceReboot",
-            Self::ReportReboot(_) => "ReportReboot",
-            Self::ChangeMirror(_) => "ChangeMirror",
-            Self::ReportMirror(_) => "ReportMirror",
-            Self::PlaceCopy(_) => "PlaceCopy",
-            Self::VerifyCopies(_) => "VerifyCopies",
-            Self::KeepCopy(_) => "KeepCopy",
-            Self::CloneVm(_) => "CloneVm",
-            Self::CreateVmImage(_) => "CreateVmImage",
-            Self::VmImageStored(_) => "VmImageStored",
-            Self::RebuildVm(_) => "RebuildVm",
-            Self::SetVmRescue(_) => "SetVmRescue",
-            Self::CreateSnapshot(_) => "CreateSnapshot",
-            Self::SnapshotCaptured(_) => "SnapshotCaptured",
-            Self::RestoreSnapshot(_) => "RestoreSnapshot",
-            Self::DeleteSnapshot(_) => "DeleteSnapshot",
-            Self::SnapshotRemoved(_) => "SnapshotRemoved",
-            Self::SetSnapshotSchedule(_) => "SetSnapshotSchedule",
-            Self::RunSnapshotSchedule(_) => "RunSnapshotSchedule",
-            Self::CreateAlertTarget(_) => "CreateAlertTarget",
-            Self::DeleteAlertTarget(_) => "DeleteAlertTarget",
-            Self::SetAlertPolicy(_) => "SetAlertPolicy",
-            Self::ChangeAlerts(_) => "ChangeAlerts",
-            Self::ReportQuorumLoss(_) => "ReportQuorumLoss",
-            Self::ReportDelivery(_) => "ReportDelivery",
-            Self::RecordBackup(_) => "RecordBackup",
-        }
-    }
+    CreateSecurityGroup(CreateSecurityGroup),
+    UpdateSecurityGroup(UpdateSecurityGroup),
+    DeleteSecurityGroup(DeleteSecurityGroup),
+    UpdateNetwork(UpdateNetwork),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -209,6 +209,16 @@ fn check_ports(state: &State) -> Result<(), String> {
         let Some(vm) = state.vms.get(id) else {
             return Err(format!("ports of VM {id}, which does not exist"));
         };
+        if vm.spec.scheduling.has_security_groups != ports.iter().any(|port| port.is_filtered()) {
+            return Err(format!(
+                "VM {}: its specification and its ports disagree about security groups",
+                vm.name
+            ));
+        }
+        let taps: BTreeSet<u8> = (0..).zip(ports).map(|(at, port)| port.tap_index(at)).collect();
+        if taps.len() != ports.len() {
+            return Err(format!("VM {}: two ports share a tap", vm.name));
+        }
         for port in ports {
             let Some(network) = state.networks.get(&port.network) else {
                 return Err(format!("VM {}: its network {} does not exist", vm.name, port.network));
@@ -217,6 +227,11 @@ fn check_ports(state: &State) -> Result<(), String> {
                 return Err(format!("VM {}: {:?} is not of network {}", vm.name, port.ip, network.name));
             }
             macs += 1;
+            let is_foreign =
+                |id| state.security_groups.get(id).is_none_or(|group| group.project != vm.project);
+            if port.options.groups.iter().any(is_foreign) {
+                return Err(format!("VM {}: a security group is not one of its project", vm.name));
+            }
             ips += usize::from(port.ip.is_some());
             published += port.publish.len();
         }

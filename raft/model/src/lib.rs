@@ -24,7 +24,8 @@ pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{
     AggregateId, BootId, ClusterId, DiskId, Epoch, FlavorId, GroupId, ImageId, Incarnation, JoinTokenId,
-    NetworkId, NodeId, OperationId, ProjectId, Revision, SnapshotId, Timestamp, VmId, VolumeId,
+    NetworkId, NodeId, OperationId, ProjectId, Revision, SecurityGroupId, SnapshotId, Timestamp, VmId,
+    VolumeId,
 };
 pub use values::message::Message;
 pub use values::message_pack;
@@ -35,3 +36,4 @@ pub use {records::alert, rules::alerts};
 pub use {records::disk_snapshot, rules::snapshot_schedule};
 pub use {records::mirror, rules::replication};
 pub use {records::rolling_reboot, rules::rebootable};
+pub use {records::security_group, rules::firewall, rules::reachability};

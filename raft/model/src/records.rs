@@ -28,6 +28,7 @@ pub mod port;
 pub mod project;
 pub mod rolling_reboot;
 pub mod scheduling;
+pub mod security_group;
 pub mod token_expiry;
 pub mod vm;
 pub mod volume;

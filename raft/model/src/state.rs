@@ -26,6 +26,7 @@ mod projects;
 pub mod replicated;
 mod restored_volumes;
 mod rolling_reboot;
+mod security_groups;
 mod seeds;
 pub mod snapshot;
 pub mod table;

@@ -2,6 +2,8 @@
 //! its image; a guest's secrets appear nowhere else.
 
 mod reports;
+#[path = "networks/security_groups.rs"]
+mod security_groups;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -22,9 +24,13 @@ use uuid::Uuid;
 const BOOT: BootId = BootId(Uuid::from_u128(4));
 
 fn tell(state: &mut State, command: Command) -> Result<(), String> {
+    tell_under(3, state, command)
+}
+
+fn tell_under(rules: u32, state: &mut State, command: Command) -> Result<(), String> {
     let actor = Actor { name: "admin".into(), project: "default".into() };
     let proposal = Proposal { key: None, seen: state.revision, actor, command };
-    let applied = apply(state, &Entry { at: Timestamp(1), proposal, rules: 3 });
+    let applied = apply(state, &Entry { at: Timestamp(1), proposal, rules });
     invariant::check(state).unwrap();
     match applied.reply {
         Reply::Done(_) => Ok(()),
@@ -84,7 +90,7 @@ fn create(n: u128) -> CreateVm {
 }
 
 fn on(network: NetworkId) -> NewPort {
-    NewPort { network, mac: None, ip: None, publish: Vec::new() }
+    NewPort::on(network)
 }
 
 /// A VM with one port that differs from the usual one.
@@ -156,7 +162,12 @@ fn a_freed_address_rests_until_the_others_were_given_out() {
     let mut state = cluster();
     let subnet = "10.90.0.0/29".parse().unwrap();
     let id = NetworkId(Uuid::from_u128(9));
-    let network = CreateNetwork { id, name: "small".into(), kind: NetworkKind::Nat { subnet } };
+    let network = CreateNetwork {
+        id,
+        name: "small".into(),
+        settings: Default::default(),
+        kind: NetworkKind::Nat { subnet },
+    };
     tell(&mut state, Command::CreateNetwork(network)).unwrap();
     let vm = |n| with_port(n, |port| port.network = id);
     // .1 is the gateway, .7 the broadcast address.
@@ -208,9 +219,21 @@ fn a_vm_keeps_its_address_when_its_networks_change() {
     let before = port(&state, 1);
     let lan = NetworkId(Uuid::from_u128(9));
     let bridge = Bridge { device: "br0".into(), vlan: None, addresses: None, unmanaged_only: false };
-    let network = CreateNetwork { id: lan, name: "lan".into(), kind: NetworkKind::Bridge(bridge) };
+    let network = CreateNetwork {
+        id: lan,
+        name: "lan".into(),
+        settings: Default::default(),
+        kind: NetworkKind::Bridge(bridge),
+    };
     tell(&mut state, Command::CreateNetwork(network)).unwrap();
-    let set = |ports| Command::SetVmPorts(SetVmPorts { vm: VmId(Uuid::from_u128(1)), ports, expected: None });
+    let set = |ports| {
+        Command::SetVmPorts(SetVmPorts {
+            vm: VmId(Uuid::from_u128(1)),
+            is_live: false,
+            ports,
+            expected: None,
+        })
+    };
     let both = || vec![on(lan), on(NetworkId::default())];
     tell(&mut state, set(vec![on(NetworkId::default())])).unwrap();
     place(&mut state, 1);
@@ -255,7 +278,15 @@ fn subnets_that_cannot_work_are_refused_by_field() {
         (lan([192, 168, 1, 9], [192, 168, 2, 2]), "range: 192.168.1.9-192.168.2.2 is no range"),
     ] {
         let id = NetworkId(Uuid::from_u128(9));
-        let refused = tell(&mut state, Command::CreateNetwork(CreateNetwork { id, name: "x".into(), kind }));
+        let refused = tell(
+            &mut state,
+            Command::CreateNetwork(CreateNetwork {
+                id,
+                name: "x".into(),
+                settings: Default::default(),
+                kind,
+            }),
+        );
         let refused = refused.unwrap_err();
         assert!(refused.starts_with(refusal), "{refused}");
     }

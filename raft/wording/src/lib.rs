@@ -18,11 +18,13 @@ mod mirrors;
 mod networks;
 mod nodes;
 mod operations;
+mod reachability;
 mod reason;
 mod resize;
 mod resources;
 mod rolling_reboot;
 mod scheduling;
+mod security;
 mod snapshots;
 mod styles;
 #[cfg(test)]
@@ -60,6 +62,8 @@ const TEMPLATES: Templates = Templates {
         resources::TEXTS,
         rolling_reboot::TEXTS,
         scheduling::TEXTS,
+        security::TEXTS,
+        reachability::TEXTS,
         snapshots::TEXTS,
         transfers::TEXTS,
         vms::TEXTS,

@@ -113,8 +113,13 @@ impl Policy {
 }
 
 /// The filters of `holm_model::policy::ALWAYS`, which come last whatever the policy lists.
-fn always() -> [Box<dyn Filter>; 3] {
-    [Box::new(filters::DedicatedCpu), Box::new(filters::PciDevices), Box::new(filters::Reserved)]
+fn always() -> [Box<dyn Filter>; 4] {
+    [
+        Box::new(filters::SecurityGroups),
+        Box::new(filters::DedicatedCpu),
+        Box::new(filters::PciDevices),
+        Box::new(filters::Reserved),
+    ]
 }
 
 impl ScaledWeigher {

@@ -168,7 +168,7 @@ fn another_platform_prevents_a_cold_migration_too() {
 fn node_without_the_vms_network_is_the_last_choice_of_a_cold_migration() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let network = *cluster.state.networks.keys().next().expect("every cluster has a network");
-    let port = NewPort { network, mac: None, ip: None, publish: Vec::new() };
+    let port = NewPort::on(network);
     let vm = cluster.running_on(1, |cluster| cluster.create(SMALL_VM, |vm| vm.guest.ports = vec![port]));
     cluster.small_on(3);
     let lacking = MigrationFacts { missing_networks: [network].into(), ..Default::default() };

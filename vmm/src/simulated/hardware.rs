@@ -27,6 +27,7 @@ impl Simulated {
         let vcpus = headroom.check_vcpus(had.vcpus, wanted.vcpus).err();
         let memory = headroom.check_memory(had.memory_mib, wanted.memory_mib).err();
         let has = Hardware {
+            interfaces: Default::default(),
             vcpus: if vcpus.is_none() { wanted.vcpus } else { had.vcpus },
             memory_mib: if memory.is_none() { wanted.memory_mib } else { had.memory_mib },
             ..wanted.as_hardware()

@@ -1,5 +1,7 @@
 //! `holm vm set --network …`, and the networks of a new VM.
 
+use std::collections::BTreeSet;
+
 use holm_api::{Code, PatchVmNetworks, Port, PortRequest, SetVmNetworks, Vm};
 use hyper::Method;
 
@@ -13,13 +15,12 @@ const TRIES: u32 = 50;
 
 /// The networks of a new VM as the API takes them; none if no option was given, which means the network `default`.
 pub fn request(typed: &Networks) -> Option<Vec<PortRequest>> {
-    let is_silent = typed.names.is_empty() && typed.ip.is_none() && typed.mac.is_none() && !typed.no_network;
-    (!is_silent).then(|| changed(typed, &["default"]))
+    (names_interfaces(typed) || !typed.groups.security_groups.is_empty())
+        .then(|| changed(typed, &["default"]))
 }
 
-/// Whether any of these options was given.
-fn is_given(typed: &Networks) -> bool {
-    request(typed).is_some() || !typed.publish.is_empty()
+fn names_interfaces(typed: &Networks) -> bool {
+    !typed.names.is_empty() || typed.ip.is_some() || typed.mac.is_some() || typed.no_network
 }
 
 /// The VM's networks with the typed options in place of their present values.
@@ -34,6 +35,8 @@ fn changed(typed: &Networks, present: &[&str]) -> Vec<PortRequest> {
         network: (*name).to_owned(),
         ip: typed.ip.clone().filter(|_| n == 0),
         mac: typed.mac.clone().filter(|_| n == 0),
+        security_groups: typed.groups.request(),
+        ..PortRequest::default()
     };
     names.iter().enumerate().map(port).collect()
 }
@@ -57,8 +60,9 @@ fn change(typed: &Networks, ports: &[Port]) -> SetVmNetworks {
 
 /// Changes a VM's networks and published ports as typed; none if no such option was given.
 pub async fn set(cx: &Context, typed: &Set) -> Result<Option<Changed>, Error> {
-    let is_patch = !typed.publish_add.is_empty() || !typed.unpublish.is_empty();
-    if !is_patch && !is_given(&typed.networks) {
+    let is_replacement = names_interfaces(&typed.networks) || !typed.networks.publish.is_empty();
+    let changes_ports = !typed.publish_add.is_empty() || !typed.unpublish.is_empty();
+    if !is_replacement && !changes_ports && typed.networks.groups.request().is_none() {
         return Ok(None);
     }
     let look = format!("holm vm show {}", typed.vm);
@@ -66,7 +70,7 @@ pub async fn set(cx: &Context, typed: &Set) -> Result<Option<Changed>, Error> {
     loop {
         let before: Vm = cx.client.get(&path::of("vms", &typed.vm, "")?).await?;
         let target = path::of("vms", &before.id.to_string(), "/networks")?;
-        if is_patch {
+        if !is_replacement {
             return patch(cx, typed, &target, &before, &look).await.map(Some);
         }
         // The request repeats the settings that were not typed, so it must not overwrite a later change of them.
@@ -83,6 +87,7 @@ async fn patch(cx: &Context, typed: &Set, target: &str, before: &Vm, look: &str)
     let body = PatchVmNetworks {
         publish_add: typed.publish_add.clone(),
         unpublish: typed.unpublish.clone(),
+        security_groups: typed.networks.groups.request(),
         allow_reserved_ports: typed.networks.allow_reserved_ports,
     };
     match cx.client.write::<Vm>(Method::PATCH, target, &body, look).await {
@@ -90,9 +95,10 @@ async fn patch(cx: &Context, typed: &Set, target: &str, before: &Vm, look: &str)
         Ok(vm) if vm.closed_ports.is_empty() && !body.unpublish.is_empty() => {
             Ok(Changed::between(before, vm))
         }
-        Ok(vm) => Ok(Changed { vm, left_networks: Vec::new() }),
+        Ok(vm) => Ok(Changed { left_networks: Vec::new(), left_groups: left_groups(before, &vm), vm }),
         Err(Error::Problem(problem)) if problem.code == Code::MethodNotAllowed => Err(Error::Failed {
-            detail: "this node's release does not support --publish-add and --unpublish".to_owned(),
+            detail: "this node's release does not support --publish-add, --unpublish and --security-group"
+                .to_owned(),
             hint: Some("upgrade the node, or list all of the VM's ports with --publish".to_owned()),
         }),
         Err(error) => Err(error),
@@ -103,6 +109,13 @@ async fn patch(cx: &Context, typed: &Set, target: &str, before: &Vm, look: &str)
 pub struct Changed {
     pub vm: Vm,
     left_networks: Vec<String>,
+    left_groups: Vec<String>,
+}
+
+fn left_groups(before: &Vm, after: &Vm) -> Vec<String> {
+    let groups =
+        |vm: &Vm| vm.ports.iter().flat_map(|port| port.security_groups.clone()).collect::<BTreeSet<_>>();
+    groups(before).difference(&groups(after)).cloned().collect()
 }
 
 impl Changed {
@@ -113,14 +126,19 @@ impl Changed {
         vm.closed_ports = published(before).into_iter().filter(|port| !open.contains(port)).collect();
         let left =
             before.ports.iter().filter(|old| vm.ports.iter().all(|port| port.network_id != old.network_id));
-        Self { left_networks: left.map(|port| port.network.clone()).collect(), vm }
+        Self {
+            left_networks: left.map(|port| port.network.clone()).collect(),
+            left_groups: left_groups(before, &vm),
+            vm,
+        }
     }
 
-    /// Descriptions of the ports and networks that the VM lost.
+    /// Descriptions of the ports, networks and security groups that the VM lost.
     pub fn losses(&self) -> Vec<String> {
         let lists = [
             ("closed published ports", &self.vm.closed_ports),
             ("disconnected networks", &self.left_networks),
+            ("left security groups", &self.left_groups),
         ];
         let lists = lists.into_iter().filter(|(_, items)| !items.is_empty());
         lists.map(|(what, items)| format!("{what}: {}", items.join(", "))).collect()
@@ -140,6 +158,7 @@ mod tests {
             mac: None,
             publish: Vec::new(),
             allow_reserved_ports: false,
+            groups: Default::default(),
         };
         change(&mut typed);
         typed

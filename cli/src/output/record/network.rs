@@ -1,6 +1,6 @@
 //! The output for networks, key pairs, and the ports of a VM.
 
-use holm_api::{Keypair, Network, Port};
+use holm_api::{Keypair, Network, NetworkKind, Port};
 
 use super::{Record, field, optional, project};
 use crate::output::table;
@@ -34,11 +34,33 @@ impl Record for Network {
             field("Subnet", subnet(self)),
             optional("Gateway", self.gateway.as_ref()),
             optional("For VMs", self.range.as_ref()),
+            optional("IPv6 subnet", self.subnet6.as_ref()),
+            optional("IPv6 gateway", self.gateway6.as_ref()),
+            optional("Domain", self.domain.as_ref()),
+            field("Resolvers", self.resolvers.join(", ")),
+            field("Encrypted", if self.encrypted { "yes, between nodes" } else { "no" }),
             field("VMs", self.vm_count),
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
             field("Revision", self.revision),
         ])
     }
+}
+
+/// For example, `IPv6 subnet fd00::/64, domain shop.internal, encrypted`.
+pub fn settings_in_words(network: &Network) -> String {
+    let is_nat = network.kind == NetworkKind::Nat;
+    let ipv6 = network.subnet6.as_ref().map(|subnet| format!("IPv6 subnet {subnet}"));
+    let resolvers = match network.resolvers.as_slice() {
+        [] => "the nodes' resolvers".to_owned(),
+        own => format!("resolvers {}", own.join(" and ")),
+    };
+    let parts = [
+        ipv6.or(is_nat.then(|| "no IPv6".to_owned())),
+        network.domain.as_ref().map(|domain| format!("domain {domain}")),
+        Some(resolvers),
+        is_nat.then(|| if network.encrypted { "encrypted" } else { "not encrypted" }.to_owned()),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
 fn subnet(network: &Network) -> String {
@@ -73,15 +95,31 @@ impl Record for Keypair {
     }
 }
 
-/// One port a line: `default: 10.86.0.2, MAC 52:54:00:12:34:56, published 8080:80`.
+/// One line for each port.
 pub fn ports(ports: &[Port]) -> String {
-    let line = |port: &Port| {
-        let ip = port.ip.as_deref().unwrap_or("address from the site's DHCP");
-        let publish = match port.publish.as_slice() {
-            [] => String::new(),
-            ports => format!(", published {}", ports.join(", ")),
-        };
-        format!("{}: {ip}, MAC {}{publish}", port.network, port.mac)
-    };
-    ports.iter().map(line).collect::<Vec<_>>().join("\n")
+    ports.iter().map(port_in_words).collect::<Vec<_>>().join("\n")
+}
+
+/// For example, `default: 10.86.0.2, MAC 52:54:00:12:34:56, published 8080:80`.
+pub fn port_in_words(port: &Port) -> String {
+    let list =
+        |label: &str, items: &[String]| (!items.is_empty()).then(|| format!("{label} {}", items.join(", ")));
+    let parts = [
+        Some(port.ip.as_deref().unwrap_or("address from the site's DHCP").to_owned()),
+        port.ip6.clone(),
+        Some(format!("MAC {}", port.mac)),
+        list("published", &port.publish),
+        list("security groups", &port.security_groups),
+        port.ingress_bits_per_s.map(|limit| format!("ingress limit {}", rate(limit))),
+        port.egress_bits_per_s.map(|limit| format!("egress limit {}", rate(limit))),
+        list("extra addresses", &port.extra_addresses),
+    ];
+    format!("{}: {}", port.network, parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+}
+
+fn rate(bits_per_s: u64) -> String {
+    let units = [(1_000_000_000, "G"), (1_000_000, "M")];
+    let (factor, prefix) =
+        units.into_iter().find(|(factor, _)| bits_per_s >= *factor).unwrap_or((1_000, "k"));
+    format!("{} {prefix}bit/s", bits_per_s as f64 / factor as f64)
 }

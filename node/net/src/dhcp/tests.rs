@@ -14,7 +14,7 @@ fn leases() -> Leases {
             mac: [2; 6],
             mtu: 1450,
             resolvers: vec![[10, 86, 0, 1].into()],
-            answers_names: true,
+            domain: Some("shop.internal".into()),
         },
     };
     [(GUEST, lease)].into()
@@ -126,4 +126,22 @@ fn only_a_refusal_is_broadcast() {
     };
     assert_eq!(destination([10, 86, 0, 9]), (vec![0xff; 6], vec![255; 4]));
     assert_eq!(destination([10, 86, 0, 2]), (GUEST.to_vec(), vec![10, 86, 0, 2]));
+}
+
+#[test]
+fn domain_is_announced_as_name_and_search_list() {
+    let options = |domain: &str| {
+        let mut leases = leases();
+        leases.get_mut(&GUEST).unwrap().server.domain = Some(domain.into());
+        let response = answer(&leases, &ask(DhcpMessageType::Discover, GUEST, None, None)).unwrap();
+        assert!(response.len() <= 14 + 576);
+        let packet = DhcpPacket::new_checked(&response[42..]).unwrap();
+        [15, 119].map(|kind| packet.options().find(|it| it.kind == kind).map(|it| it.data.to_vec()))
+    };
+    assert_eq!(
+        options("shop.internal"),
+        [Some(b"shop.internal".into()), Some(b"\x04shop\x08internal\0".into())]
+    );
+    let longest = ["a".repeat(63), "b".repeat(63), "c".repeat(61)].join(".");
+    assert_eq!(options(&longest), [Some(longest.clone().into_bytes()), None]);
 }

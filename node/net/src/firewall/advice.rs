@@ -22,7 +22,7 @@ pub fn problem(table: &ForeignTable, what: &'static str, blocked: &[BlockedTraff
         commands.push("firewall-cmd --reload".to_owned());
         ("firewalld".to_owned(), commands, "")
     } else if is_ufw(table) {
-        ("ufw".to_owned(), each(&|(traffic, _)| ufw(traffic)), "")
+        ("ufw".to_owned(), each(&|(traffic, _)| ufw(traffic, table.family == "ip6")), "")
     } else if table.name == "filter" && (has_chain("INPUT") || has_chain("FORWARD")) {
         let afterwards =
             ", then save the rules for the next boot, for example with `netfilter-persistent save`";
@@ -61,8 +61,10 @@ fn firewalld(traffic: &Traffic) -> Vec<String> {
             format!("--zone=holm --add-interface={BRIDGES}+"),
             "--zone=holm --add-service=dns".to_owned(),
             "--zone=holm --add-protocol=icmp".to_owned(),
+            "--zone=holm --add-protocol=ipv6-icmp".to_owned(),
             "--zone=holm --add-rich-rule='rule priority=32767 reject'".to_owned(),
         ],
+        Traffic::Discovery => vec!["--zone=holm --add-protocol=ipv6-icmp".to_owned()],
         Traffic::Relayed => {
             return vec![
                 "sed -i s/^StrictForwardPorts=.*/StrictForwardPorts=no/ /etc/firewalld/firewalld.conf"
@@ -81,17 +83,21 @@ fn firewalld(traffic: &Traffic) -> Vec<String> {
     options.iter().map(|options| format!("firewall-cmd --permanent {options}")).collect()
 }
 
-fn ufw(traffic: &Traffic) -> Vec<String> {
+fn ufw(traffic: &Traffic, is_ipv6: bool) -> Vec<String> {
+    // ufw's own commands cannot match translated connections or ICMP.
+    let in_file = |hook: &str, matches: &str| {
+        let six = if is_ipv6 { "6" } else { "" };
+        let rule = format!("-A ufw{six}-before-{hook} {matches} -j ACCEPT");
+        vec![
+            format!("sed -i '/^# End required lines/a {rule}' /etc/ufw/before{six}.rules"),
+            "ufw reload".to_owned(),
+        ]
+    };
     match traffic {
         Traffic::Routed => ["in", "out"].map(|way| format!("ufw route allow {way} on {BRIDGES}+")).to_vec(),
         Traffic::Dns => vec![format!("ufw allow in on {BRIDGES}+ to any port 53")],
-        // ufw's own commands cannot match translated connections.
-        Traffic::Relayed => vec![
-            "sed -i '/^# End required lines/a -A ufw-before-forward -m conntrack --ctstate DNAT -j ACCEPT' \
-             /etc/ufw/before.rules"
-                .to_owned(),
-            "ufw reload".to_owned(),
-        ],
+        Traffic::Discovery => in_file("input", &format!("-i {BRIDGES}+ -p ipv6-icmp")),
+        Traffic::Relayed => in_file("forward", "-m conntrack --ctstate DNAT"),
         Traffic::Bridged { bridge } => vec![format!("ufw route allow in on {bridge} out on {bridge}")],
         Traffic::Tunnel { .. } => vec![format!("ufw allow {TUNNEL_PORT}/udp")],
         Traffic::Replication { interface, protocol, ports } => {
@@ -111,6 +117,7 @@ fn iptables(table: &ForeignTable, (traffic, chain): &BlockedTraffic) -> Vec<Stri
         Traffic::Dns => {
             ["udp", "tcp"].map(|protocol| format!("-i {BRIDGES}+ -p {protocol} --dport 53")).to_vec()
         }
+        Traffic::Discovery => vec![format!("-i {BRIDGES}+ -p ipv6-icmp")],
         Traffic::Relayed => vec!["-m conntrack --ctstate DNAT".to_owned()],
         Traffic::Bridged { bridge } => vec![format!("-i {bridge} -o {bridge}")],
         Traffic::Tunnel { .. } => vec![format!("-p udp --dport {TUNNEL_PORT}")],
@@ -125,6 +132,7 @@ fn nft(table: &ForeignTable, (traffic, chain): &BlockedTraffic) -> Vec<String> {
     let matches = match traffic {
         Traffic::Routed => ["iifname", "oifname"].map(|key| format!("{key} \"{BRIDGES}*\"")).to_vec(),
         Traffic::Dns => vec![format!("iifname \"{BRIDGES}*\" meta l4proto {{ tcp, udp }} th dport 53")],
+        Traffic::Discovery => vec![format!("iifname \"{BRIDGES}*\" meta l4proto ipv6-icmp")],
         Traffic::Relayed => vec!["ct status dnat".to_owned()],
         Traffic::Bridged { bridge } => vec![format!("iifname \"{bridge}\" oifname \"{bridge}\"")],
         Traffic::Tunnel { .. } => vec![format!("udp dport {TUNNEL_PORT}")],

@@ -2,6 +2,7 @@
 //! joined ones through as many four-byte registers as they need.
 
 use super::attributes::Attributes;
+use super::table::Family;
 
 /// One step of a rule. A comparison that fails ends the rule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -46,7 +47,10 @@ pub enum Expression {
     SendTo {
         address: Register,
         port: Register,
+        is_ipv6: bool,
     },
+    /// Sends the packet from the IPv6 address in this register.
+    SendFromIpv6(Register),
     /// Sends the packet from the address of the interface through which it leaves.
     Masquerade,
     /// Sends a copy of the packet to the neighbour whose address and interface index are in these registers.
@@ -135,11 +139,15 @@ impl Expression {
                 let lookup = new().text(1, set).number(2, from.number());
                 ("lookup", if *is_map { lookup.number(3, from.number()) } else { lookup })
             }
-            Self::SendTo { address, port } => {
+            Self::SendTo { address, port, is_ipv6 } => {
                 const DESTINATION: u32 = 1;
-                const IPV4: u32 = 2;
-                let kind = new().number(1, DESTINATION).number(2, IPV4);
+                let family = if *is_ipv6 { Family::Ipv6 } else { Family::Ipv4 };
+                let kind = new().number(1, DESTINATION).number(2, family as u32);
                 ("nat", kind.number(3, address.number()).number(5, port.number()))
+            }
+            Self::SendFromIpv6(address) => {
+                const SOURCE: u32 = 0;
+                ("nat", new().number(1, SOURCE).number(2, Family::Ipv6 as u32).number(3, address.number()))
             }
             Self::Masquerade => ("masq", new()),
             Self::Copy { next_hop, interface } => {

@@ -91,6 +91,18 @@ impl Nftables {
         Ok(generation)
     }
 
+    /// The names of all tables of a family.
+    ///
+    /// # Errors
+    /// When the kernel has no nftables, or this process may not ask.
+    pub fn table_names(family: Family) -> io::Result<Vec<String>> {
+        let mut names = Vec::new();
+        dump(GET_TABLE, family as u8, &Attributes::default(), |_, _, body| {
+            names.extend(attributes::find(body, 1).map(|name| text(name).to_owned()));
+        })?;
+        Ok(names)
+    }
+
     /// The tables called `name`, at most one of each family.
     ///
     /// # Errors
@@ -102,6 +114,7 @@ impl Nftables {
                 1 => Family::Inet,
                 2 => Family::Ipv4,
                 7 => Family::Bridge,
+                10 => Family::Ipv6,
                 _ => return,
             };
             let of =

@@ -25,6 +25,8 @@ pub enum Family {
     Ipv4 = 2,
     /// Frames that cross a bridge.
     Bridge = 7,
+    /// As `Inet`, for IPv6 alone.
+    Ipv6 = 10,
 }
 
 /// Values to look up, or a map of them when it has `data`.

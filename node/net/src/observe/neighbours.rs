@@ -12,6 +12,8 @@ use super::{ObservedHost, attribute, bridge_of};
 use crate::desired::Mac;
 use crate::devices::Kind;
 use crate::netlink::Netlink;
+use crate::perform::EVERY_MAC;
+use crate::settings;
 
 fn listed(
     netlink: &mut Netlink,
@@ -36,14 +38,25 @@ fn mac_of(neighbour: &NeighbourMessage) -> Option<Mac> {
     })
 }
 
+fn destination_of(neighbour: &NeighbourMessage) -> Option<IpAddr> {
+    attribute(&neighbour.attributes, |one| match one {
+        NeighbourAttribute::Destination(NeighbourAddress::Inet(ip)) => Some(IpAddr::V4(*ip)),
+        NeighbourAttribute::Destination(NeighbourAddress::Inet6(ip)) => Some(IpAddr::V6(*ip)),
+        // The family of a forwarding entry says nothing about its address.
+        NeighbourAttribute::Destination(NeighbourAddress::Other(bytes)) => ip_of(bytes),
+        _ => None,
+    })
+}
+
 /// Reads the guests for whom the host answers: those on other nodes, and of other daemons here.
 pub fn neighbours(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<()> {
-    for flags in [NeighbourFlags::empty(), NeighbourFlags::Proxy] {
-        for neighbour in listed(netlink, AddressFamily::Inet, flags)? {
-            let ip = attribute(&neighbour.attributes, |one| match one {
-                NeighbourAttribute::Destination(NeighbourAddress::Inet(ip)) => Some(*ip),
-                _ => None,
-            });
+    let has_ipv6 = settings::ipv6::is_enabled();
+    let families = [AddressFamily::Inet].into_iter().chain(has_ipv6.then_some(AddressFamily::Inet6));
+    let tables =
+        families.flat_map(|family| [(family, NeighbourFlags::empty()), (family, NeighbourFlags::Proxy)]);
+    for (family, flags) in tables {
+        for neighbour in listed(netlink, family, flags)? {
+            let ip = destination_of(&neighbour);
             let Some(interface) = observed.interfaces.get(&neighbour.header.ifindex) else { continue };
             let Some(bridge) = bridge_of(&mut observed.devices, &interface.name) else { continue };
             match (ip, mac_of(&neighbour), neighbour.header.state) {
@@ -62,17 +75,15 @@ pub fn neighbours(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Res
 
 /// Reads the nodes to which tunnels and their bridges send frames for guests; only entries that both have count.
 pub fn guests(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<()> {
+    /// The states `NUD_NOARP` and `NUD_PERMANENT`. A learned entry has neither.
+    const STATIC: u16 = 0x40 | 0x80;
     let (mut nodes, mut known) = (Vec::new(), Vec::new());
     for entry in listed(netlink, AddressFamily::Bridge, NeighbourFlags::empty())? {
         let (Some(mac), number) = (mac_of(&entry), entry.header.ifindex) else { continue };
-        let node = attribute(&entry.attributes, |one| match one {
-            NeighbourAttribute::Destination(NeighbourAddress::Inet(ip)) => Some(IpAddr::V4(*ip)),
-            NeighbourAttribute::Destination(NeighbourAddress::Inet6(ip)) => Some(IpAddr::V6(*ip)),
-            // The family of a forwarding entry says nothing about its address.
-            NeighbourAttribute::Destination(NeighbourAddress::Other(bytes)) => ip_of(bytes),
-            _ => None,
-        });
-        match node {
+        if u16::from(entry.header.state) & STATIC == 0 {
+            continue;
+        }
+        match destination_of(&entry) {
             Some(node) if entry.header.flags.contains(NeighbourFlags::Own) => nodes.push((number, mac, node)),
             _ => known.push((number, mac)),
         }
@@ -81,7 +92,10 @@ pub fn guests(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<
     for (number, mac, node) in nodes {
         let Some(interface) = observed.interfaces.get(&number) else { continue };
         let Some(device) = observed.devices.get_mut(&interface.name) else { continue };
-        if let (Kind::Tunnel(tunnel), Ok(_)) = (&mut device.kind, known.binary_search(&(number, mac))) {
+        let Kind::Tunnel(tunnel) = &mut device.kind else { continue };
+        if mac == EVERY_MAC {
+            tunnel.floods_to.insert(node);
+        } else if known.binary_search(&(number, mac)).is_ok() {
             tunnel.guests.insert(mac, node);
         }
     }

@@ -1,159 +1,108 @@
-//! Restricts each guest to its own MAC and address, before a bridge learns anything from it.
+//! The table for frames: it checks their sources, and decides which of them reach a guest, the gateway or a tunnel.
 
-use super::matching::{ACCEPT, DROP, REGISTER, Rule, comes_through, compare, is_udp_to, load, rule};
-use crate::desired::{DesiredState, Kind, Network, Port};
+use std::net::{IpAddr, Ipv4Addr};
+
+use super::addresses::{SOURCE, Version, in_subnet};
+use super::matching::{
+    ACCEPT, DROP, REGISTER, Rule, arrives_at, comes_through, compare, is_udp_to, leaves_through, load, rule,
+};
+use super::sources::{self, IPV4, IPV6, ether_type, ports, set, tap_and, tap_key};
+use crate::desired::{DesiredState, LINK_LOCAL};
 use crate::names::{Scope, tap_name};
 use crate::nft::expression::{Expression, Header, Meta, Register, Verdict};
-use crate::nft::table::{Chain, Family, Hook, HookPoint, Set, Table, Type, interface, joined};
+use crate::nft::table::{Chain, Family, Hook, HookPoint, Table, Type, joined};
 
-const ARP: [u8; 2] = [0x08, 0x06];
-const REVERSE_ARP: [u8; 2] = [0x80, 0x35];
-const IPV4: [u8; 2] = [0x08, 0x00];
-const IPV6: [u8; 2] = [0x86, 0xdd];
-
-fn ether_type(value: [u8; 2]) -> [Expression; 2] {
-    [load(Header::Link, 12, 2), compare(&value)]
-}
-
-fn is_udp_from(port: u16) -> [Expression; 4] {
-    [load(Header::Network, 9, 1), compare(&[17]), load(Header::Transport, 0, 2), compare(&port.to_be_bytes())]
-}
-
-/// Looks up the tap from which a frame comes, joined with other fields of the frame.
-fn tap_and(claims: &[(Header, u8, u8)], set: &'static str) -> Rule {
-    let mut rule = vec![Expression::Meta { key: Meta::InterfaceIn, to: REGISTER }];
-    let mut next = 4;
-    for (header, offset, length) in claims {
-        let to = Register(next);
-        rule.push(Expression::Payload { header: *header, offset: *offset, length: *length, to });
-        next += length.div_ceil(4);
-    }
-    rule.push(Expression::Lookup { set, from: REGISTER, is_map: false });
-    rule
-}
-
-const SOURCE_MAC: (Header, u8, u8) = (Header::Link, 6, 6);
-const SOURCE_IP: (Header, u8, u8) = (Header::Network, 12, 4);
-const ARP_SENDER_MAC: (Header, u8, u8) = (Header::Network, 8, 6);
-const ARP_SENDER_IP: (Header, u8, u8) = (Header::Network, 14, 4);
-
-/// Sets of the table of frames.
-const MACS: &str = "macs";
-const ADDRESSES: &str = "addresses";
-const ANY_ADDRESS: &str = "any_address";
-const ON_LAN: &str = "on_lan";
+const TAPS: &str = "taps";
 const ANSWERED: &str = "answered";
 const HAIRPINS: &str = "hairpins";
+const TO_GUEST: &str = "to_guest";
 
 /// The table for frames that cross a bridge.
 pub fn frames(scope: Scope, wanted: &DesiredState) -> Table {
-    let ports =
-        || wanted.networks.iter().flat_map(|network| network.ports.iter().map(move |port| (network, port)));
-    let tap = |port: &Port| interface(&tap_name(scope, port.vm, port.index));
-    let set = |name, key: &[Type], elements: Vec<Vec<u8>>| Set {
-        name,
-        key: key.to_vec(),
-        data: Vec::new(),
-        elements: elements.into_iter().map(|key| (key, Vec::new())).collect(),
-    };
-    let taps = |name, holds: &dyn Fn(&Network, &Port) -> bool| {
-        let held = ports().filter(|(network, port)| holds(network, port));
-        set(name, &[Type::Interface], held.map(|(_, port)| tap(port).to_vec()).collect())
-    };
-    let macs = ports().map(|(_, port)| joined([&tap(port), &port.mac])).collect();
-    let addresses =
-        ports().filter_map(|(_, port)| Some(joined([&tap(port), &port.mac, &port.ip?.octets()]))).collect();
-    let hairpins = ports().filter(|(_, port)| !port.publish.is_empty());
-    let hairpins = hairpins.map(|(_, port)| joined([&tap(port), &tap(port)])).collect();
-    let sets = vec![
+    let all = || ports(wanted).map(|(_, port)| (tap_key(scope, port), port));
+    let hairpins = all().filter(|(_, port)| !port.publish.is_empty()).map(|(tap, _)| joined([&tap, &tap]));
+    let answered = all().filter(|(_, port)| port.ip.is_some()).map(|(tap, _)| tap);
+    let mut sets = sources::sets(scope, wanted);
+    sets.extend([
+        set(TAPS, &[Type::Interface], all().map(|(tap, _)| tap)),
         set(HAIRPINS, &[Type::Interface, Type::Interface], hairpins),
-        set(MACS, &[Type::Interface, Type::Mac], macs),
-        set(ADDRESSES, &[Type::Interface, Type::Mac, Type::Ipv4], addresses),
-        taps(ANY_ADDRESS, &|_, port| port.ip.is_none()),
-        taps(ON_LAN, &|network, _| matches!(network.kind, Kind::Lan(_))),
-        taps(ANSWERED, &|_, port| port.ip.is_some()),
+        set(ANSWERED, &[Type::Interface], answered),
+    ]);
+    // These run before all other rules, even those for routed packets that bridges may use.
+    let chain = |name, point, rules| Chain {
+        name,
+        hook: Some(Hook { kind: "filter", point, priority: -300 }),
+        rules,
+    };
+    let from_guest = [Expression::Verdict(Verdict::Jump(sources::FROM_GUEST))];
+    let to_guest = rule([&leaves_through(&scope.taps()), &[Expression::Verdict(Verdict::Jump(TO_GUEST))]]);
+    // Holm answers DHCP requests itself; no other server, of the site or a guest, should receive them.
+    let dhcp_requests = rule([&tap_and(&[], ANSWERED), &ether_type(IPV4), &is_udp_to(67), &DROP]);
+    // Every node has a gateway with the same addresses, which serves only the guests of that node.
+    let from_gateway = rule([&leaves_through(&scope.tunnels()), &is_to_group(), &DROP]);
+    let to_gateway = rule([&comes_through(&scope.tunnels()), &is_to_group(), &DROP]);
+    let mut chains = sources::chains(scope, wanted);
+    chains.extend([
+        Chain { name: TO_GUEST, hook: None, rules: only_to_attached_taps() },
+        chain("arriving", HookPoint::Prerouting, vec![rule([&comes_through(&scope.taps()), &from_guest])]),
+        chain("passing", HookPoint::Forward, vec![dhcp_requests, reflected_broadcasts(), to_guest.clone()]),
+        chain("to_host", HookPoint::Input, [vec![to_gateway], foreign_sources(scope, wanted)].concat()),
+        chain("from_host", HookPoint::Output, vec![from_gateway, to_guest]),
+    ]);
+    Table { family: Family::Bridge, name: scope.table(), sets, chains }
+}
+
+/// Whether the destination is a broadcast or multicast MAC.
+fn is_to_group() -> [Expression; 3] {
+    [load(Header::Link, 0, 1), Expression::Mask { register: REGISTER, mask: vec![1] }, compare(&[1])]
+}
+
+/// The tap of a detached interface stays in its bridge for as long as the guest keeps it open.
+fn only_to_attached_taps() -> Vec<Rule> {
+    let is_attached = [
+        Expression::Meta { key: Meta::InterfaceOut, to: REGISTER },
+        Expression::Lookup { set: TAPS, from: REGISTER, is_map: false },
     ];
-    let from_guest = Chain { name: "from_guest", hook: None, rules: from_guest() };
-    let into = [Expression::Verdict(Verdict::Jump("from_guest"))];
-    let arriving = Chain {
-        name: "arriving",
-        // Runs before all other rules, even those for routed packets that bridges may use.
-        hook: Some(Hook { kind: "filter", point: HookPoint::Prerouting, priority: -300 }),
-        rules: vec![rule([&comes_through(&scope.taps()), &into])],
-    };
-    let passing = Chain {
-        name: "passing",
-        hook: Some(Hook { kind: "filter", point: HookPoint::Forward, priority: -300 }),
-        // Holm answers DHCP requests itself; no other server, of the site or a guest, should receive them.
-        rules: vec![
-            rule([&tap_and(&[], ANSWERED), &ether_type(IPV4), &is_udp_to(67), &DROP]),
-            reflected_broadcasts(),
-        ],
-    };
-    Table { family: Family::Bridge, name: scope.table(), sets, chains: vec![from_guest, arriving, passing] }
+    vec![rule([&is_attached, &ACCEPT]), DROP.to_vec()]
 }
 
 /// Drops a guest's own broadcasts on their way back through its tap: the guest would take its ARP probes for those of
 /// another machine.
 fn reflected_broadcasts() -> Rule {
-    let to_group =
-        [load(Header::Link, 0, 1), Expression::Mask { register: REGISTER, mask: vec![1] }, compare(&[1])];
     let reflected = [
         Expression::Meta { key: Meta::InterfaceIn, to: REGISTER },
         Expression::Meta { key: Meta::InterfaceOut, to: Register(4) },
         Expression::Lookup { set: HAIRPINS, from: REGISTER, is_map: false },
     ];
-    rule([&to_group, &reflected, &DROP])
+    rule([&is_to_group(), &reflected, &DROP])
 }
 
-/// Accepts the frames that a guest may send, and drops all others.
-fn from_guest() -> Vec<Rule> {
-    let unknown = [load(Header::Network, 14, 4), compare(&[0; 4])];
-    let no_source = [load(Header::Network, 12, 4), compare(&[0; 4])];
-    let other_version_next = [load(Header::Network, 6, 1)];
-    let router_advertisement = [compare(&[58]), load(Header::Transport, 0, 1), compare(&[134])];
-    let dhcpv6_answer = [compare(&[17]), load(Header::Transport, 0, 2), compare(&547_u16.to_be_bytes())];
-    vec![
-        // The guest's own MAC and address, in ARP and in packets.
-        rule([
-            &ether_type(ARP),
-            &tap_and(&[SOURCE_MAC], MACS),
-            &tap_and(&[ARP_SENDER_MAC, ARP_SENDER_IP], ADDRESSES),
-            &ACCEPT,
-        ]),
-        // ARP probes: clients ask whether an address is in use before they take it.
-        rule([
-            &ether_type(ARP),
-            &tap_and(&[SOURCE_MAC], MACS),
-            &tap_and(&[ARP_SENDER_MAC], MACS),
-            &unknown,
-            &ACCEPT,
-        ]),
-        // After a migration the VMM sends a reverse ARP request, from which the LAN's switches learn the new port.
-        rule([
-            &ether_type(REVERSE_ARP),
-            &[load(Header::Link, 20, 2), compare(&[0, 3])],
-            &tap_and(&[SOURCE_MAC], MACS),
-            &tap_and(&[], ON_LAN),
-            &ACCEPT,
-        ]),
-        rule([&ether_type(IPV4), &is_udp_from(67), &DROP]),
-        rule([&ether_type(IPV4), &tap_and(&[SOURCE_MAC, SOURCE_IP], ADDRESSES), &ACCEPT]),
-        // DHCP requests of a guest without an address.
-        rule([&ether_type(IPV4), &tap_and(&[SOURCE_MAC], MACS), &no_source, &is_udp_to(67), &ACCEPT]),
-        // On a LAN with the site's own DHCP, Holm does not know the guest's address.
-        rule([
-            &ether_type(ARP),
-            &tap_and(&[ARP_SENDER_MAC], MACS),
-            &tap_and(&[SOURCE_MAC], MACS),
-            &tap_and(&[], ANY_ADDRESS),
-            &ACCEPT,
-        ]),
-        rule([&ether_type(IPV4), &tap_and(&[SOURCE_MAC], MACS), &tap_and(&[], ANY_ADDRESS), &ACCEPT]),
-        // A guest is no router of the LAN, and may not give out addresses.
-        rule([&ether_type(IPV6), &other_version_next, &router_advertisement, &DROP]),
-        rule([&ether_type(IPV6), &other_version_next, &dhcpv6_answer, &DROP]),
-        rule([&ether_type(IPV6), &tap_and(&[SOURCE_MAC], MACS), &tap_and(&[], ON_LAN), &ACCEPT]),
-        DROP.to_vec(),
-    ]
+/// Keeps extra addresses outside a `nat` network's subnets away from the host. It would route their packets without
+/// translation, so a guest could pose as a machine of the site, or as a guest of another network.
+fn foreign_sources(scope: Scope, wanted: &DesiredState) -> Vec<Rule> {
+    let mut rules = Vec::new();
+    for network in wanted.nat_networks() {
+        let ports = network.ports.iter().filter(|port| !port.options.extra_addresses.is_empty());
+        let taps = ports.map(|port| tap_name(scope, port.vm, port.index));
+        let tunnel = (!network.extra_addresses.is_empty()).then(|| scope.tunnel(network.number));
+        for interface in taps.chain(tunnel) {
+            rules.extend(network.subnets().map(|subnet| {
+                let version = Version::of(subnet.addr());
+                // The sources of DHCP requests and of neighbour discovery.
+                let not_routed = version.pick(
+                    in_subnet(SOURCE, IpAddr::V4(Ipv4Addr::UNSPECIFIED), false),
+                    in_subnet(version.source(), LINK_LOCAL, false),
+                );
+                let outside = in_subnet(version.source(), subnet, false);
+                rule([
+                    &arrives_at(&interface),
+                    &ether_type(version.pick(IPV4, IPV6)),
+                    &outside,
+                    &not_routed,
+                    &DROP,
+                ])
+            }));
+        }
+    }
+    rules
 }

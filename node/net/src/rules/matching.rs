@@ -1,6 +1,7 @@
 //! Conditions and actions from which rules are built.
 
 use crate::nft::expression::{Connection, Expression, Header, Meta, Register, Verdict};
+use crate::nft::table::interface;
 
 /// The expressions of a rule, in order.
 pub type Rule = Vec<Expression>;
@@ -25,6 +26,22 @@ pub fn comes_through(prefix: &str) -> [Expression; 2] {
 
 pub fn leaves_through(prefix: &str) -> [Expression; 2] {
     [Expression::Meta { key: Meta::InterfaceOut, to: REGISTER }, compare(prefix.as_bytes())]
+}
+
+/// As [`comes_through`], for exactly this name.
+pub fn arrives_at(name: &str) -> [Expression; 2] {
+    [Expression::Meta { key: Meta::InterfaceIn, to: REGISTER }, compare(&interface(name))]
+}
+
+/// As [`leaves_through`], for exactly this name.
+pub fn leaves_at(name: &str) -> [Expression; 2] {
+    [Expression::Meta { key: Meta::InterfaceOut, to: REGISTER }, compare(&interface(name))]
+}
+
+/// Whether the connection was made to a published port.
+pub fn is_published() -> [Expression; 3] {
+    const DESTINATION_TRANSLATED: u32 = 1 << 5;
+    connection(Connection::Status, DESTINATION_TRANSLATED)
 }
 
 pub fn is_udp_to(port: u16) -> [Expression; 4] {

@@ -2,8 +2,8 @@
 
 use ipnet::Ipv4Net;
 
+use super::addresses::{DESTINATION, SOURCE, in_subnet, is_ipv4};
 use super::matching::{ACCEPT, DROP, comes_through, leaves_through, rule};
-use super::packets::{DESTINATION, SOURCE, in_subnet, is_ipv4};
 use crate::names::{MESHES, Scope};
 use crate::nft::table::{Chain, Family, Hook, HookPoint, Table};
 

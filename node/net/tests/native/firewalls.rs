@@ -106,6 +106,17 @@ fn advice_opens_the_ports_of_replication() {
     site.run(|| TcpStream::connect_timeout(&"192.0.2.1:17999".parse().unwrap(), PATIENCE)).expect("open");
 }
 
+/// Prepares scripts in which ufw has a copy of its configuration in `dir`, without the kernel settings that it would apply.
+pub fn with_own_ufw(dir: &std::path::Path) -> impl Fn(&str) -> String {
+    let copy = dir.display();
+    move |script| {
+        format!(
+            "[ -e {copy}/ufw ] || {{ cp -a /etc/ufw {copy}/ufw; : > {copy}/ufw/sysctl.conf; }}
+             unshare --mount sh -e <<'END'\nmount --bind {copy}/ufw /etc/ufw\n{script}\nEND"
+        )
+    }
+}
+
 #[test]
 fn advice_opens_ufw_across_a_reboot() {
     let name = "advice_opens_ufw_across_a_reboot";
@@ -116,15 +127,8 @@ fn advice_opens_ufw_across_a_reboot() {
         drop(writeln!(std::io::stderr(), "SKIPPED: {name}: needs the program ufw"));
         return;
     }
-    // ufw gets a copy of its configuration, without the kernel settings that it would apply.
     let dir = tempfile::tempdir().expect("a directory");
-    let copy = dir.path().display();
-    let run = |script: &str| {
-        format!(
-            "[ -e {copy}/ufw ] || {{ cp -a /etc/ufw {copy}/ufw; : > {copy}/ufw/sysctl.conf; }}
-             unshare --mount sh -e <<'END'\nmount --bind {copy}/ufw /etc/ufw\n{script}\nEND"
-        )
-    };
+    let run = with_own_ufw(dir.path());
     let start = "ufw logging off; ufw --force enable";
     let found = follow_advice(run, start, "nft flush ruleset; /lib/ufw/ufw-init start");
     assert!(found[0].starts_with("ufw blocks the traffic of VMs"), "{found:#?}");

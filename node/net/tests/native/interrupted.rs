@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use holm_model::port::ExtraAddress;
 use holm_net::desired::{DesiredState, RemotePort};
 use holm_net::netlink::Netlink;
 use holm_net::perform::perform;
@@ -36,7 +37,12 @@ fn networks_are_finished_or_removed_after_a_kill_at_any_step() {
     all.networks[0].remote =
         vec![RemotePort { mac: far.mac, ip: far.ip, node: "192.0.2.2".parse().expect("an address") }];
     let nothing = DesiredState::default();
-    for (from, to) in [(&nothing, &all), (&all, &nothing)] {
+    let mut extended = all.clone();
+    let extra = ExtraAddress { subnet: "10.86.1.0/24".parse().expect("a subnet"), mac: None };
+    let network = &mut extended.networks[0];
+    (network.subnet6, network.extra_addresses) = ("fd00:86::/64".parse().ok(), [extra].into());
+    network.ports[0].options.extra_addresses.push(extra);
+    for (from, to) in [(&nothing, &all), (&all, &nothing), (&all, &extended), (&extended, &all)] {
         let mut count = 0;
         loop {
             node.reconcile(from);

@@ -1,18 +1,30 @@
 //! Networks of nodes at native speed: each node, the site and each guest is a network namespace, and a process has a
 //! guest's tap open like a VM. Needs root, and `ip`, `ping` and `udhcpc`; the tests report a missing one and pass.
 
+mod advertisements;
+mod bandwidth;
 mod deceit;
+mod detached;
+mod dual_stack;
+mod extra_addresses;
 mod firewalls;
 mod guest;
+mod icmpv6;
 mod interrupted;
+mod ipv6;
+mod ipv6_deceit;
+mod ipv6_firewalls;
+mod ipv6_host;
 mod lan;
 mod managed;
 mod mesh;
 mod migration;
+mod names;
 mod namespace;
 mod node;
 mod one_node;
 mod published;
+mod running;
 mod several_nodes;
 mod trouble;
 mod tunnels;

@@ -1,16 +1,18 @@
 //! A guest that migrates live. Its namespace, with all its connections, is plugged into a tap of another node.
 
+use std::collections::BTreeSet;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Shutdown, TcpListener, TcpStream};
 
+use holm_model::port::ExtraAddress;
 use holm_net::desired::{DesiredState, Port, Protocol, Publish, PublishedElsewhere, Relay};
 use holm_net::{tap, tap_name};
 
+use crate::dual_stack;
 use crate::guest::Guest;
 use crate::lan::{lan, lan_port};
 use crate::namespace::{Namespace, PATIENCE, is_possible};
 use crate::node::{Node, port};
-use crate::several_nodes;
 
 const GUEST: Ipv4Addr = Ipv4Addr::new(10, 86, 0, 2);
 const SSH: Publish = Publish { protocol: Protocol::Tcp, node_port: 2222, guest_port: 22 };
@@ -24,6 +26,8 @@ struct Cluster {
     /// The guest's node, and then its earlier nodes.
     trail: Vec<usize>,
     ssh_server: TcpListener,
+    /// The extra addresses of the network, which make its tunnels learn and flood.
+    extra_addresses: BTreeSet<ExtraAddress>,
 }
 
 /// Both ends of a connection, with its description.
@@ -31,25 +35,16 @@ struct Connection(String, TcpStream, TcpStream);
 
 impl Cluster {
     fn new(filters_bridges: u8) -> Self {
-        let (nodes, site) = Node::connected(["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
-        site.sh("ip address add 192.0.2.100/24 dev switch");
-        let setting = "/proc/sys/net/bridge/bridge-nf-call-iptables";
-        for (node, wanted) in nodes.iter().zip(wanted(&nodes, &[0], None)) {
-            node.namespace.sh(&format!("[ ! -e {setting} ] || echo {filters_bridges} > {setting}"));
-            node.reconcile(&wanted);
-        }
-        let (guest, neighbour) = (nodes[0].guest(&port(2)), nodes[2].guest(&port(3)));
-        guest.configure(2);
-        neighbour.configure(3);
-        for guest in [&guest, &neighbour] {
-            guest.namespace.sh("ip link set eth0 mtu 1450");
-        }
-        let ssh_server = guest.namespace.run(|| TcpListener::bind("0.0.0.0:22").expect("a server"));
-        Self { nodes, site, guest, neighbour, trail: vec![0], ssh_server }
+        let (nodes, site) = dual_stack::nodes(filters_bridges);
+        dual_stack::settle(&nodes, &wanted(&nodes, &[0], None));
+        let (guest, neighbour) = (dual_stack::guest(&nodes[0], 2), dual_stack::guest(&nodes[2], 3));
+        let ssh_server = dual_stack::listen(&guest.namespace, 22);
+        Self { nodes, site, guest, neighbour, trail: vec![0], ssh_server, extra_addresses: BTreeSet::new() }
     }
 
     fn follow(&self, destination: Option<usize>) {
-        for (node, wanted) in self.nodes.iter().zip(wanted(&self.nodes, &self.trail, destination)) {
+        for (node, mut wanted) in self.nodes.iter().zip(wanted(&self.nodes, &self.trail, destination)) {
+            wanted.networks[0].extra_addresses.clone_from(&self.extra_addresses);
             node.settle(&wanted, "during a migration");
         }
     }
@@ -65,8 +60,9 @@ impl Cluster {
     /// Opens every kind of connection that the guest can have.
     fn connect(&self) -> Vec<Connection> {
         let here = self.trail[0];
-        let outside = self.site.run(|| TcpListener::bind("192.0.2.100:0").expect("a server"));
-        let site = outside.local_addr().expect("its address").to_string();
+        let outside = dual_stack::listen(&self.site, 0);
+        let port = outside.local_addr().expect("its address").port();
+        let guest6 = format!("[{}]:22", dual_stack::address(2));
         let open = |what: &str, caller: &Namespace, address: &str, server: &TcpListener| {
             let what = format!("{what} to {address}, opened on node {here}");
             let address = address.parse().expect("an address");
@@ -80,7 +76,13 @@ impl Cluster {
             open("the site", &self.site, "192.0.2.1:2222", &self.ssh_server),
             open("the site", &self.site, "192.0.2.2:2222", &self.ssh_server),
             open("the site", &self.site, "192.0.2.3:2222", &self.ssh_server),
-            open("the guest", &self.guest.namespace, &site, &outside),
+            open("the node", &self.nodes[here].namespace, &guest6, &self.ssh_server),
+            open("a neighbour", &self.neighbour.namespace, &guest6, &self.ssh_server),
+            open("the site", &self.site, "[2001:db8::1]:2222", &self.ssh_server),
+            open("the site", &self.site, "[2001:db8::2]:2222", &self.ssh_server),
+            open("the site", &self.site, "[2001:db8::3]:2222", &self.ssh_server),
+            open("the guest", &self.guest.namespace, &format!("[2001:db8::100]:{port}"), &outside),
+            open("the guest", &self.guest.namespace, &format!("192.0.2.100:{port}"), &outside),
         ]
     }
 }
@@ -89,8 +91,9 @@ impl Cluster {
 fn wanted(nodes: &[Node; 3], trail: &[usize], destination: Option<usize>) -> [DesiredState; 3] {
     let mut ports = [vec![], vec![], vec![port(3)]];
     ports[trail[0]].push(Port { publish: vec![SSH], ..port(2) });
-    let mut all = several_nodes::wanted(nodes, &ports);
-    let IpAddr::V4(holder) = nodes[trail[0]].host.address else { panic!("an IPv4 address") };
+    let mut all = dual_stack::wanted(nodes, &ports);
+    let holder: [IpAddr; 2] =
+        [nodes[trail[0]].host.address, format!("2001:db8::{}", trail[0] + 1).parse().expect("an address")];
     let relay = |is_first, to: usize| Relay {
         guest: GUEST,
         is_first,
@@ -98,11 +101,11 @@ fn wanted(nodes: &[Node; 3], trail: &[usize], destination: Option<usize>) -> [De
         address: nodes[to].host.address,
     };
     for (n, wanted) in all.iter_mut().enumerate() {
-        wanted.node = n as u64 + 1;
         wanted.members = nodes.iter().map(|node| node.host.address).collect();
         if n != trail[0] {
-            wanted.published_elsewhere =
-                vec![PublishedElsewhere { protocol: SSH.protocol, node_port: SSH.node_port, node: holder }];
+            wanted.published_elsewhere = holder
+                .map(|node| PublishedElsewhere { protocol: SSH.protocol, node_port: SSH.node_port, node })
+                .into();
         }
         let network = &mut wanted.networks[0];
         if let Some(place) = trail.iter().position(|node| *node == n) {
@@ -144,8 +147,10 @@ fn tcp_connections_survive_migrations_across_three_nodes_and_back() {
     if !is_possible("tcp_connections_survive_migrations_across_three_nodes_and_back") {
         return;
     }
-    for filters_bridges in [0, 1] {
+    let extra = ExtraAddress { subnet: "10.86.1.0/24".parse().expect("a subnet"), mac: None };
+    for (filters_bridges, extra) in [(0, None), (1, None), (1, Some(extra))] {
         let mut cluster = Cluster::new(filters_bridges);
+        cluster.extra_addresses.extend(extra);
         let mut connections = Vec::new();
         for destination in [1, 2, 0] {
             // The prepared destination disturbs neither new nor open connections.

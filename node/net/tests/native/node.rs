@@ -8,7 +8,6 @@ use holm_model::VmId;
 use holm_net::desired::{DesiredState, Kind, Network, Port};
 use holm_net::devices::{self, Device};
 use holm_net::host::{Host, HostPlan};
-use holm_net::leases::leases;
 use holm_net::managers::Managers;
 use holm_net::names::{Scope, tap_name};
 use holm_net::netlink::Netlink;
@@ -123,16 +122,15 @@ impl Node {
     /// Makes the host match, and runs the servers for guests.
     #[track_caller]
     pub fn run(&self, wanted: &DesiredState, resolvers: Resolvers) -> Daemon {
-        let todo = self.reconcile(wanted);
-        let mtu = u16::try_from(todo.mtu).expect("an MTU");
-        let leases = leases(self.host.scope, wanted, mtu, &[], &todo.lans);
+        self.reconcile(wanted);
+        let (scope, wanted, after) = (self.host.scope, wanted.clone(), self.reconcile(wanted));
         let (stop, stopped) = oneshot::channel::<()>();
         self.namespace.run(|| {
             std::thread::spawn(move || {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
                 runtime.expect("a runtime").block_on(async {
                     let mut servers = Servers::new(resolvers);
-                    servers.serve(leases);
+                    servers.serve(scope, &wanted, &after);
                     let _ = stopped.await;
                 });
             })
@@ -150,6 +148,9 @@ impl Node {
 /// Port `n` of a network, with address 10.86.0.`n`.
 pub fn port(n: u8) -> Port {
     Port {
+        options: Default::default(),
+        project: "default".into(),
+        has_migrated: false,
         vm: VmId(uuid::Uuid::from_u128(n.into())),
         index: 0,
         mac: [0x52, 0x54, 0, 0, 0, n],

@@ -1,8 +1,7 @@
 //! One node: addresses, the gateway, and the site behind it.
 
 use std::collections::BTreeSet;
-use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::time::{Duration, Instant};
+use std::net::{TcpListener, TcpStream};
 
 use holm_net::Networks;
 use holm_net::desired::{DesiredState, Port, Protocol, Publish};
@@ -80,41 +79,6 @@ fn a_guest_gets_its_address_and_reaches_the_site_behind_the_address_of_its_node(
     assert!(node.namespace.reaches("10.86.0.2"), "the node reaches its guest");
     site.sh("ip route add 10.86.0.0/16 via 192.0.2.1");
     assert!(site.is_cut_off_from("10.86.0.2"), "nobody outside reaches a guest");
-}
-
-#[test]
-fn a_guest_asks_its_gateway_for_names() {
-    if !is_possible("a_guest_asks_its_gateway_for_names") {
-        return;
-    }
-    let node = Node::new("192.0.2.1");
-    let site = node.site();
-    let resolver = site.run(|| UdpSocket::bind("192.0.2.100:53").expect("a resolver"));
-    let conf = tempfile::NamedTempFile::new().expect("a file");
-    std::fs::write(conf.path(), "nameserver 192.0.2.100\n").expect("write it");
-    let _daemon = node.run(&nat(vec![port(2)]), Resolvers(conf.path().into()));
-    let guest = node.guest(&port(2));
-    guest.ask_dhcp().expect("an answer");
-    let question = guest.namespace.run(|| UdpSocket::bind("10.86.0.2:0").expect("a socket"));
-    question.connect("10.86.0.1:53").expect("the gateway");
-    question.set_read_timeout(Some(Duration::from_secs(1))).expect("a time limit");
-    resolver.set_read_timeout(Some(Duration::from_millis(100))).expect("a time limit");
-    let mut buffer = [0; 64];
-    let begun = Instant::now();
-    let length = loop {
-        let _ = question.send(b"where?");
-        while let Ok((length, node_port)) = resolver.recv_from(&mut buffer) {
-            let (asked, by) = (&buffer[..length], node_port.ip().to_string());
-            assert_eq!((asked, by.as_str()), (&b"where?"[..], "192.0.2.1"));
-            resolver.send_to(b"here", node_port).expect("answer");
-        }
-        match question.recv(&mut buffer) {
-            Ok(length) => break length,
-            // The gateway drops an answer that is late, and guests ask again.
-            Err(error) => assert!(begun.elapsed() < PATIENCE, "{error}"),
-        }
-    };
-    assert_eq!(&buffer[..length], b"here");
 }
 
 #[test]

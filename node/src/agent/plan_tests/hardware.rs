@@ -13,7 +13,13 @@ fn hardware(volumes: &[(u128, u64)]) -> Hardware {
         id: VolumeId(Uuid::from_u128(*id)),
         size_gib: *size_gib,
     };
-    Hardware { vcpus: 1, memory_mib: 64, disk_gib: 2, volumes: volumes.iter().map(volume).collect() }
+    Hardware {
+        vcpus: 1,
+        memory_mib: 64,
+        disk_gib: 2,
+        volumes: volumes.iter().map(volume).collect(),
+        interfaces: Default::default(),
+    }
 }
 
 fn changed(vm: Vm) -> Vm {

@@ -43,7 +43,7 @@ pub fn services(state: &State, me: NodeId, address: Lookup) -> Vec<Service> {
     let mut services = Vec::new();
     for (_, mirror) in state.mirrors() {
         for member in mirror.members().filter_map(|member| state.nodes.get(&member.node)) {
-            if let Some(IpAddr::V4(node)) = drbd_address(state, member, address) {
+            if let Some(node) = drbd_address(state, member, address) {
                 let is_here = member.id == me;
                 services.push(Service { node, protocol: Protocol::Tcp, port: mirror.port(), is_here });
             }

@@ -53,7 +53,7 @@ impl Setting {
     fn added_to(&self, present: &[Port]) -> SetVmNetworks {
         // An interface keeps the MAC and the address that the request leaves out.
         let unchanged =
-            |port: &Port| PortRequest { network: port.network_id.to_string(), ip: None, mac: None };
+            |port: &Port| PortRequest { network: port.network_id.to_string(), ..Default::default() };
         let (networks, publish) = (present.iter().map(unchanged).collect(), published(present).collect());
         let mut request = SetVmNetworks { networks, publish, allow_reserved_ports: false };
         match self {

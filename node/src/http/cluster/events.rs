@@ -179,6 +179,7 @@ fn shown(event: &holm_model::Event) -> Event {
             | Kind::Snapshot
             | Kind::Alert
             | Kind::AlertTarget
+            | Kind::SecurityGroup
             | Kind::Cell => EventKind::Cluster,
             Kind::Node | Kind::Label => EventKind::Node,
             Kind::Flavor => EventKind::Flavor,
@@ -202,6 +203,7 @@ fn shown(event: &holm_model::Event) -> Event {
             | Kind::Snapshot
             | Kind::Alert
             | Kind::AlertTarget
+            | Kind::SecurityGroup
             | Kind::Operation => {
                 format!("{} {}", event.kind, event.what)
             }

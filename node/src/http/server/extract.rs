@@ -44,6 +44,19 @@ impl<S: Send + Sync> FromRequestParts<S> for Named {
     }
 }
 
+/// The names or ids of a record and of one of its parts in the path.
+pub struct NamedPair(pub String, pub String);
+
+impl<S: Send + Sync> FromRequestParts<S> for NamedPair {
+    type Rejection = Failure;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self> {
+        let rejected = |rejection: PathRejection| Failure::new(Code::NotFound, rejection.body_text());
+        let Path((record, part)) = Path::from_request_parts(parts, state).await.map_err(rejected)?;
+        Ok(Self(record, part))
+    }
+}
+
 /// A write with a JSON body (or none, if all fields of `T` have defaults), and the intent that its headers state.
 pub struct Change<T> {
     pub body: T,

@@ -198,6 +198,7 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         mac: port.mac.to_string(),
         ip: port.ip.map(|ip| ip.to_string()),
         publish: port.publish.clone(),
+        ..Default::default()
     };
     api::Vm {
         id: vm.id.0,

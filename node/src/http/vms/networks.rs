@@ -30,7 +30,7 @@ async fn set_networks(
     render(&app, &intent, networks::replace(&app, &intent, &name, &body).await?)
 }
 
-/// Publish or close single ports of a VM.
+/// Publish or close single ports of a VM, or set its security groups.
 ///
 /// The other ports stay published, including ports that a concurrent request publishes.
 #[utoipa::path(patch, path = "/v1/vms/{vm}/networks", tag = "vms",

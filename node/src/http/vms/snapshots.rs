@@ -1,11 +1,10 @@
 //! `/v1/snapshots` and `/v1/vms/{vm}/snapshots`.
 
-use axum::extract::{FromRequest, FromRequestParts, Path, Request, State};
-use axum::http::request::Parts;
+use axum::extract::{FromRequest, Request, State};
 use axum::response::{IntoResponse, Response};
 use holm_api::{
-    Code, Consistency, CreateSnapshot, CreateSnapshotQuery, Deleted, List, ListQuery, Operation,
-    ProjectListQuery, ReadQuery, RestoreSnapshot, Snapshot, SnapshotCost,
+    Consistency, CreateSnapshot, CreateSnapshotQuery, Deleted, List, ListQuery, Operation, ProjectListQuery,
+    ReadQuery, RestoreSnapshot, Snapshot, SnapshotCost,
 };
 use holm_model::SnapshotId;
 use holm_model::reply::Outcome;
@@ -15,8 +14,8 @@ use crate::http::operations::begun;
 use crate::http::server::page::Page;
 use crate::http::server::proxy::forward;
 use crate::http::server::{
-    Answer, Change, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, ProjectHeader, Query, Route, View,
-    WriteHeaders, route,
+    Answer, Change, Keys, ListRequest, Listed, MatchHeader, Named, NamedPair, NoBody, ProjectHeader, Query,
+    Route, View, WriteHeaders, route,
 };
 use crate::ops::snapshots::{self, shown};
 use crate::ops::vms::location::{Place, place};
@@ -31,20 +30,6 @@ pub fn routes() -> Vec<Route> {
         route!(restore, Operator, Project),
         route!(delete, Operator, Project),
     ]
-}
-
-/// The VM and the snapshot in the path.
-struct Names(String, String);
-
-impl FromRequestParts<Shared> for Names {
-    type Rejection = Failure;
-
-    async fn from_request_parts(parts: &mut Parts, app: &Shared) -> Result<Self> {
-        let path = Path::<(String, String)>::from_request_parts(parts, app).await;
-        let Path((vm, snapshot)) =
-            path.map_err(|rejection| Failure::new(Code::NotFound, rejection.body_text()))?;
-        Ok(Self(vm, snapshot))
-    }
 }
 
 /// Take a snapshot of all local disks of a VM.
@@ -113,7 +98,7 @@ async fn list(
 async fn show(
     State(app): State<Shared>,
     project: Project,
-    Names(vm, name): Names,
+    NamedPair(vm, name): NamedPair,
     Query(query): Query<ReadQuery>,
 ) -> Result<Answer<Snapshot>> {
     let read = ops::Snapshot::take(&app.raft, query.consistency).await?;
@@ -132,7 +117,7 @@ async fn show(
     responses((status = 202, body = Operation)))]
 async fn restore(
     State(app): State<Shared>,
-    Names(vm, name): Names,
+    NamedPair(vm, name): NamedPair,
     Change { body, intent }: Change<RestoreSnapshot>,
 ) -> Result<Answer<Operation>> {
     begun(&app, &snapshots::restore(&app, &intent, &vm, &name, body).await?).await
@@ -148,7 +133,7 @@ async fn restore(
     responses((status = 202, body = Deleted)))]
 async fn delete(
     State(app): State<Shared>,
-    Names(vm, name): Names,
+    NamedPair(vm, name): NamedPair,
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Deleted>> {
     let before = app.raft.state();

@@ -4,7 +4,7 @@
 use std::net::SocketAddrV4;
 
 use holm_model::network::{Bridge, NetworkKind};
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 
 use super::hosts::Host;
 use crate::ops::{Failure, Result};
@@ -43,6 +43,23 @@ pub fn check(kind: &NetworkKind, hosts: &[Host]) -> Result<()> {
         }
         NetworkKind::Bridge(bridge) => check_range(bridge, hosts).and_then(|()| check_device(bridge, hosts)),
     }
+}
+
+/// Refuses an IPv6 subnet that a host uses itself.
+pub fn check_subnet6(subnet: Option<Ipv6Net>, hosts: &[Host]) -> Result<()> {
+    let Some(subnet) = subnet else { return Ok(()) };
+    for host in hosts {
+        let addresses = host.interfaces.iter().flatten().flat_map(|interface| &interface.addresses);
+        let mut own = addresses.filter_map(|text| text.parse::<Ipv6Net>().ok());
+        if let Some(own) = own.find(|own| own.contains(&subnet.network()) || subnet.contains(&own.addr())) {
+            let (own, node) = (own.trunc(), &host.node.name);
+            let message = format!("{subnet} overlaps {own}, a subnet that node `{node}` uses itself");
+            let hint = "choose another `--subnet6`, or use `--ipv6 on` to get a free one. An administrator can set it \
+                        anyway with `--force`";
+            return Err(Failure::invalid("subnet6", message).hint(hint));
+        }
+    }
+    Ok(())
 }
 
 fn check_range(bridge: &Bridge, hosts: &[Host]) -> Result<()> {

@@ -43,6 +43,9 @@ impl Batch {
         let names = names(body)?;
         check(body)?;
         publish::check_override(&intent.caller, body.allow_reserved_ports)?;
+        if body.networks.iter().flatten().any(|port| port.extra_addresses.iter().flatten().next().is_some()) {
+            super::port_options::require_administrator(&intent.caller)?;
+        }
         // This node may not have received the named cell yet.
         let destination = match (&body.cell, destination(&app.raft.state().state, body)) {
             (Some(_), Err(_)) => destination(&app.raft.read(READ_TIMEOUT).await?.state, body)?,

@@ -110,6 +110,7 @@ fn scheduling(state: &Model, project: &Project, body: &CreateVm) -> Result<Sched
         near: body.near.clone(),
         priority: body.priority.unwrap_or(0),
         preemptible: body.preemptible,
+        has_security_groups: false,
     })
 }
 
@@ -135,7 +136,11 @@ fn named(body: &CreateVm) -> impl Iterator<Item = (Kind, &str)> {
     let one = one.chain(body.group.iter().map(of(Kind::Group))).chain(networks.map(of(Kind::Network)));
     let many = vms.map(of(Kind::Vm)).chain(body.volumes.iter().map(of(Kind::Volume)));
     let keys = body.keypairs.iter().map(of(Kind::Keypair));
-    one.chain(many).chain(keys).map(|(kind, name): (Kind, &String)| (kind, name.as_str()))
+    let security = body.networks.iter().flatten().flat_map(|port| port.security_groups.iter().flatten());
+    one.chain(many)
+        .chain(keys)
+        .chain(security.map(of(Kind::SecurityGroup)))
+        .map(|(kind, name): (Kind, &String)| (kind, name.as_str()))
 }
 
 fn to_policies(body: &CreateVm) -> VmPolicies {

@@ -7,12 +7,12 @@ use holm_model::flavor::{Flavor, Size};
 use holm_model::guest::GuestSeed;
 use holm_model::image::{Image, ImageKind};
 use holm_model::network::{DEFAULT_NETWORK, NetworkKind};
-use holm_model::port::Publish;
+use holm_model::port::{Port, Publish};
 use holm_model::reply::Kind;
 use holm_model::{State as Model, vm};
 
-use super::publish;
 use super::restore::to_request;
+use super::{port_options, publish};
 use crate::ops::keypairs::read_ssh_key;
 use crate::ops::networks::request::read_ip;
 use crate::ops::{Failure, Result};
@@ -55,7 +55,7 @@ pub fn keys(state: &Model, project: &str, body: &CreateVm) -> Result<Vec<String>
 
 /// The guest's networks, and its data for cloud-init.
 pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Result<NewGuest> {
-    let ports = ports(state, project, body.networks.as_deref(), &body.publish)?;
+    let ports = ports(state, project, &[], body.networks.as_deref(), &body.publish)?;
     if !body.allow_reserved_ports {
         publish::refuse_reserved(state, ports.iter().flat_map(|port| &port.publish))?;
     }
@@ -98,19 +98,17 @@ pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
 pub fn ports(
     state: &Model,
     project: &str,
+    present: &[Port],
     networks: Option<&[PortRequest]>,
     publish: &[String],
 ) -> Result<Vec<NewPort>> {
     let ports = match networks {
         Some(networks) => {
-            networks.iter().map(|wanted| port(state, project, wanted)).collect::<Result<_>>()?
+            networks.iter().map(|wanted| port(state, project, present, wanted)).collect::<Result<_>>()?
         }
         None => {
             let default = state.find_usable_network(project, DEFAULT_NETWORK);
-            default
-                .map(|network| NewPort { network: network.id, mac: None, ip: None, publish: Vec::new() })
-                .into_iter()
-                .collect::<Vec<_>>()
+            default.map(|network| NewPort::on(network.id)).into_iter().collect::<Vec<_>>()
         }
     };
     with_published(state, ports, publish::read_all("publish", publish)?)
@@ -133,12 +131,14 @@ pub fn with_published(state: &Model, mut ports: Vec<NewPort>, publish: Vec<Publi
     Ok(ports)
 }
 
-fn port(state: &Model, project: &str, wanted: &PortRequest) -> Result<NewPort> {
+/// One requested interface of a VM that has the ports `present`.
+pub fn port(state: &Model, project: &str, present: &[Port], wanted: &PortRequest) -> Result<NewPort> {
     let network = state.find_usable_network(project, &wanted.network);
     let network =
         network.ok_or_else(|| Failure::unknown_reference("networks", Kind::Network, &wanted.network))?;
     let mac = wanted.mac.as_deref().map(|text| text.trim().parse()).transpose();
     Ok(NewPort {
+        options: port_options::read(state, project, present, network.id, &wanted.options())?,
         network: network.id,
         mac: mac.map_err(|error| Failure::invalid("mac", error))?,
         ip: wanted.ip.as_deref().map(|text| read_ip("ip", text)).transpose()?,

@@ -1,18 +1,24 @@
 //! Changes the networks and published ports of a VM.
 
-use holm_api::{Code, PatchVmNetworks, SetVmNetworks};
+use holm_api::{Code, InterfaceOptions, PatchVmNetworks, SetVmNetworks};
 use holm_model::access::AccessRole;
 use holm_model::command::{NewPort, SetVmPorts};
 use holm_model::port::{Port, Publish};
 use holm_model::{Command, State as Model, vm};
 use parking_lot::Mutex;
 
-use super::{guest, publish};
+use super::{guest, port_options, publish};
 use crate::app::App;
-use crate::ops::{Accepted, Basis, Failure, Intent, Result, perform};
+use crate::ops::{Accepted, Failure, Intent, Result, perform_until_current};
 
-/// How often a change is computed again because another request changed the VM first.
-const TRIES: usize = 128;
+/// The way in which a request changes the ports.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// It gives the whole list. The interfaces of a running VM must stay the same.
+    List { allow_reserved_ports: bool },
+    /// It attaches or detaches one interface, which a running guest can follow.
+    OneInterface,
+}
 
 /// A change of ports that took effect.
 pub struct PortsChanged {
@@ -22,27 +28,43 @@ pub struct PortsChanged {
 }
 
 /// Computes the new interfaces of a VM.
-type NewPorts<'a> = dyn Fn(&Model, &vm::Vm) -> Result<Vec<NewPort>> + Sync + 'a;
+pub(super) type NewPorts<'a> = dyn Fn(&Model, &vm::Vm) -> Result<Vec<NewPort>> + Sync + 'a;
 
 /// Replaces the networks and the published ports.
 pub async fn replace(app: &App, intent: &Intent, name: &str, body: &SetVmNetworks) -> Result<PortsChanged> {
-    let ports =
-        |state: &Model, vm: &vm::Vm| guest::ports(state, &vm.project, Some(&body.networks), &body.publish);
-    replace_ports(app, intent.clone(), name, body.allow_reserved_ports, &ports).await
+    let ports = |state: &Model, vm: &vm::Vm| {
+        guest::ports(state, &vm.project, state.ports_of(vm.id), Some(&body.networks), &body.publish)
+    };
+    replace_ports(app, intent, name, Mode::List { allow_reserved_ports: body.allow_reserved_ports }, &ports)
+        .await
 }
 
-/// Publishes or closes single ports, and keeps the others.
+/// Publishes or closes single ports, and keeps the others. Can also set the security groups of all interfaces.
 pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchVmNetworks) -> Result<PortsChanged> {
-    if body.publish_add.is_empty() && body.unpublish.is_empty() {
-        return Err(Failure::missing("publish_add", "is required, unless the request closes a port"));
+    if body.publish_add.is_empty() && body.unpublish.is_empty() && body.security_groups.is_none() {
+        return Err(Failure::missing(
+            "publish_add",
+            "is required, unless the request closes a port or sets the security groups",
+        ));
     }
     let ports = |state: &Model, vm: &vm::Vm| {
         let present = state.ports_of(vm.id);
-        let kept = |port: &Port| NewPort { network: port.network, mac: None, ip: None, publish: Vec::new() };
+        if present.is_empty() && body.security_groups.as_ref().is_some_and(|groups| !groups.is_empty()) {
+            let detail =
+                format!("VM `{}` has no network interface that could be in a security group", vm.name);
+            let hint = format!("run `holm vm interface attach {} NETWORK --security-group GROUP`", vm.name);
+            return Err(Failure::new(Code::WrongState, detail).hint(hint));
+        }
+        let wanted = InterfaceOptions { security_groups: body.security_groups.clone(), ..Default::default() };
+        let kept = |port: &Port| {
+            let options = port_options::read(state, &vm.project, present, port.network, &wanted)?;
+            Ok(NewPort { options, ..NewPort::on(port.network) })
+        };
         let published = publish::patched(published(present), body)?;
-        guest::with_published(state, present.iter().map(kept).collect(), published)
+        guest::with_published(state, present.iter().map(kept).collect::<Result<_>>()?, published)
     };
-    replace_ports(app, intent.clone(), name, body.allow_reserved_ports, &ports).await
+    replace_ports(app, intent, name, Mode::List { allow_reserved_ports: body.allow_reserved_ports }, &ports)
+        .await
 }
 
 fn published(ports: &[Port]) -> Vec<Publish> {
@@ -51,45 +73,32 @@ fn published(ports: &[Port]) -> Vec<Publish> {
 
 /// Gives the VM the ports that `ports` computes. The command names the revision that they were computed from, so a
 /// concurrent change is never overwritten unseen.
-async fn replace_ports(
+pub(super) async fn replace_ports(
     app: &App,
-    mut intent: Intent,
+    intent: &Intent,
     name: &str,
-    allow_reserved_ports: bool,
+    mode: Mode,
     ports: &NewPorts<'_>,
 ) -> Result<PortsChanged> {
     intent.require(AccessRole::Operator)?;
+    let allow_reserved_ports = mode == Mode::List { allow_reserved_ports: true };
     publish::check_override(&intent.caller, allow_reserved_ports)?;
-    for _ in 0..TRIES {
-        let closed = Mutex::new(Vec::new());
-        let build = |state: &Model| {
-            let vm = intent.project.find_vm(state, name)?;
-            let (before, ports) = (published(state.ports_of(vm.id)), ports(state, vm)?);
-            let after = || ports.iter().flat_map(|port| &port.publish);
-            if !allow_reserved_ports {
-                let added = after().filter(|port| before.iter().all(|old| old.key() != port.key()));
-                publish::refuse_reserved(state, added)?;
-            }
-            let gone = before.iter().filter(|old| after().all(|port| port != *old));
-            *closed.lock() = gone.map(ToString::to_string).collect();
-            let expected = intent.expected.or(Some(vm.revision));
-            Ok(Command::SetVmPorts(SetVmPorts { vm: vm.id, ports, expected }))
-        };
-        let performed = perform(&app.raft, &intent, Basis::Fresh, build).await;
-        match performed {
-            Err(failure) if failure.code == Code::RevisionMismatch && intent.expected.is_none() => {
-                intent = intent.next_try();
-            }
-            accepted => {
-                let accepted = accepted?;
-                let closed = if accepted.duplicate { Vec::new() } else { closed.into_inner() };
-                return Ok(PortsChanged { accepted, closed });
-            }
+    let closed = Mutex::new(Vec::new());
+    let build = |state: &Model| {
+        let vm = intent.project.find_vm(state, name)?;
+        let (before, ports) = (published(state.ports_of(vm.id)), ports(state, vm)?);
+        port_options::check_rights(&intent.caller, state.ports_of(vm.id), &ports)?;
+        let after = || ports.iter().flat_map(|port| &port.publish);
+        if !allow_reserved_ports {
+            let added = after().filter(|port| before.iter().all(|old| old.key() != port.key()));
+            publish::refuse_reserved(state, added)?;
         }
-    }
-    Err(Failure::new(
-        Code::WrongState,
-        "the ports were not changed, because other requests kept changing the VM",
-    )
-    .hint("try again"))
+        let gone = before.iter().filter(|old| after().all(|port| port != *old));
+        *closed.lock() = gone.map(ToString::to_string).collect();
+        let (is_live, expected) = (mode == Mode::OneInterface, intent.expected.or(Some(vm.revision)));
+        Ok(Command::SetVmPorts(SetVmPorts { vm: vm.id, ports, is_live, expected }))
+    };
+    let accepted = perform_until_current(&app.raft, intent, &build).await?;
+    let closed = if accepted.duplicate { Vec::new() } else { closed.into_inner() };
+    Ok(PortsChanged { accepted, closed })
 }

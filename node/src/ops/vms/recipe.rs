@@ -104,7 +104,12 @@ fn request(state: &State, project: &Project, vm: &Vm) -> CreateVm {
         networks: Some(
             ports
                 .into_iter()
-                .map(|port| PortRequest { network: port.network, ip: port.ip, mac: Some(port.mac) })
+                .map(|port| PortRequest {
+                    network: port.network,
+                    ip: port.ip,
+                    mac: Some(port.mac),
+                    ..Default::default()
+                })
                 .collect(),
         ),
         ssh_keys: seed.map(|seed| seed.ssh_keys.clone()).unwrap_or_default(),

@@ -9,6 +9,8 @@ use holm_api::Code;
 use holm_model::access::AccessRole;
 use holm_model::actions::{self, VmAction};
 use holm_model::network::NetworkKind;
+use holm_model::reachability::{self, Endpoint, Question, Stage, Verdict};
+use holm_model::security_group::{Family, TCP};
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{State as Model, VmId};
 use tokio::net::{TcpSocket, TcpStream};
@@ -27,6 +29,7 @@ pub async fn connect(app: &App, caller: &Caller, vm: VmId, port: u16) -> Result<
         published.state.vms.get(&vm).ok_or_else(|| Failure::new(Code::NotFound, "the VM was deleted"))?;
     check_status(&published.state, vm)?;
     let GuestAddress { address, network } = guest_address(&published.state, vm)?;
+    check_security_groups(&published.state, vm, address, port)?;
     let device =
         network.map(|number| app.networks.bridge(number).ok_or_else(|| no_network(vm))).transpose()?;
     let target = SocketAddrV4::new(address, port);
@@ -83,6 +86,37 @@ fn guest_address(state: &Model, vm: &Vm) -> Result<GuestAddress> {
     let network = state.networks.get(&port.network);
     let nat = network.filter(|network| matches!(network.kind, NetworkKind::Nat { .. }));
     Ok(GuestAddress { address, network: nat.map(|network| network.number) })
+}
+
+/// Refuses at once if the VM's security groups would drop the connection, which otherwise looks like a guest that boots.
+fn check_security_groups(state: &Model, vm: &Vm, address: Ipv4Addr, port: u16) -> Result<()> {
+    let interface = state.ports_of(vm.id).iter().find(|interface| interface.ip == Some(address));
+    let Some(interface) = interface.filter(|interface| interface.is_filtered()) else { return Ok(()) };
+    let Some(network) = state.networks.get(&interface.network) else { return Ok(()) };
+    // The host's address on a LAN is not recorded.
+    let Some(gateway) = network.gateway().filter(|_| matches!(network.kind, NetworkKind::Nat { .. })) else {
+        return Ok(());
+    };
+    let question = Question {
+        from: Endpoint::Address(gateway.into()),
+        to: Endpoint::Vm(vm.id),
+        protocol: TCP,
+        port,
+        family: Family::Ipv4,
+        network: Some(network.id),
+        project: None,
+    };
+    let steps = reachability::explain(state, &question).steps;
+    if !steps.iter().any(|step| step.stage == Stage::Ingress && step.verdict == Verdict::Blocked) {
+        return Ok(());
+    }
+    let group = interface.options.groups.iter().find_map(|id| state.security_groups.get(id));
+    let (name, group) = (&vm.name, group.map_or("GROUP", |group| &group.name));
+    let detail =
+        format!("the security groups of VM `{name}` do not allow connections from its node to port {port}");
+    Err(Failure::new(Code::WrongState, detail).hint(format!(
+        "to allow them, run `holm security-group allow {group} --from {gateway} --port {port}`"
+    )))
 }
 
 fn no_network(vm: &Vm) -> Failure {

@@ -150,6 +150,9 @@ impl Cx<'_> {
         // An open cluster relies on no keys.
         self.state.access.rotation = None;
         self.cluster_event("access-changed", codes::access_changed(&before, &c.mode.as_str()));
+        if c.mode != AccessMode::Closed {
+            self.end_encryption_of_networks();
+        }
         Ok(Outcome::Nothing)
     }
 

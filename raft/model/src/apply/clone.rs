@@ -8,7 +8,7 @@ use crate::apply::restored_volumes::{prefixed, volume_id};
 use crate::command::{CloneVm, CreateLocalVolume, CreateVm, NewGuest, NewPort, Placement};
 use crate::records::disk_snapshot::{Snapshot, SnapshotDisk};
 use crate::records::operation::{CloneDisks, CopiedDisk, Job, OperationResult, SourceSnapshot, Work};
-use crate::records::port::Port;
+use crate::records::port::{Port, PortOptions};
 use crate::records::vm::{Origin, TaskState, Vm, VmMetadata, VmStatus, WantPower};
 use crate::records::volume::{Volume, serial};
 use crate::rules::actions::VmAction;
@@ -99,7 +99,12 @@ impl Cx<'_> {
 
     fn creation_of_clone(&self, c: &CloneVm, source: &Vm, image: ImageId) -> CreateVm {
         let spec = &source.spec;
-        let port = |port: &Port| NewPort { network: port.network, mac: None, ip: None, publish: Vec::new() };
+        // Only an administrator can allow extra addresses, and a copy of a router must not take over its address.
+        let port = |port: &Port| NewPort {
+            options: Some(PortOptions { extra_addresses: Vec::new(), ..port.options.clone() })
+                .filter(|options| *options != PortOptions::default()),
+            ..NewPort::on(port.network)
+        };
         // The flavor provides the extra specs. Without any, the clone does not need a flavor that is gone.
         let needs_flavor = !spec.extra_specs.is_empty() || self.state.flavors.contains_key(&spec.flavor);
         CreateVm {

@@ -79,6 +79,7 @@ impl Cx<'_> {
                 | Kind::Keypair
                 | Kind::Operation
                 | Kind::Snapshot
+                | Kind::SecurityGroup
         );
         is_owned.then(|| self.state.project_of(kind, id).unwrap_or(&self.actor.project).clone())
     }

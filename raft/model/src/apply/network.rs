@@ -27,6 +27,7 @@ impl Cx<'_> {
             name: DEFAULT_NETWORK.to_owned(),
             kind: NetworkKind::Nat { subnet: DEFAULT_SUBNET },
             number: 1,
+            settings: Default::default(),
             last_given: None,
             created_at: self.at,
             revision: self.revision,
@@ -42,6 +43,7 @@ impl Cx<'_> {
             NetworkKind::Nat { subnet } => self.check_nat_subnet(*subnet)?,
             NetworkKind::Bridge(bridge) => self.check_bridge(bridge)?,
         }
+        self.check_network_settings(c.id, &c.kind, &c.settings)?;
         if self.state.networks_of(&self.actor.project).any(|other| other.name == c.name) {
             return Err(Reason::NameTaken { kind: Kind::Network, name: c.name.clone() });
         }
@@ -58,6 +60,7 @@ impl Cx<'_> {
             name: c.name.clone(),
             kind: c.kind.clone(),
             number,
+            settings: c.settings.clone(),
             last_given: None,
             created_at: self.at,
             revision: self.revision,

@@ -6,8 +6,8 @@ use std::net::Ipv4Addr;
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::command::{NewPort, SetVmPorts};
 use crate::records::network::{Network, NetworkKind};
-use crate::records::port::{Mac, Port, Publish};
-use crate::records::vm::{VmStatus, WantPower};
+use crate::records::port::{Mac, Port, PortOptions, Publish};
+use crate::records::vm::{Vm, VmStatus, WantPower};
 use crate::rules::actions::VmAction;
 use crate::values::codes;
 use crate::values::id::VmId;
@@ -19,27 +19,64 @@ const MAC_PREFIX: [u8; 3] = [0x52, 0x54, 0x00];
 
 impl Cx<'_> {
     pub(super) fn set_vm_ports(&mut self, c: &SetVmPorts) -> Result<Outcome, Reason> {
-        let vm = self.vm(c.vm)?;
+        let mut vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
         if vm.status == VmStatus::Deleting {
             return Err(wrong_state(codes::vm_being_deleted(&vm.name)));
         }
-        let ports = self.new_ports(vm.id, &vm.project, &c.ports)?;
+        let mut ports = self.new_ports(vm.id, &vm.project, &c.ports)?;
         // Nodes follow the record at once, and would cut off a running guest that goes on with its old address.
         let is_off = vm.claim.is_none() || vm.power.want == WantPower::Off && vm.task_state.is_none();
         let changes_interfaces =
             !self.state.ports_of(vm.id).iter().map(Port::interface).eq(ports.iter().map(Port::interface));
-        if changes_interfaces {
+        let is_live = c.is_live && changes_interfaces && !is_off;
+        if is_live {
+            let adds = ports.len() > self.state.ports_of(vm.id).len();
+            self.check_action(if adds { VmAction::Attach } else { VmAction::Detach }, &vm)?;
+        } else if changes_interfaces {
             self.check_action(VmAction::SetNetworks, &vm)?;
+            if !is_off {
+                return Err(wrong_state(codes::networks_of_running_vm(&vm.name)));
+            }
         }
-        if changes_interfaces && !is_off {
-            let message = codes::networks_of_running_vm(&vm.name);
-            return Err(wrong_state(message));
+        let had = |port: &Port| {
+            let mut before = self.state.ports_of(vm.id).iter();
+            before
+                .any(|old| old.network == port.network && port.options.groups.is_subset(&old.options.groups))
+        };
+        if ports.iter().any(|port| port.is_filtered() && !had(port)) {
+            self.check_nodes_filter(&vm)?;
         }
+        if is_live || !changes_interfaces {
+            self.keep_taps(&vm, &mut ports)?;
+        }
+        if is_live {
+            self.begin_hardware_change(&mut vm);
+        }
+        vm.spec.scheduling.has_security_groups = ports.iter().any(Port::is_filtered);
         self.give_ports(vm.id, ports);
         self.event(Kind::Vm, vm.id, &vm.name, "networks changed", "");
         self.put_vm(vm);
         Ok(Outcome::Vm(c.vm))
+    }
+
+    /// Leaves each remaining interface on its tap. The tap of a new one follows from the revision, so that it differs
+    /// from that of a detached interface which the guest has not released yet.
+    fn keep_taps(&self, vm: &Vm, ports: &mut [Port]) -> Result<(), Reason> {
+        let before: Vec<(u8, &Port)> =
+            (0..).zip(self.state.ports_of(vm.id)).map(|(at, port)| (port.tap_index(at), port)).collect();
+        let spare = limits::VM_PORTS_MAX as u8..=u8::MAX;
+        let skipped = (self.revision.0 % spare.len() as u64) as usize;
+        let mut free = spare.cycle().skip(skipped).filter(|tap| before.iter().all(|(old, _)| old != tap));
+        for (position, port) in (0..).zip(ports) {
+            let tap = match before.iter().find(|(_, old)| old.network == port.network) {
+                Some((tap, old)) if old.interface() == port.interface() => Some(*tap),
+                Some(_) => return Err(wrong_state(codes::interfaces_replaced_live(&vm.name))),
+                None => free.next(),
+            };
+            port.slot = tap.filter(|tap| *tap != position);
+        }
+        Ok(())
     }
 
     /// Stores the ports that [`Self::new_ports`] computed for the VM.
@@ -71,6 +108,12 @@ impl Cx<'_> {
             }
             let before = self.state.ports_of(vm).iter().find(|before| before.network == network.id);
             self.check_publish(vm, network, &port.publish, &ports)?;
+            let options = match &port.options {
+                Some(options) => {
+                    self.check_port_options(vm, project, network, options).map(|()| options.clone())?
+                }
+                None => PortOptions::implied(self.state.ports_of(vm), network.id),
+            };
             ports.push(Port {
                 network: network.id,
                 mac: match port.mac.or(before.map(|before| before.mac)) {
@@ -82,13 +125,15 @@ impl Cx<'_> {
                     None => self.free_ip(network)?,
                 },
                 publish: port.publish.clone(),
+                options,
+                slot: None,
             });
         }
         Ok(ports)
     }
 
     /// The name of the VM `holder`, if it is another VM than `vm`.
-    fn owner(&self, vm: VmId, holder: Option<&VmId>) -> Option<String> {
+    pub(super) fn owner(&self, vm: VmId, holder: Option<&VmId>) -> Option<String> {
         let holder = holder.filter(|holder| **holder != vm)?;
         self.state.vms.get(holder).map(|vm| self.vm_name_for(&self.actor.project, vm))
     }
@@ -139,6 +184,11 @@ impl Cx<'_> {
         if network.gateway() == Some(ip) {
             return Err(invalid("ip", codes::ip_is_gateway(&ip, &name)));
         }
+        if let Some(owner) =
+            self.owner(vm, self.state.port_index.sharers_of(network.id, ip).find(|id| **id != vm))
+        {
+            return Err(invalid("ip", codes::ip_is_extra_address(&ip, &owner)));
+        }
         match self.owner(vm, self.state.port_index.by_ip.get(&(network.id, ip))) {
             Some(owner) => Err(invalid("ip", codes::ip_in_use(&ip, &owner))),
             None => Ok(ip),
@@ -153,7 +203,10 @@ impl Cx<'_> {
         let from = if (first..=last).contains(&from) { from } else { first };
         let gateway = network.gateway();
         let is_free = |ip: &Ipv4Addr| {
-            Some(*ip) != gateway && !self.state.port_index.by_ip.contains_key(&(network.id, *ip))
+            let index = &self.state.port_index;
+            Some(*ip) != gateway
+                && !index.by_ip.contains_key(&(network.id, *ip))
+                && index.sharers_of(network.id, *ip).next().is_none()
         };
         let ip = (from..=last).chain(first..from).map(Ipv4Addr::from).find(is_free);
         ip.map(Some).ok_or_else(|| Reason::Limit { message: codes::no_free_ip(&network.name) })

@@ -88,6 +88,8 @@ impl Cx<'_> {
         let images = self.state.images_of(name).map(|image| codes::user_image(&image.name));
         let volumes = self.state.volumes_of(name).map(|volume| codes::user_volume(&volume.name));
         let networks = self.state.networks_of(name).map(|network| codes::user_network(&network.name));
+        let security =
+            self.state.security_groups_of(name).map(|group| codes::user_security_group(&group.name));
         let keypairs = self.state.keypairs_of(name).map(|keypair| codes::user_keypair(&keypair.name));
         let tokens = self.state.access.access_tokens.values();
         let tokens = tokens.filter(|token| token.project.as_deref() == Some(name));
@@ -95,6 +97,6 @@ impl Cx<'_> {
         let quota = self.state.quotas.contains_key(name).then(codes::user_quota);
         let records =
             vms.chain(groups).chain(images).chain(volumes).chain(networks).chain(keypairs).chain(tokens);
-        first_ten(&mut records.chain(quota))
+        first_ten(&mut records.chain(security).chain(quota))
     }
 }

@@ -26,7 +26,7 @@ impl Cx<'_> {
     pub(super) fn create_vm(&mut self, c: &CreateVm) -> Result<Outcome, Reason> {
         limits::name("name", &c.name)?;
         self.check_project(&self.actor.project)?;
-        let spec = self.vm_spec(c)?;
+        let mut spec = self.vm_spec(c)?;
         let usage = usage_of(&spec);
         let name = Scoped::of(&self.actor.project, &c.name);
         let in_cells = self.state.cells.named(&self.actor.project, &c.name).next().is_some();
@@ -42,6 +42,7 @@ impl Cx<'_> {
         // Entries under earlier rules have no guest data, even if a later binary reads some in them.
         let guest = if self.knows(3) { c.guest.clone() } else { NewGuest::default() };
         let ports = self.new_ports(c.id, &self.actor.project, &guest.ports)?;
+        spec.scheduling.has_security_groups = ports.iter().any(|port| port.is_filtered());
         if let Some(seed) = &guest.seed {
             check_seed(seed, self.image(c.image)?)?;
             self.check_seeds_fit(seed)?;

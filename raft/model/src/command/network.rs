@@ -5,9 +5,10 @@ use std::net::Ipv4Addr;
 use serde::{Deserialize, Serialize};
 
 use crate::records::guest::GuestSeed;
-use crate::records::network::NetworkKind;
-use crate::records::port::{Mac, Publish};
+use crate::records::network::{NetworkKind, NetworkSettings};
+use crate::records::port::{Mac, PortOptions, Publish};
 use crate::records::vm::{RestoreRequest, VmMetadata};
+use crate::values::defaults::is_default;
 use crate::values::id::{NetworkId, Revision, VmId};
 
 /// Creates a network.
@@ -16,6 +17,16 @@ pub struct CreateNetwork {
     pub id: NetworkId,
     pub name: String,
     pub kind: NetworkKind,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub settings: NetworkSettings,
+}
+
+/// Replaces the settings of a network.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateNetwork {
+    pub id: NetworkId,
+    pub settings: NetworkSettings,
+    pub expected: Option<Revision>,
 }
 
 /// Deletes a network; refused while a VM is on it.
@@ -36,6 +47,16 @@ pub struct NewPort {
     pub ip: Option<Ipv4Addr>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publish: Vec<Publish>,
+    /// With None, an interface that the VM has keeps its options, and a new one joins the VM's security groups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub options: Option<PortOptions>,
+}
+
+impl NewPort {
+    /// A port on `network` that leaves every choice to apply, and publishes nothing.
+    pub fn on(network: NetworkId) -> Self {
+        Self { network, mac: None, ip: None, publish: Vec::new(), options: None }
+    }
 }
 
 /// Ports and cloud-init data of a new VM, and whether it begins.
@@ -63,12 +84,15 @@ impl NewGuest {
     }
 }
 
-/// Replaces the ports of a VM. The VM must be off, unless only published ports change. A port on the same network keeps
-/// its address and MAC unless the user gives others.
+/// Replaces the ports of a VM. The VM must be off, unless `is_live` is set or its interfaces stay the same. A port on the
+/// same network keeps its address and MAC unless the user gives others.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetVmPorts {
     pub vm: VmId,
     pub ports: Vec<NewPort>,
+    /// Whether interfaces are attached or detached one by one, which a running guest can follow.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_live: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected: Option<Revision>,
 }

@@ -1,9 +1,10 @@
 //! The cluster version that each command needs. A leader accepts no command beyond the cluster's version: a binary that
 //! knows only that version would stop at an unknown command, and silently skip an unknown field.
 
-use crate::command::{CellVmReport, Command, CreateVm, MoveStep};
+use crate::command::{CellVmReport, Command, CreateVm, MoveStep, NewPort};
 use crate::records::cell_vm::MovePhase;
 use crate::records::network::NetworkKind;
+use crate::values::defaults::is_default;
 use crate::values::message::Message;
 
 impl Command {
@@ -20,6 +21,12 @@ impl Command {
             Self::CreateAlertTarget(_) | Self::DeleteAlertTarget(_) | Self::SetAlertPolicy(_) => 6,
             Self::ChangeAlerts(_) | Self::ReportQuorumLoss(_) | Self::ReportDelivery(_) => 6,
             Self::RecordBackup(_) => 6,
+            Self::CreateSecurityGroup(_) | Self::UpdateSecurityGroup(_) | Self::DeleteSecurityGroup(_) => 6,
+            Self::UpdateNetwork(_) => 6,
+            Self::CreateNetwork(network) if !is_default(&network.settings) => 6,
+            Self::SetVmPorts(change) if change.is_live || has_options(&change.ports) => 6,
+            Self::CreateVm(vm) if has_options(&vm.guest.ports) => 6,
+            Self::CreateVms(vms) if vms.items.iter().any(|vm| has_options(&vm.guest.ports)) => 6,
             Self::BeginMigration(_)
             | Self::ReserveMigration(_)
             | Self::HandOver(_)
@@ -174,6 +181,10 @@ impl Command {
             _ => false,
         }
     }
+}
+
+fn has_options(ports: &[NewPort]) -> bool {
+    ports.iter().any(|port| port.options.is_some())
 }
 
 impl MoveStep {

@@ -1,6 +1,7 @@
 //! The facts about a node that decide whether a running guest can migrate to it.
 
 use std::collections::BTreeSet;
+use std::net::Ipv6Addr;
 
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +18,12 @@ pub struct MigrationFacts {
     pub can_reflink: bool,
     /// The networks to which the node cannot connect a guest.
     pub missing_networks: BTreeSet<NetworkId>,
+    /// Whether the node's kernel cannot enforce security groups.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_filtering: bool,
+    /// An address at which other nodes reach this one over IPv6, for published ports.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ipv6_address: Option<Ipv6Addr>,
 }
 
 /// A register of the x86 instruction `CPUID` in which each bit is a feature.

@@ -1,12 +1,14 @@
 //! Networks for VMs. The record says what a network is and which addresses it has; each node sets up its own part of
 //! it. Addresses and MACs are given out in apply, so that no two VMs ever share one (see [`crate::records::port`]).
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
+use crate::records::port::{Mac, ipv6_address};
 use crate::records::project::DEFAULT;
+use crate::values::defaults::is_default;
 use crate::values::id::{NetworkId, Revision, Timestamp};
 
 /// The network of VMs that name none. Every cluster has it from the beginning; it belongs to the project of the same
@@ -29,8 +31,24 @@ pub struct Network {
     /// The address given out last. The next one comes after it, so that a freed address rests as long as possible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_given: Option<Ipv4Addr>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub settings: NetworkSettings,
     pub created_at: Timestamp,
     pub revision: Revision,
+}
+
+/// The properties of a network that can change while it has VMs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NetworkSettings {
+    /// The /64 from which the guests of a `nat` network derive their IPv6 addresses.
+    pub subnet6: Option<Ipv6Net>,
+    /// The DNS servers for names that are not those of VMs. Empty for the resolvers of each host.
+    pub resolvers: Vec<IpAddr>,
+    /// The search domain, in lower case. See [`Network::domain`] for the default.
+    pub domain: Option<String>,
+    /// Whether the traffic of a `nat` network passes between nodes through WireGuard.
+    pub is_encrypted: bool,
 }
 
 /// How VMs on a network reach other machines.
@@ -90,6 +108,24 @@ impl Network {
             NetworkKind::Nat { subnet } => Some(after(subnet.network(), 1)),
             NetworkKind::Bridge(bridge) => bridge.addresses.as_ref()?.gateway,
         }
+    }
+
+    /// The IPv6 gateway of a `nat` network, which every node has.
+    pub fn gateway6(&self) -> Option<Ipv6Addr> {
+        self.settings.subnet6.map(|subnet| Ipv6Addr::from_bits(subnet.network().to_bits() | 1))
+    }
+
+    /// The IPv6 address of the interface with this MAC.
+    pub fn ipv6_of(&self, mac: Mac) -> Option<Ipv6Addr> {
+        self.settings.subnet6.map(|subnet| ipv6_address(subnet, mac.0))
+    }
+
+    /// The domain of the guests' names. That of a `nat` network is `NAME.internal` unless another one is set.
+    pub fn domain(&self) -> Option<String> {
+        let label = self.name.to_ascii_lowercase().replace(['_', '.'], "-");
+        let is_nat = matches!(self.kind, NetworkKind::Nat { .. });
+        let default = is_nat.then(|| format!("{}.internal", label.trim_end_matches('-')));
+        self.settings.domain.clone().or(default)
     }
 
     /// First and last address that a VM may have; none where the site's own DHCP gives them.

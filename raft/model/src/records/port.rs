@@ -1,13 +1,16 @@
 //! A port: one VM's interface on one network, with its MAC and address. Ports live as long as their VM, through stops,
 //! starts and moves.
 
+use std::collections::BTreeSet;
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+use ipnet::{IpNet, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
-use crate::values::id::NetworkId;
+use crate::values::defaults::is_default;
+use crate::values::id::{NetworkId, SecurityGroupId};
 
 /// One interface of a VM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,9 +23,86 @@ pub struct Port {
     /// Ports of the nodes that are forwarded to this VM; on a `nat` network only.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub publish: Vec<Publish>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub options: PortOptions,
+    /// The index of the port's tap, if that differs from its position because interfaces were attached or detached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slot: Option<u8>,
+}
+
+/// The settings of an interface that can change while its guest runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PortOptions {
+    /// Without groups, the interface passes all connections.
+    pub groups: BTreeSet<SecurityGroupId>,
+    /// The limit of the traffic towards the guest.
+    pub ingress_bits_per_s: Option<u64>,
+    /// The limit of the traffic from the guest.
+    pub egress_bits_per_s: Option<u64>,
+    pub extra_addresses: Vec<ExtraAddress>,
+}
+
+impl PortOptions {
+    /// The options of an interface on `network` for which none are given, if its VM has the ports `present`. An existing
+    /// interface keeps its options. A new one joins the groups of the others, so that it opens no way around them.
+    pub fn implied(present: &[Port], network: NetworkId) -> Self {
+        match present.iter().find(|port| port.network == network) {
+            Some(port) => port.options.clone(),
+            None => {
+                let filtered = present.iter().find(|port| port.is_filtered());
+                Self {
+                    groups: filtered.map(|port| port.options.groups.clone()).unwrap_or_default(),
+                    ..Self::default()
+                }
+            }
+        }
+    }
+}
+
+/// Addresses that a guest may use in addition to its own. Several interfaces can have the same ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ExtraAddress {
+    pub subnet: IpNet,
+    /// A MAC that the guest may use with these addresses, in addition to its own.
+    pub mac: Option<Mac>,
+}
+
+impl ExtraAddress {
+    /// The address, if the subnet has only one.
+    pub fn single(&self) -> Option<IpAddr> {
+        (self.subnet.prefix_len() == self.subnet.max_prefix_len()).then(|| self.subnet.addr())
+    }
+}
+
+impl fmt::Display for ExtraAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.single() {
+            Some(address) => write!(f, "{address}")?,
+            None => write!(f, "{}", self.subnet)?,
+        }
+        self.mac.map_or(Ok(()), |mac| write!(f, "@{mac}"))
+    }
+}
+
+/// The address that a guest derives from its MAC in a /64, as the modified EUI-64 of RFC 4291.
+pub fn ipv6_address(subnet: Ipv6Net, mac: [u8; 6]) -> Ipv6Addr {
+    let [a, b, c, d, e, f] = mac;
+    let interface = u64::from_be_bytes([a ^ 2, b, c, 0xff, 0xfe, d, e, f]);
+    Ipv6Addr::from_bits(subnet.network().to_bits() | u128::from(interface))
 }
 
 impl Port {
+    /// The index from which the name of the tap follows, for the port at `position` among those of its VM.
+    pub fn tap_index(&self, position: u8) -> u8 {
+        self.slot.unwrap_or(position)
+    }
+
+    /// Whether security groups restrict the interface.
+    pub fn is_filtered(&self) -> bool {
+        !self.options.groups.is_empty()
+    }
+
     /// Network, MAC and address, which the guest sees.
     pub fn interface(&self) -> (NetworkId, Mac, Option<Ipv4Addr>) {
         (self.network, self.mac, self.ip)

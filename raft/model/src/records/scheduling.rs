@@ -35,6 +35,9 @@ pub struct Scheduling {
     /// Whether the VM may be evicted, its disks lost, for a VM of greater priority.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub preemptible: bool,
+    /// Whether an interface of the VM has security groups. Apply derives this from the VM's ports.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_security_groups: bool,
 }
 
 fn is_zero(n: &i32) -> bool {
@@ -49,7 +52,13 @@ impl Scheduling {
 
     /// The requirements on the node alone. A clone gets these, because its node is that of its source.
     pub fn without_other_vms(&self) -> Self {
-        Self { group: None, different_host: BTreeSet::new(), same_host: BTreeSet::new(), ..self.clone() }
+        Self {
+            group: None,
+            different_host: BTreeSet::new(),
+            same_host: BTreeSet::new(),
+            has_security_groups: false,
+            ..self.clone()
+        }
     }
 }
 

@@ -12,8 +12,8 @@ use crate::records::node::Node;
 pub use crate::records::node_status::{compute_status, has_status};
 use crate::records::vm::{MAX_BUILD_HOSTS, VMM_OVERHEAD_MIB, Vm, VmSpec, VmStatus};
 use crate::rules::device_choice::{all_of, choose_cpus, choose_devices};
-use crate::rules::replication;
 use crate::rules::required_node::required_node;
+use crate::rules::{firewall, replication};
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::{GroupId, NodeId};
@@ -291,6 +291,7 @@ pub fn feasible(state: &State, node: &Node, vm: &Vm) -> Result<(), (&'static str
         required.check(node.id).map_err(|refusal| ("RequestedNode", refusal))?;
     }
     replication::check_node(state, vm, node).map_err(|refusal| ("Replication", refusal))?;
+    firewall::check_node(vm, node).map_err(|refusal| ("SecurityGroups", refusal))?;
     not_excluded(node, vm).map_err(|refusal| ("Excluded", refusal))?;
     if let Some((group, members)) = group_members(state, node.id, vm) {
         server_group(group, members).map_err(|refusal| ("ServerGroup", refusal))?;

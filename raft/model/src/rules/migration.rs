@@ -5,6 +5,7 @@ use crate::records::node::Node;
 use crate::records::operation::Migration;
 use crate::records::vm::{Vm, VmStatus, WantPower};
 use crate::rules::feasible::{capacity, claim_of, compute_status, devices_for, group_members, server_group};
+use crate::rules::firewall;
 use crate::rules::names::qualified_name;
 use crate::rules::replication::check_migration;
 use crate::state::replicated::State;
@@ -80,6 +81,7 @@ pub fn check_destination(state: &State, vm: &Vm, node: &Node) -> Result<(), (&'s
     }
     compute_status(node).map_err(|refusal| ("ComputeStatus", refusal))?;
     check_migration(state, vm, node.id).map_err(|refusal| ("Replication", refusal))?;
+    firewall::check_node(vm, node).map_err(|refusal| ("SecurityGroups", refusal))?;
     if let Some((group, members)) = group_members(state, node.id, vm) {
         server_group(group, members).map_err(|refusal| ("ServerGroup", refusal))?;
     }

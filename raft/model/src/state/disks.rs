@@ -34,7 +34,14 @@ impl State {
         };
         let size = vm.spec.size;
         let volumes = vm.spec.volumes.iter().map(attached).collect();
-        Hardware { vcpus: size.vcpus, memory_mib: size.memory_mib, disk_gib: size.disk_gib, volumes }
+        let interfaces = self.ports_of(vm.id).iter().map(|port| port.mac).collect();
+        Hardware {
+            vcpus: size.vcpus,
+            memory_mib: size.memory_mib,
+            disk_gib: size.disk_gib,
+            volumes,
+            interfaces,
+        }
     }
 
     /// All space outside claims. This reads every record, so it is meant for checks.

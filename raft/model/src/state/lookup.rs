@@ -134,6 +134,7 @@ impl State {
             Kind::Network => {
                 self.networks.get(&id.parse::<NetworkId>().ok()?).map(|network| &network.project)
             }
+            Kind::SecurityGroup => self.security_groups.get(&id.parse().ok()?).map(|group| &group.project),
             Kind::Operation => {
                 self.operations.get(&id.parse::<OperationId>().ok()?).map(|found| &found.project)
             }

@@ -1,6 +1,6 @@
 //! Finds a VM by the address, MAC or published port that it has.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use imbl::OrdMap;
 
@@ -14,6 +14,8 @@ pub struct PortIndex {
     pub by_ip: OrdMap<(NetworkId, Ipv4Addr), VmId>,
     pub by_mac: OrdMap<Mac, VmId>,
     pub published: OrdMap<(Protocol, u16), VmId>,
+    /// The single extra addresses, each with the MAC of an interface that may use it.
+    pub extra: OrdMap<(NetworkId, Ipv4Addr, Mac), VmId>,
 }
 
 impl PortIndex {
@@ -24,9 +26,15 @@ impl PortIndex {
         index
     }
 
+    /// The VMs that may use `ip` as an extra address.
+    pub fn sharers_of(&self, network: NetworkId, ip: Ipv4Addr) -> impl Iterator<Item = &VmId> {
+        self.extra.range((network, ip, Mac([0; 6]))..=(network, ip, Mac([0xff; 6]))).map(|(_, vm)| vm)
+    }
+
     pub(crate) fn add(&mut self, vm: VmId, ports: &[Port]) {
         for port in ports {
             self.by_mac.insert(port.mac, vm);
+            self.extra.extend(extra_keys(port).map(|key| (key, vm)));
             if let Some(ip) = port.ip {
                 self.by_ip.insert((port.network, ip), vm);
             }
@@ -39,6 +47,9 @@ impl PortIndex {
     pub(crate) fn remove(&mut self, ports: &[Port]) {
         for port in ports {
             self.by_mac.remove(&port.mac);
+            for key in extra_keys(port) {
+                self.extra.remove(&key);
+            }
             if let Some(ip) = port.ip {
                 self.by_ip.remove(&(port.network, ip));
             }
@@ -47,4 +58,11 @@ impl PortIndex {
             }
         }
     }
+}
+
+fn extra_keys(port: &Port) -> impl Iterator<Item = (NetworkId, Ipv4Addr, Mac)> {
+    port.options.extra_addresses.iter().filter_map(|extra| match extra.single()? {
+        IpAddr::V4(ip) => Some((port.network, ip, port.mac)),
+        IpAddr::V6(_) => None,
+    })
 }

@@ -22,6 +22,7 @@ use crate::records::policy::SchedulerPolicy;
 use crate::records::port::Port;
 use crate::records::project::Project;
 use crate::records::rolling_reboot::RollingReboot;
+use crate::records::security_group::SecurityGroup;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
 use crate::state::alerts::Alerts;
@@ -35,7 +36,7 @@ use crate::state::window::Window;
 use crate::values::defaults::is_default;
 use crate::values::id::{
     AggregateId, ClusterId, DiskId, FlavorId, GroupId, ImageId, Incarnation, NetworkId, NodeId, OperationId,
-    Revision, SnapshotId, Timestamp, VmId, VolumeId,
+    Revision, SecurityGroupId, SnapshotId, Timestamp, VmId, VolumeId,
 };
 use crate::values::resources::Resources;
 use crate::values::shared::{Scoped, Shared};
@@ -99,6 +100,8 @@ pub struct State {
     pub snapshots: Table<SnapshotId, Snapshot>,
     #[serde(default, skip_serializing_if = "Table::is_empty")]
     pub networks: Table<NetworkId, Network>,
+    #[serde(default, skip_serializing_if = "Table::is_empty")]
+    pub security_groups: Table<SecurityGroupId, SecurityGroup>,
     /// The interfaces of each VM that has any.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub ports: OrdMap<VmId, Vec<Port>>,

@@ -22,7 +22,9 @@ mod disks;
 mod filters;
 mod migrations;
 mod mirrors;
+mod reachability;
 mod rolling_reboot;
+mod security;
 mod snapshots;
 mod transfers;
 mod volumes;
@@ -36,7 +38,9 @@ pub use self::disks::*;
 pub use self::filters::*;
 pub use self::migrations::*;
 pub use self::mirrors::*;
+pub use self::reachability::*;
 pub use self::rolling_reboot::*;
+pub use self::security::*;
 pub use self::snapshots::*;
 pub use self::transfers::*;
 pub use self::volumes::*;
@@ -55,6 +59,8 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     all.extend(volumes::TABLE);
     all.extend(rolling_reboot::TABLE);
     all.extend(snapshots::TABLE);
+    all.extend(security::TABLE);
+    all.extend(reachability::TABLE);
     all.extend(mirrors::TABLE);
     all.extend(copy_placement::TABLE);
     all

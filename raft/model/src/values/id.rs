@@ -94,6 +94,10 @@ uuid_id!(
     SnapshotId
 );
 uuid_id!(
+    /// A security group.
+    SecurityGroupId
+);
+uuid_id!(
     /// A network; the network `default` has the nil id.
     NetworkId
 );

@@ -23,6 +23,20 @@ pub const DISK_GIB_MAX: u64 = 64 * 1024;
 pub const NETWORKS_MAX: u16 = 4094;
 /// Most networks a VM is on.
 pub const VM_PORTS_MAX: usize = 8;
+/// Most security groups, and most extra addresses, of one interface.
+pub const PORT_LIST_MAX: usize = 16;
+/// Least and most bandwidth limit of an interface.
+pub const PORT_BITS_PER_S: std::ops::RangeInclusive<u64> = 64_000..=400_000_000_000;
+/// Most resolvers of a network.
+pub const RESOLVERS_MAX: usize = 3;
+/// Most security groups of a cluster.
+pub const SECURITY_GROUPS_MAX: usize = 2_000;
+/// Most rules of one security group.
+pub const RULES_OF_GROUP_MAX: usize = 2_500;
+/// Most rules of all security groups together.
+pub const SECURITY_RULES_MAX: usize = 20_000;
+/// Longest description of a security group or a rule, in bytes.
+pub const DESCRIPTION_OF_RULE_MAX: usize = 255;
 /// Longest user data of a VM, in bytes. Guests fetch longer data themselves (`#include`).
 pub const USER_DATA_MAX: usize = 64 * 1024;
 /// Most cloud-init data of all VMs together, in bytes.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::values::id::{
     AggregateId, ClusterId, FlavorId, GroupId, ImageId, JoinTokenId, NetworkId, NodeId, OperationId,
-    ProjectId, Revision, SnapshotId, VmId, VolumeId,
+    ProjectId, Revision, SecurityGroupId, SnapshotId, VmId, VolumeId,
 };
 use crate::values::legacy;
 use crate::values::message::Message;
@@ -71,6 +71,7 @@ pub enum Outcome {
     Snapshot(SnapshotId),
     /// By its name.
     AlertTarget(String),
+    SecurityGroup(SecurityGroupId),
 }
 
 /// A move that was begun.
@@ -111,6 +112,7 @@ pub enum Kind {
     Snapshot,
     Alert,
     AlertTarget,
+    SecurityGroup,
 }
 
 impl std::fmt::Display for Kind {
@@ -138,6 +140,7 @@ impl std::fmt::Display for Kind {
             Self::Operation => "operation",
             Self::Alert => "alert",
             Self::AlertTarget => "alert target",
+            Self::SecurityGroup => "security group",
         })
     }
 }

@@ -67,6 +67,7 @@ fn snapshot_with_jobs_and_their_records_is_read_and_written_unchanged() {
         memory_mib: 512,
         disk_gib: 10,
         volumes: vec![AttachedVolume { id: volume, size_gib: 50 }],
+        interfaces: Vec::new(),
     };
     let obstacle = Some(Obstacle::Failed { reason: "the guest is busy".into() });
 

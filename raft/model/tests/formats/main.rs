@@ -24,6 +24,7 @@ mod restores;
 mod rolling_reboot;
 mod rotation;
 mod samples;
+mod security_groups;
 mod trouble;
 mod version;
 mod vm_actions;
@@ -175,6 +176,7 @@ fn snapshots_are_read_and_written_unchanged() {
         rolling_reboot::commands(),
         restores::commands(),
         alerts::commands(),
+        security_groups::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

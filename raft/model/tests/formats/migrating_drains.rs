@@ -22,6 +22,7 @@ fn entries_that_migrate_need_version_6_and_are_read_and_written_unchanged() {
         cpu_features: vec![1, u32::MAX],
         can_reflink: true,
         missing_networks: [NetworkId(uuid(40))].into(),
+        ..MigrationFacts::default()
     };
     let (peer_addr, api_addr) = ("10.0.0.1:7461".into(), "10.0.0.1:7460".into());
     let report = NodeReport { migration: Some(facts), ..report() };

@@ -30,7 +30,12 @@ fn lan() -> NetworkKind {
 fn unmanaged_lan() -> Command {
     let bridge = Bridge { device: "eth0".into(), vlan: None, addresses: None, unmanaged_only: true };
     let kind = NetworkKind::Bridge(bridge);
-    Command::CreateNetwork(CreateNetwork { id: NetworkId(uuid(50)), name: "lan".into(), kind })
+    Command::CreateNetwork(CreateNetwork {
+        id: NetworkId(uuid(50)),
+        name: "lan".into(),
+        settings: Default::default(),
+        kind,
+    })
 }
 
 fn port(network: u128) -> NewPort {
@@ -39,20 +44,31 @@ fn port(network: u128) -> NewPort {
         mac: Some(Mac([0x52, 0x54, 0, 1, 2, 3])),
         ip: Some([192, 168, 7, 110].into()),
         publish: Vec::new(),
+        options: None,
     }
 }
 
 fn published() -> NewPort {
     let publish = vec![Publish { protocol: Protocol::Udp, node_port: 5353, guest_port: 53 }];
-    NewPort { network: NetworkId::default(), mac: None, ip: None, publish }
+    NewPort { publish, ..NewPort::on(NetworkId::default()) }
 }
 
 pub fn commands() -> Vec<Command> {
     let expected = Some(Revision(3));
     vec![
-        Command::CreateNetwork(CreateNetwork { id: NetworkId(uuid(50)), name: "lan".into(), kind: lan() }),
+        Command::CreateNetwork(CreateNetwork {
+            id: NetworkId(uuid(50)),
+            name: "lan".into(),
+            settings: Default::default(),
+            kind: lan(),
+        }),
         Command::DeleteNetwork(DeleteNetwork { id: NetworkId(uuid(50)), expected }),
-        Command::SetVmPorts(SetVmPorts { vm: VmId(uuid(61)), ports: vec![port(50), published()], expected }),
+        Command::SetVmPorts(SetVmPorts {
+            vm: VmId(uuid(61)),
+            is_live: false,
+            ports: vec![port(50), published()],
+            expected,
+        }),
         Command::CreateKeypair(CreateKeypair {
             name: "anna".into(),
             public_key: "ssh-ed25519 AAAA anna".into(),

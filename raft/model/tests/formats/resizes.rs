@@ -9,7 +9,7 @@ use super::{check_snapshot, committed, entry, epoch, networks, steered, uuid, vm
 
 fn hardware() -> Hardware {
     let volumes = vec![AttachedVolume { id: VolumeId(uuid(80)), size_gib: 5 }];
-    Hardware { vcpus: 1, memory_mib: 1024, disk_gib: 10, volumes }
+    Hardware { vcpus: 1, memory_mib: 1024, disk_gib: 10, volumes, interfaces: Vec::new() }
 }
 
 fn report(obstacle: Obstacle) -> Command {

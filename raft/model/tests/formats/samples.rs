@@ -141,6 +141,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(clock::commands());
     samples.extend(super::rolling_reboot::commands());
     samples.extend(super::alerts::commands());
+    samples.extend(super::security_groups::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -281,6 +282,10 @@ pub fn samples() -> Vec<Command> {
             | Command::PlaceCopy(_)
             | Command::VerifyCopies(_)
             | Command::KeepCopy(_)
+            | Command::CreateSecurityGroup(_)
+            | Command::UpdateSecurityGroup(_)
+            | Command::DeleteSecurityGroup(_)
+            | Command::UpdateNetwork(_)
             | Command::CreateAlertTarget(_)
             | Command::DeleteAlertTarget(_)
             | Command::SetAlertPolicy(_)
@@ -368,6 +373,7 @@ pub fn steered(group: GroupId) -> CreateVm {
         policies: Default::default(),
         on_no_host: OnNoHost::Queue,
         scheduling: Scheduling {
+            has_security_groups: false,
             availability_zone: Some("bow".into()),
             node_selector: vec![Requirement {
                 key: "disk".into(),

@@ -7,9 +7,10 @@ use holm_model::group::GroupPolicy;
 use holm_model::image::ImageKind;
 use holm_model::network::NetworkKind;
 use holm_model::node::{DrainPinned, HypervisorFacts, HypervisorKind, NodeReport};
-use holm_model::port::{Protocol, Publish};
+use holm_model::port::{PortOptions, Protocol, Publish};
 use holm_model::resources::InventoryOverride;
 use holm_model::scheduling::Scheduling;
+use holm_model::security_group::{Remote, Rule};
 use holm_model::vm::{
     Availability, DiskLoss, HostReason, ObservedState, OnNoHost, RestartPolicy, StopMode, WantPower,
 };
@@ -307,13 +308,23 @@ pub fn trouble(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strategy
         }))),
         1 => (0..2u8).prop_map(move |v| command(Command::DeleteVolume(DeleteVolume { id: volume_id(v), expected: None }))),
         2 => (0..2u8).prop_map(move |n| command(Command::CreateNetwork(CreateNetwork {
-            id: network_id(n), name: format!("net{n}"),
+            id: network_id(n), name: format!("net{n}"), settings: Default::default(),
             kind: NetworkKind::Nat { subnet: format!("10.9{n}.0.0/29").parse().expect("a subnet") },
         }))),
         1 => (0..2u8).prop_map(move |n| command(Command::DeleteNetwork(DeleteNetwork { id: network_id(n), expected: None }))),
-        2 => (vm.clone(), 0..12u8).prop_map(move |(v, ports)| command(Command::SetVmPorts(SetVmPorts {
-            vm: vm_id(v), ports: guest(ports).ports, expected: None,
+        2 => (vm.clone(), 0..12u8, any::<bool>()).prop_map(move |(v, ports, is_live)| command(Command::SetVmPorts(SetVmPorts {
+            vm: vm_id(v), is_live, ports: guest(ports).ports, expected: None,
         }))),
+        1 => (0..2u8, 0..2u8).prop_map(move |(n, remote)| command(Command::CreateSecurityGroup(CreateSecurityGroup {
+            id: security_group_id(n), name: format!("sg{n}"), description: String::new(),
+            rules: vec![Rule { remote: Remote::Group(security_group_id(remote)), ..Rule::default() }],
+        }))),
+        1 => (0..2u8).prop_map(move |n| command(Command::DeleteSecurityGroup(DeleteSecurityGroup { id: security_group_id(n), expected: None }))),
+        1 => (vm.clone(), 0..2u8).prop_map(move |(v, n)| {
+            let options = Some(PortOptions { groups: [security_group_id(n)].into(), ..PortOptions::default() });
+            let ports = vec![NewPort { options, ..NewPort::on(NetworkId::default()) }];
+            command(Command::SetVmPorts(SetVmPorts { vm: vm_id(v), ports, is_live: true, expected: None }))
+        }),
         2 => vm.clone().prop_map(|vm| Step::Vacated { vm }),
         1 => (vm.clone(), any::<bool>()).prop_map(move |(vm, confirm_node_off)| {
             command(Command::EvacuateVm(EvacuateVm { vm: vm_id(vm), confirm_node_off, admitted: judged(vm), expected: None }))
@@ -402,13 +413,16 @@ pub fn steering(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strateg
 pub fn group_id(n: u8) -> GroupId {
     GroupId(Uuid::from_u128(u128::from(n) + 5000))
 }
+fn security_group_id(n: u8) -> SecurityGroupId {
+    SecurityGroupId(Uuid::from_u128(u128::from(n) + 8500))
+}
 pub fn network_id(n: u8) -> NetworkId {
     NetworkId(Uuid::from_u128(u128::from(n) + 8000))
 }
 /// Ports of a VM. Every fourth VM has none given; the others are on one or two networks, some of which are small or
 /// missing, and a few want the same address and the same port of the nodes.
 fn guest(vm: u8) -> NewGuest {
-    let on = |network| NewPort { network, mac: None, ip: None, publish: Vec::new() };
+    let on = NewPort::on;
     let publish = vec![Publish { protocol: Protocol::Tcp, node_port: 80, guest_port: 80 }];
     let ports = match vm % 4 {
         0 => Vec::new(),

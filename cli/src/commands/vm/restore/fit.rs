@@ -132,6 +132,7 @@ pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
         network: port.network.clone(),
         ip: port.ip.clone(),
         mac: Some(port.mac.clone()),
+        ..Default::default()
     };
     let present = CreateVm {
         flavor: vm.flavor.name.clone(),
@@ -178,6 +179,7 @@ mod tests {
             network: network.to_owned(),
             ip: ip.map(str::to_owned),
             mac: Some(mac.to_owned()),
+            ..Default::default()
         };
         let networks = vec![
             port("lan", None, "52:54:00:00:00:01"),

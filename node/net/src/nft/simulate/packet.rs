@@ -7,6 +7,8 @@ use crate::nft::table::{HookPoint, interface};
 
 /// A source port that no rule names on purpose.
 pub const SOURCE_PORT: u16 = 49_999;
+/// The bit of nftables for packets that belong to no connection.
+pub const UNTRACKED: u16 = 64;
 
 /// A packet that stands for one kind of traffic. Fields that are none may have any value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,7 +18,8 @@ pub struct Packet {
     pub input: (u32, String),
     /// Index and name of the interface through which the packet leaves.
     pub output: Option<(u32, String)>,
-    pub protocol: Protocol,
+    /// None for an ICMPv6 neighbour solicitation.
+    pub protocol: Option<Protocol>,
     pub from: IpAddr,
     pub to: Option<IpAddr>,
     pub port: Option<u16>,
@@ -27,6 +30,11 @@ pub struct Packet {
 }
 
 impl Packet {
+    fn protocol_number(&self) -> u8 {
+        const ICMPV6: u8 = 58;
+        self.protocol.map_or(ICMPV6, Protocol::number)
+    }
+
     /// The value of a `meta` key.
     pub(super) fn meta(&self, key: u32) -> Option<Vec<u8>> {
         const ETHERNET: u16 = 1;
@@ -41,14 +49,18 @@ impl Packet {
             7 => interface(&self.output.as_ref()?.1).to_vec(),
             8 | 9 => ETHERNET.to_ne_bytes().to_vec(),
             15 => vec![if is_ipv4 { 2 } else { 10 }],
-            16 => vec![self.protocol.number()],
+            16 => vec![self.protocol_number()],
             _ => return None,
         })
     }
 
-    /// The bit of the connection's state: established or new.
+    /// The bit of the connection's state: untracked, established or new.
     pub(super) fn state(&self) -> u16 {
-        if self.is_reply { 2 } else { 8 }
+        match (self.protocol, self.is_reply) {
+            (None, _) => UNTRACKED,
+            (_, true) => 2,
+            (_, false) => 8,
+        }
     }
 
     /// The value of a `ct` key.
@@ -65,14 +77,16 @@ impl Packet {
 
     /// Bytes of the network header (1) or the transport header (2).
     pub(super) fn payload(&self, header: u32, offset: u32, length: u32) -> Option<Vec<u8>> {
+        const NEIGHBOUR_SOLICITATION: u8 = 135;
         let octets = |ip: IpAddr| match ip {
             IpAddr::V4(ip) => ip.octets().to_vec(),
             IpAddr::V6(ip) => ip.octets().to_vec(),
         };
         let field = match (header, self.from.is_ipv4(), offset) {
-            (1, true, 9) | (1, false, 6) => vec![self.protocol.number()],
+            (1, true, 9) | (1, false, 6) => vec![self.protocol_number()],
             (1, true, 12) | (1, false, 8) => octets(self.from),
             (1, true, 16) | (1, false, 24) => octets(self.to?),
+            (2, _, 0) if self.protocol.is_none() => vec![NEIGHBOUR_SOLICITATION, 0],
             (2, _, 0) => [SOURCE_PORT].into_iter().chain(self.port).flat_map(u16::to_be_bytes).collect(),
             (2, _, 2) => self.port?.to_be_bytes().to_vec(),
             _ => return None,

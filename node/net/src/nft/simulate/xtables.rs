@@ -1,7 +1,7 @@
 //! Evaluates the matches that `iptables` stores in nftables rules. Their settings are C structures from the kernel's
 //! `xt_*.h` headers.
 
-use super::packet::{Packet, SOURCE_PORT};
+use super::packet::{Packet, SOURCE_PORT, UNTRACKED};
 
 /// Whether the packet meets the match; none if that is not known.
 pub fn matches(name: &str, settings: &[u8], packet: &Packet) -> Option<bool> {
@@ -29,7 +29,9 @@ pub fn matches(name: &str, settings: &[u8], packet: &Packet) -> Option<bool> {
         "conntrack" => {
             const BY_STATE: u16 = 1;
             const DESTINATION_TRANSLATED: u16 = 1 << 7;
-            let state = packet.state() | if packet.is_published { DESTINATION_TRANSLATED } else { 0 };
+            // iptables has another bit for untracked packets.
+            let state = if packet.state() == UNTRACKED { 1 << 8 } else { packet.state() };
+            let state = state | if packet.is_published { DESTINATION_TRANSLATED } else { 0 };
             let is_match = (word(150)? & state != 0) != (word(148)? & BY_STATE != 0);
             (word(146)? & BY_STATE != 0).then_some(is_match)
         }

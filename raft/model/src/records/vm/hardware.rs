@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Vm;
+use crate::records::port::Mac;
 use crate::values::codes;
 use crate::values::id::{Revision, VolumeId};
 use crate::values::message::Message;
@@ -15,6 +16,9 @@ pub struct Hardware {
     /// The size of the root disk.
     pub disk_gib: u64,
     pub volumes: Vec<AttachedVolume>,
+    /// The MACs of the network interfaces.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub interfaces: Vec<Mac>,
 }
 
 /// A volume as a guest sees it.

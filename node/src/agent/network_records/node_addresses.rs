@@ -1,0 +1,68 @@
+//! The addresses at which other nodes, and guests, can reach a node.
+
+use std::net::{IpAddr, Ipv6Addr};
+
+use holm_model::node::Node;
+use holm_net::desired::{Protocol, Service};
+use holm_net::perform::TUNNEL_PORT;
+
+/// The addresses of a node, each list with the preferred one first.
+pub struct NodeAddresses {
+    peer: Vec<IpAddr>,
+    api: Vec<IpAddr>,
+    /// The IPv6 address in the node's report. Its record may have only IPv4 addresses.
+    reported: Option<Ipv6Addr>,
+    peer_port: Option<u16>,
+    api_port: Option<u16>,
+}
+
+impl NodeAddresses {
+    /// `addresses` looks up the addresses for a text in the node's record.
+    pub fn of(node: &Node, addresses: &mut impl FnMut(&str) -> Vec<IpAddr>) -> Self {
+        let port = |text: &str| text.rsplit_once(':')?.1.parse().ok();
+        Self {
+            peer: addresses(&node.peer_addr),
+            api: addresses(&node.api_addr),
+            reported: node.migration_facts().and_then(|facts| facts.ipv6_address),
+            peer_port: port(&node.peer_addr),
+            api_port: port(&node.api_addr),
+        }
+    }
+
+    /// The address of the node's tunnels.
+    pub fn preferred(&self) -> Option<IpAddr> {
+        self.peer.first().copied()
+    }
+
+    pub fn ipv4(&self) -> Option<IpAddr> {
+        self.peer.iter().copied().find(IpAddr::is_ipv4)
+    }
+
+    pub fn ipv6(&self) -> Option<Ipv6Addr> {
+        let in_record =
+            self.peer.iter().find_map(|ip| if let IpAddr::V6(ip) = ip { Some(*ip) } else { None });
+        in_record.or(self.reported)
+    }
+
+    /// The addresses from which the node sends to other nodes.
+    pub fn senders(&self) -> impl Iterator<Item = IpAddr> {
+        self.peer.iter().copied().chain(self.ipv6().map(IpAddr::V6))
+    }
+
+    /// The ports on which the node's daemon listens: for users, for other nodes, and for their tunnels.
+    pub fn services(&self, is_here: bool) -> impl Iterator<Item = Service> {
+        let ports = [
+            (&self.api, Protocol::Tcp, self.api_port),
+            (&self.peer, Protocol::Tcp, self.peer_port),
+            (&self.peer, Protocol::Udp, Some(TUNNEL_PORT)),
+        ];
+        ports.into_iter().flat_map(move |(addresses, protocol, port)| {
+            let reported = self.reported.map(IpAddr::V6).filter(|ip| !addresses.contains(ip));
+            addresses
+                .iter()
+                .copied()
+                .chain(reported)
+                .filter_map(move |node| Some(Service { node, protocol, port: port?, is_here }))
+        })
+    }
+}

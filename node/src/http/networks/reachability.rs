@@ -1,0 +1,25 @@
+//! `GET /v1/reachability`.
+
+use axum::extract::State;
+use holm_api::{Reachability, ReachabilityQuery};
+
+use crate::app::Shared;
+use crate::http::server::{Answer, ProjectHeader, Query, Route, route};
+use crate::ops::{Project, Result, Snapshot, reachability};
+
+pub fn routes() -> Vec<Route> {
+    vec![route!(explain_connection, Reader, Project)]
+}
+
+/// Explain whether a connection would pass, and which route, rule or node condition decides that.
+#[utoipa::path(get, path = "/v1/reachability", tag = "networks", params(ReachabilityQuery, ProjectHeader),
+    responses((status = 200, body = Reachability)))]
+async fn explain_connection(
+    State(app): State<Shared>,
+    project: Project,
+    Query(query): Query<ReachabilityQuery>,
+) -> Result<Answer<Reachability>> {
+    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
+    let explained = reachability::explain(snapshot.state(), &project, &query)?;
+    Ok(Answer::read(&snapshot, explained))
+}

@@ -1,0 +1,76 @@
+//! `/v1/vms/{vm}/interfaces`: single network interfaces of a VM.
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use holm_api::{InterfaceOptions, PortRequest, Vm};
+
+use crate::app::{App, Shared};
+use crate::http::server::{
+    Answer, Change, MatchHeader, Named, NamedPair, NoBody, Route, WriteHeaders, changed, route,
+};
+use crate::ops::vms::interfaces;
+use crate::ops::vms::networks::PortsChanged;
+use crate::ops::{Intent, Result};
+
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(attach_interface, Operator, Project),
+        route!(patch_interface, Operator, Project),
+        route!(detach_interface, Operator, Project),
+    ]
+}
+
+/// Attach a network interface to a VM, also while it runs.
+///
+/// Without `security_groups`, the interface joins the groups of the VM's other interfaces. The change is complete when
+/// the VM no longer has `pending`.
+#[utoipa::path(post, path = "/v1/vms/{vm}/interfaces", tag = "vms",
+    params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    request_body = PortRequest,
+    responses((status = 202, body = Vm)))]
+async fn attach_interface(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<PortRequest>,
+) -> Result<Answer<Vm>> {
+    let Change { body, intent } = change;
+    render(&app, &intent, interfaces::attach(&app, &intent, &name, &body).await?)
+}
+
+/// Change the security groups, bandwidth limits or extra addresses of an interface.
+#[utoipa::path(patch, path = "/v1/vms/{vm}/interfaces/{network}", tag = "vms",
+    params(("vm" = String, Path, description = "Name or id"),
+        ("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    request_body = InterfaceOptions,
+    responses((status = 202, body = Vm)))]
+async fn patch_interface(
+    State(app): State<Shared>,
+    NamedPair(name, network): NamedPair,
+    change: Change<InterfaceOptions>,
+) -> Result<Answer<Vm>> {
+    let Change { body, intent } = change;
+    render(&app, &intent, interfaces::update(&app, &intent, &name, &network, &body).await?)
+}
+
+/// Detach a network interface from a VM, also while it runs.
+///
+/// `closed_ports` in the response lists the published ports that led to it. The change is complete when the VM no longer
+/// has `pending`.
+#[utoipa::path(delete, path = "/v1/vms/{vm}/interfaces/{network}", tag = "vms",
+    params(("vm" = String, Path, description = "Name or id"),
+        ("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    responses((status = 202, body = Vm)))]
+async fn detach_interface(
+    State(app): State<Shared>,
+    NamedPair(name, network): NamedPair,
+    change: Change<NoBody>,
+) -> Result<Answer<Vm>> {
+    let intent = change.intent;
+    render(&app, &intent, interfaces::detach(&app, &intent, &name, &network).await?)
+}
+
+fn render(app: &App, intent: &Intent, ports: PortsChanged) -> Result<Answer<Vm>> {
+    let mut answer: Answer<Vm> = changed(app, intent, StatusCode::ACCEPTED, &ports.accepted)?;
+    answer.body.closed_ports = ports.closed;
+    Ok(answer)
+}

@@ -1,0 +1,137 @@
+//! The security rules that one node must enforce, and the conditions under which nodes can protect traffic.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+use crate::records::access::AccessMode;
+use crate::records::network::NetworkKind;
+use crate::records::node::Node;
+use crate::records::port::{Mac, Port, Publish};
+use crate::records::security_group::{Remote, Rule};
+use crate::records::vm::Vm;
+use crate::state::replicated::State;
+use crate::values::codes;
+use crate::values::id::{NodeId, SecurityGroupId};
+use crate::values::message::Message;
+
+/// The part of the security groups that one node needs, as plain data.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Policy {
+    /// The rules of each group that an interface on the node, or an entry of `published`, is in.
+    pub rules: BTreeMap<SecurityGroupId, Vec<Rule>>,
+    /// The members of each group that one of those rules names.
+    pub members: BTreeMap<SecurityGroupId, Members>,
+    /// The published ports of interfaces with groups on other nodes. A node that forwards a connection to one of them
+    /// replaces its source address, so that node checks the ingress rules.
+    pub published: Vec<GuardedPort>,
+}
+
+/// The addresses by which a rule recognises the interfaces of a group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Members {
+    /// Their own and their extra addresses. The subnets can overlap.
+    pub subnets: BTreeSet<IpNet>,
+    /// The MACs of those on `bridge` networks, where Holm does not know every address.
+    pub macs: BTreeSet<Mac>,
+}
+
+/// A published port, and the groups of the interface that it leads to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GuardedPort {
+    pub publish: Publish,
+    pub groups: BTreeSet<SecurityGroupId>,
+}
+
+impl Policy {
+    pub fn of(state: &State, node: NodeId) -> Self {
+        if state.security_groups.is_empty() {
+            return Self::default();
+        }
+        let mut published = Vec::new();
+        for (key, vm) in &state.port_index.published {
+            let claim = state.vms.get(vm).and_then(|vm| vm.claim.as_ref());
+            let is_elsewhere = claim.is_some_and(|claim| claim.node != node);
+            for port in state.ports_of(*vm).iter().filter(|port| is_elsewhere && port.is_filtered()) {
+                let publish = port.publish.iter().find(|publish| publish.key() == *key);
+                let groups = &port.options.groups;
+                published.extend(publish.map(|&publish| GuardedPort { publish, groups: groups.clone() }));
+            }
+        }
+        let here = state.vms_on(node).chain(state.incoming(node)).flat_map(|vm| state.ports_of(vm.id));
+        let used: BTreeSet<&SecurityGroupId> = here
+            .flat_map(|port| &port.options.groups)
+            .chain(published.iter().flat_map(|port| &port.groups))
+            .collect();
+        let groups = used.into_iter().filter_map(|id| state.security_groups.get(id));
+        let rules: BTreeMap<_, Vec<Rule>> =
+            groups.map(|group| (group.id, group.rules.values().cloned().collect())).collect();
+        let members = members(state, &mut rules.values().flatten());
+        Self { rules, members, published }
+    }
+}
+
+/// The members of the groups that `rules` name.
+pub(crate) fn members(
+    state: &State,
+    rules: &mut dyn Iterator<Item = &Rule>,
+) -> BTreeMap<SecurityGroupId, Members> {
+    let mut named = BTreeMap::new();
+    for rule in rules {
+        if let Remote::Group(id) = rule.remote {
+            named.insert(id, Members::default());
+        }
+    }
+    let is_needed = !named.is_empty();
+    for port in state.ports.values().take_while(|_| is_needed).flatten() {
+        for id in &port.options.groups {
+            if let Some(members) = named.get_mut(id) {
+                members.add(state, port);
+            }
+        }
+    }
+    named
+}
+
+impl Members {
+    fn add(&mut self, state: &State, port: &Port) {
+        let Some(network) = state.networks.get(&port.network) else { return };
+        let own = port.ip.map(IpAddr::V4).into_iter().chain(network.ipv6_of(port.mac).map(IpAddr::V6));
+        let extra = &port.options.extra_addresses;
+        self.subnets.extend(own.map(IpNet::from).chain(extra.iter().map(|extra| extra.subnet)));
+        if matches!(network.kind, NetworkKind::Bridge(_)) {
+            self.macs.extend(extra.iter().filter_map(|extra| extra.mac).chain([port.mac]));
+        }
+    }
+}
+
+/// Whether the node can enforce security groups. One that has not reported yet blocks the interfaces if it cannot.
+pub fn can_filter(node: &Node) -> bool {
+    node.migration_facts().is_none_or(|facts| !facts.lacks_filtering)
+}
+
+/// `SecurityGroups`: a VM with groups runs only on a node that can enforce them.
+pub fn check_node(vm: &Vm, node: &Node) -> Result<(), Message> {
+    let passes = !vm.spec.scheduling.has_security_groups || can_filter(node);
+    if passes { Ok(()) } else { Err(codes::node_cannot_filter()) }
+}
+
+/// Checks that every node that can run VMs can join the WireGuard mesh.
+pub fn check_mesh(state: &State) -> Result<(), Message> {
+    if state.access.mode != AccessMode::Closed {
+        return Err(codes::mesh_needs_closed_cluster());
+    }
+    state.nodes.values().filter(|node| !node.witness).try_for_each(check_mesh_of)
+}
+
+/// Checks that the node can join the WireGuard mesh.
+pub fn check_mesh_of(node: &Node) -> Result<(), Message> {
+    let facts = node.replication_facts();
+    match facts.and_then(|facts| facts.no_mesh.as_ref()) {
+        Some(cause) => Err(codes::node_without_mesh(&node.name, cause)),
+        None if facts.is_some_and(|facts| facts.mesh_key.is_some()) => Ok(()),
+        None => Err(codes::mesh_key_not_reported(&node.name)),
+    }
+}

@@ -1,0 +1,24 @@
+//! Whether a connection would pass, and which route, rule or node condition decides that. The result follows from the
+//! cluster state alone. It does not include the guests' own firewalls, or the site's routers.
+
+mod conditions;
+mod filtering;
+mod route;
+mod steps;
+
+pub use self::steps::{Endpoint, Explanation, Question, Stage, Step, Verdict};
+use crate::records::security_group::Direction;
+use crate::state::replicated::State;
+
+/// Follows the first packet of a connection from its source to its destination.
+pub fn explain(state: &State, question: &Question) -> Explanation {
+    let route = route::find(state, question);
+    let mut steps = vec![route.step.clone()];
+    for (direction, crossing) in [(Direction::Egress, &route.leaves), (Direction::Ingress, &route.enters)] {
+        if let Some(crossing) = crossing {
+            steps.push(filtering::check(state, direction, crossing, question.protocol));
+        }
+    }
+    steps.extend(conditions::check(state, &route, &question.project));
+    Explanation { steps }
+}
