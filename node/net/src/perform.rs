@@ -6,6 +6,7 @@ use std::io;
 use std::net::IpAddr;
 
 use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE};
+use netlink_packet_route::AddressFamily;
 use netlink_packet_route::RouteNetlinkMessage as Message;
 use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessage};
 use netlink_packet_route::link::{
@@ -185,8 +186,8 @@ pub(crate) fn make(
     netlink.change(Message::NewLink(link), NLM_F_CREATE | NLM_F_EXCL)
 }
 
-/// The address, prepared for another interface. Its route is not made again, since the present one is moved; the kernel
-/// does not check whether the address is free, since it is this host's.
+/// The address, prepared for another interface. The route to an IPv4 subnet is moved, and the kernel makes that to an
+/// IPv6 subnet again. The kernel does not check whether the address is free, since it is this host's.
 fn given(address: &AddressMessage, to: u32) -> AddressMessage {
     let mut address = address.clone();
     address.header.index = to;
@@ -196,8 +197,11 @@ fn given(address: &AddressMessage, to: u32) -> AddressMessage {
             AddressAttribute::CacheInfo(_) | AddressAttribute::Flags(_) | AddressAttribute::Label(_)
         )
     };
+    let makes_route = address.header.family == AddressFamily::Inet6
+        && !address.attributes.iter().any(|one| matches!(one, AddressAttribute::Flags(flags) if flags.contains(AddressFlags::Noprefixroute)));
     address.attributes.retain(|one| !told(one));
-    let flags = AddressFlags::Permanent | AddressFlags::Noprefixroute | AddressFlags::Nodad;
+    let mut flags = AddressFlags::Permanent | AddressFlags::Nodad;
+    flags.set(AddressFlags::Noprefixroute, !makes_route);
     address.attributes.push(AddressAttribute::Flags(flags));
     address
 }
