@@ -136,7 +136,9 @@ impl Host {
         };
         // DRBD listens only while it waits for its peer, but needs its port at any time.
         listeners.outside.extend(wanted.replication.iter().map(|inbound| (inbound.protocol, inbound.port)));
+        let is_bridge = |name: &&String| observed.named(name).is_some_and(|(_, it)| it.is_bridge);
         let circumstances = HostFacts {
+            routing_bridges: routing_for_us.iter().filter(is_bridge).cloned().collect(),
             listeners: listeners.clone(),
             routing_for_us: routing_for_us.clone(),
             tunnels: Tunnels::of(self.address, wanted, &devices, &observed),

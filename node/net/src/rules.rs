@@ -31,6 +31,8 @@ pub struct HostFacts {
     pub listeners: Listeners,
     /// Interfaces that route packets only because Holm needs them to; no packet passes between them.
     pub routing_for_us: BTreeSet<String>,
+    /// Those of them that are bridges.
+    pub routing_bridges: BTreeSet<String>,
     /// This daemon's tunnels, which accept frames from members only.
     pub tunnels: Option<Tunnels>,
     /// Whether a process has a tap open. A guest can keep the tap of a detached interface.

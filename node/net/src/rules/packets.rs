@@ -135,6 +135,9 @@ fn forward(scope: Scope, wanted: &DesiredState, circumstances: &HostFacts) -> Ve
     rules.push(rule([&into, &is_known(), &ACCEPT]));
     rules.push(rule([&into, &is_published(), &ACCEPT]));
     rules.push(rule([&into, &[Expression::Reject]]));
+    // With `br_netfilter`, the frames that cross a bridge come here too.
+    let bridges = circumstances.routing_bridges.iter();
+    rules.extend(bridges.map(|name| rule([&arrives_at(name), &leaves_at(name), &ACCEPT])));
     for name in &circumstances.routing_for_us {
         rules.push(rule([&arrives_at(name), &outwards(), &is_published(), &ACCEPT]));
         rules.push(rule([&arrives_at(name), &outwards(), &DROP]));
