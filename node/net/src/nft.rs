@@ -5,6 +5,7 @@ mod attributes;
 pub mod conntrack;
 pub mod expression;
 pub mod foreign;
+pub mod ruleset;
 pub mod simulate;
 mod socket;
 pub mod table;

@@ -1,6 +1,8 @@
 //! Expressions, of which rules of nftables are made. Values go through registers: single ones through the first,
 //! joined ones through as many four-byte registers as they need.
 
+use std::time::Duration;
+
 use super::attributes::Attributes;
 use super::table::Family;
 
@@ -63,11 +65,67 @@ pub enum Expression {
     Verdict(Verdict),
     /// Rejects the packet with an answer.
     Reject,
+    /// Continues if the first register is in this range, compared byte by byte.
+    Range {
+        first: Vec<u8>,
+        last: Vec<u8>,
+    },
+    Constant {
+        value: Vec<u8>,
+        to: Register,
+    },
+    /// Sets the packet's mark to the first register.
+    SetMark,
+    /// Loads bytes of the fragment header of IPv6, and ends the rule if there is none.
+    Fragment {
+        offset: u8,
+        length: u8,
+        to: Register,
+    },
+    /// Loads a field of one direction of the tracked connection.
+    Tracked {
+        key: Tuple,
+        is_reply: bool,
+        to: Register,
+    },
+    /// As `Lookup` from the first register, for a set whose name is computed.
+    Find {
+        set: String,
+        is_inverted: bool,
+    },
+    /// Changes the element that begins at the first register. Ends the rule if the set is full.
+    Change {
+        set: String,
+        change: SetChange,
+    },
+}
+
+/// A change of a set by a packet, with the time after which the element expires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SetChange {
+    /// Leaves an existing element as it is.
+    Add(Duration),
+    Update(Duration),
+    Delete,
+}
+
+/// The fields that identify a tracked connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Tuple {
+    Protocol = 10,
+    SourcePort = 11,
+    DestinationPort = 12,
+    Source = 19,
+    Destination = 20,
+    Source6 = 21,
+    Destination6 = 22,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Meta {
+    Mark = 3,
     IndexIn = 4,
+    IndexOut = 5,
     InterfaceIn = 6,
     InterfaceOut = 7,
     Family = 15,
@@ -92,6 +150,11 @@ pub enum Verdict {
     Drop,
     Accept,
     Jump(&'static str),
+    /// Continues in a chain whose name is computed.
+    Call {
+        chain: String,
+        returns: bool,
+    },
 }
 
 /// One of sixteen registers of four bytes.
@@ -110,10 +173,28 @@ impl Register {
 const REGISTER_OF_VERDICT: u32 = 0;
 
 impl Expression {
+    /// The expressions of a rule, as `NFTA_RULE_EXPRESSIONS` holds them.
+    pub fn list(rule: &[Self]) -> Attributes {
+        rule.iter().fold(Attributes::default(), |list, expression| list.nested(1, &expression.attributes()))
+    }
+
+    /// The same load into another register.
+    pub fn into_register(mut self, register: Register) -> Self {
+        if let Self::Meta { to, .. }
+        | Self::Payload { to, .. }
+        | Self::Fragment { to, .. }
+        | Self::Tracked { to, .. } = &mut self
+        {
+            *to = register;
+        }
+        self
+    }
+
     /// The expression as `NFTA_LIST_ELEM` holds it: name and data.
     pub fn attributes(&self) -> Attributes {
         let new = Attributes::default;
         let data = |value: &[u8]| new().bytes(1, value);
+        let first_register = Register::FIRST.number();
         let (name, attributes) = match self {
             Self::Meta { key, to } => ("meta", new().number(1, to.number()).number(2, *key as u32)),
             Self::Payload { header, offset, length, to } => {
@@ -163,8 +244,42 @@ impl Expression {
                 const FORBIDDEN: u8 = 3;
                 ("reject", new().number(1, ANY_FAMILY).bytes(2, &[FORBIDDEN]))
             }
+            Self::Range { first, last } => {
+                let inside = new().number(1, first_register).number(2, 0);
+                ("range", inside.nested(3, &data(first)).nested(4, &data(last)))
+            }
+            Self::Constant { value, to } => {
+                ("immediate", new().number(1, to.number()).nested(2, &data(value)))
+            }
+            Self::SetMark => ("meta", new().number(2, Meta::Mark as u32).number(3, first_register)),
+            Self::Fragment { offset, length, to } => {
+                const FRAGMENT_HEADER: u8 = 44;
+                let header = new().number(1, to.number()).bytes(2, &[FRAGMENT_HEADER]);
+                ("exthdr", header.number(3, u32::from(*offset)).number(4, u32::from(*length)))
+            }
+            Self::Tracked { key, is_reply, to } => {
+                let field = new().number(1, to.number()).number(2, *key as u32);
+                ("ct", if *key == Tuple::Protocol { field } else { field.bytes(3, &[u8::from(*is_reply)]) })
+            }
+            Self::Find { set, is_inverted } => {
+                ("lookup", new().text(1, set).number(2, first_register).number(5, u32::from(*is_inverted)))
+            }
+            Self::Change { set, change } => {
+                ("dynset", change.attributes(new().text(1, set).number(4, first_register)))
+            }
         };
         new().text(1, name).nested(2, &attributes)
+    }
+}
+
+impl SetChange {
+    fn attributes(self, element: Attributes) -> Attributes {
+        let (operation, life) = match self {
+            Self::Add(life) => (0, life),
+            Self::Update(life) => (1, life),
+            Self::Delete => return element.number(3, 2),
+        };
+        element.number(3, operation).bytes(6, &(life.as_millis() as u64).to_be_bytes())
     }
 }
 
@@ -175,6 +290,7 @@ impl Verdict {
             Self::Drop => code(0),
             Self::Accept => code(1),
             Self::Jump(chain) => code(-3).text(2, chain),
+            Self::Call { chain, returns } => code(if *returns { -3 } else { -4 }).text(2, chain),
         }
     }
 }

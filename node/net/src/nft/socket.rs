@@ -33,7 +33,7 @@ pub(super) const DUMP: u16 = 0x300;
 const ERROR: u16 = 2;
 const DONE: u16 = 3;
 const GET_TABLE: u8 = 1;
-const GET_RULE: u8 = 7;
+pub(super) const GET_RULE: u8 = 7;
 /// Number that means all families.
 pub(super) const ANY: u8 = 0;
 

@@ -46,6 +46,8 @@ pub enum Type {
     Mac = 9,
     Protocol = 12,
     Port = 13,
+    Mark = 19,
+    InterfaceIndex = 20,
     Interface = 41,
 }
 
@@ -76,9 +78,9 @@ pub enum HookPoint {
 }
 
 impl Type {
-    fn length(self) -> usize {
+    pub fn length(self) -> usize {
         match self {
-            Self::Ipv4 => 4,
+            Self::Ipv4 | Self::Mark | Self::InterfaceIndex => 4,
             Self::Mac => 6,
             Self::Protocol => 1,
             Self::Port => 2,
@@ -117,16 +119,16 @@ pub struct Message {
 
 pub const NEW_TABLE: u8 = 0;
 const DELETE_TABLE: u8 = 2;
-const NEW_CHAIN: u8 = 3;
-const NEW_RULE: u8 = 6;
-const NEW_SET: u8 = 9;
-const NEW_ELEMENTS: u8 = 12;
+pub(super) const NEW_CHAIN: u8 = 3;
+pub(super) const NEW_RULE: u8 = 6;
+pub(super) const NEW_SET: u8 = 9;
+pub(super) const NEW_ELEMENTS: u8 = 12;
 
-const CREATE: u16 = 0x400;
-const APPEND: u16 = 0x800;
+pub(super) const CREATE: u16 = 0x400;
+pub(super) const APPEND: u16 = 0x800;
 
 /// Number of elements in one message: an attribute holds 64 KiB at most.
-const ELEMENTS_AT_ONCE: usize = 500;
+pub(super) const ELEMENTS_AT_ONCE: usize = 500;
 
 impl Table {
     /// Hash of everything in the table; stored as its comment, by which a later run recognises it.
@@ -172,9 +174,7 @@ impl Table {
         for chain in &self.chains {
             add(NEW_CHAIN, CREATE, chain.attributes(named()));
             for rule in &chain.rules {
-                let list = rule
-                    .iter()
-                    .fold(Attributes::default(), |list, expression| list.nested(1, &expression.attributes()));
+                let list = Expression::list(rule);
                 add(NEW_RULE, CREATE | APPEND, named().text(2, chain.name).nested(4, &list));
             }
         }
@@ -197,7 +197,7 @@ pub fn read_comment(bytes: &[u8]) -> Option<&str> {
     std::str::from_utf8(text.get(..usize::from(length).checked_sub(1)?)?).ok()
 }
 
-fn element(key: &[u8], data: &[u8]) -> Attributes {
+pub(super) fn element(key: &[u8], data: &[u8]) -> Attributes {
     let value = |bytes: &[u8]| Attributes::default().bytes(1, bytes);
     let element = Attributes::default().nested(1, &value(key));
     if data.is_empty() { element } else { element.nested(2, &value(data)) }
@@ -206,21 +206,22 @@ fn element(key: &[u8], data: &[u8]) -> Attributes {
 impl Set {
     fn attributes(&self, table: Attributes, id: u32) -> Attributes {
         const MAP: u32 = 8;
-        let is_map = !self.data.is_empty();
-        let (kind, length) = shape(&self.key);
-        let set = table.text(2, self.name).number(3, if is_map { MAP } else { 0 });
-        let set = set.number(4, kind).number(5, length);
-        let set = if is_map {
-            let (kind, length) = shape(&self.data);
-            set.number(6, kind).number(7, length)
-        } else {
-            set
-        };
-        let set = set.number(10, id);
-        // Without this `nft` shows the names of interfaces backwards, or not at all.
-        const IN_ORDER_OF_HOST: [u8; 6] = [0, 4, 1, 0, 0, 0];
-        if self.key == [Type::Interface] { set.bytes(13, &IN_ORDER_OF_HOST) } else { set }
+        let set = set_attributes(table.text(2, self.name), &self.key, id);
+        if self.data.is_empty() {
+            return set;
+        }
+        let (kind, length) = shape(&self.data);
+        set.number(3, MAP).number(6, kind).number(7, length)
     }
+}
+
+/// Adds the attributes that every set needs.
+pub(super) fn set_attributes(named: Attributes, key: &[Type], id: u32) -> Attributes {
+    // Without this `nft` shows the names of interfaces backwards, or not at all.
+    const IN_ORDER_OF_HOST: [u8; 6] = [0, 4, 1, 0, 0, 0];
+    let (kind, length) = shape(key);
+    let set = named.number(4, kind).number(5, length).number(10, id);
+    if key == [Type::Interface] { set.bytes(13, &IN_ORDER_OF_HOST) } else { set }
 }
 
 /// Number of joined types, and their length together.
@@ -237,9 +238,13 @@ fn shape(types: &[Type]) -> (u32, u32) {
 impl Chain {
     fn attributes(&self, table: Attributes) -> Attributes {
         let chain = table.text(3, self.name);
-        let Some(hook) = self.hook else { return chain };
-        let place = Attributes::default().number(1, hook.point as u32);
-        let place = place.bytes(2, &hook.priority.to_be_bytes());
-        chain.nested(4, &place).text(7, hook.kind)
+        self.hook.into_iter().fold(chain, |chain, hook| hook.attributes(chain))
+    }
+}
+
+impl Hook {
+    pub(super) fn attributes(self, chain: Attributes) -> Attributes {
+        let place = Attributes::default().number(1, self.point as u32);
+        chain.nested(4, &place.bytes(2, &self.priority.to_be_bytes())).text(7, self.kind)
     }
 }
