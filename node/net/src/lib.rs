@@ -12,6 +12,7 @@ mod dhcp_server;
 mod dns;
 mod firewall;
 mod flows;
+pub mod groups;
 pub mod host;
 pub mod interfaces;
 mod ipv6;

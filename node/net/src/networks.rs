@@ -10,6 +10,7 @@ use crate::bandwidth;
 use crate::desired::DesiredState;
 use crate::devices::{Device, Kind};
 use crate::firewall::Firewall;
+use crate::groups::Groups;
 use crate::host::{Error, Host, HostPlan};
 use crate::managers::Managers;
 use crate::names::Scope;
@@ -41,6 +42,7 @@ pub struct Networks {
     memory: SavedState,
     servers: Servers,
     firewall: Firewall,
+    groups: Groups,
 }
 
 /// State of the host after a run.
@@ -79,6 +81,7 @@ impl Networks {
             servers: Servers::new(settings.resolvers.clone()).after(&memory.wanted),
             memory,
             firewall: Firewall::default(),
+            groups: Groups::new(scope, settings.address),
             settings,
         }
     }
@@ -100,17 +103,19 @@ impl Networks {
     }
 
     fn look(&mut self, revision: u64, wanted: DesiredState, urgency: Urgency) -> Result<Outcome, Error> {
-        let mut memory = self.memory.clone();
-        if revision >= memory.revision {
-            (memory.revision, memory.wanted) = (revision, wanted);
+        if revision >= self.memory.revision {
+            let is_new = wanted != self.memory.wanted;
+            (self.memory.revision, self.memory.wanted) = (revision, wanted);
+            self.save_if(is_new);
         }
+        let refused = self.groups.apply(&self.memory.wanted).err();
         let mut netlink = Netlink::open().map_err(Error::Look)?;
-        let mut todo = self.host.compare(&mut netlink, &memory.wanted, &memory.routing_for_us)?;
+        let mut todo = self.host.compare(&mut netlink, &self.memory.wanted, &self.memory.routing_for_us)?;
         if urgency == Urgency::VmIsWaiting {
             todo.postpone_cleanup();
         }
-        memory.routing_for_us.clone_from(&todo.routing_for_us);
-        self.remember(memory);
+        let routing_before = std::mem::replace(&mut self.memory.routing_for_us, todo.routing_for_us.clone());
+        self.save_if(routing_before != todo.routing_for_us);
         let errors = self.host.perform(&mut netlink, &todo);
         let is_unchanged = todo.steps.is_empty() && todo.moves.is_empty();
         let after = match is_unchanged {
@@ -125,13 +130,18 @@ impl Networks {
         }
         let taps = after.observed.devices.iter().filter(|(name, device)| {
             let is_complete = !after.steps.iter().any(|step| step.device == **name);
-            matches!(device.kind, Kind::Tap { .. }) && device.is_up && is_complete
+            let is_blocked = refused.as_ref().is_some_and(|refused| refused.taps.contains(*name));
+            matches!(device.kind, Kind::Tap { .. }) && device.is_up && is_complete && !is_blocked
         });
         let mtu = |device: &Device| u16::try_from(device.mtu).unwrap_or(u16::MAX);
         let taps = taps.map(|(name, device)| (name.clone(), mtu(device))).collect();
         let mut problems = self.problems(&after, &errors, urgency);
         problems.extend(unlimited);
-        Ok(Outcome { taps, problems, is_settled: after.steps.is_empty() && after.moves.is_empty() })
+        // A bridge that has just taken over the host's routes does not forward yet.
+        let is_routing = is_unchanged || after.forward.is_empty();
+        let is_settled = after.steps.is_empty() && after.moves.is_empty() && is_routing && refused.is_none();
+        problems.extend(refused.map(|refused| Problem::GroupsRefused { cause: refused.source.to_string() }));
+        Ok(Outcome { taps, problems, is_settled })
     }
 
     fn problems(&mut self, now: &HostPlan, errors: &[Error], urgency: Urgency) -> BTreeSet<Problem> {
@@ -147,12 +157,9 @@ impl Networks {
     }
 
     /// Writes the memory before anything is changed. If that fails, everything works until the next restart.
-    fn remember(&mut self, memory: SavedState) {
-        let is_new =
-            (&memory.wanted, &memory.routing_for_us) != (&self.memory.wanted, &self.memory.routing_for_us);
-        if is_new && let Err(error) = memory.write(&self.settings.run_dir) {
+    fn save_if(&self, is_new: bool) {
+        if is_new && let Err(error) = self.memory.write(&self.settings.run_dir) {
             tracing::warn!(%error, "cannot save the list of this node's networks");
         }
-        self.memory = memory;
     }
 }

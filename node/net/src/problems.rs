@@ -64,6 +64,10 @@ pub enum Problem {
     AddressByDhcp {
         device: String,
     },
+    /// The kernel refused the rules of the security groups.
+    GroupsRefused {
+        cause: String,
+    },
     Other {
         message: String,
     },
@@ -95,7 +99,7 @@ impl Problem {
             Self::Firewall { .. } => "NetworkBlocked",
             Self::Overlap { .. } | Self::AddressTaken { .. } => "NetworkOverlap",
             Self::TunnelPortTaken | Self::PortTaken { .. } => "PortTaken",
-            Self::Other { .. } => "NetworkFailing",
+            Self::GroupsRefused { .. } | Self::Other { .. } => "NetworkFailing",
         }
     }
 }
@@ -163,6 +167,12 @@ impl fmt::Display for Problem {
                 "{device} gets its address from DHCP and would lose it in a bridge, so VMs on this node \
                  start without the network that uses it. Create a bridge in the host's network \
                  configuration, or give {device} a static address"
+            ),
+            Self::GroupsRefused { cause } => write!(
+                f,
+                "the kernel refused the rules of the security groups ({cause}), so interfaces with groups \
+                 pass no traffic on this node, and their VMs do not start here. Check that the modules \
+                 nf_tables and nft_ct are available, or move these VMs to another node"
             ),
             Self::Other { message } => f.write_str(message),
         }
