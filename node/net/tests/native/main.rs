@@ -8,6 +8,7 @@ mod detached;
 mod dual_stack;
 mod extra_addresses;
 mod firewalls;
+mod groups;
 mod guest;
 mod icmpv6;
 mod interrupted;

@@ -1,0 +1,10 @@
+//! Security groups on three nodes, with real packets.
+
+mod calls;
+mod connections;
+mod essentials;
+mod explained;
+mod failures;
+mod records;
+mod site;
+mod table;

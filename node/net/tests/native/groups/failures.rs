@@ -1,0 +1,184 @@
+//! Rules when the daemon is killed, when another program removes them, and when the kernel refuses them.
+
+use std::io::{BufRead, BufReader, Write};
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use holm_model::security_group::{Remote, TCP};
+use holm_net::managers::Managers;
+use holm_net::resolvers::Resolvers;
+use holm_net::{Networks, Problem, Settings, groups, tap_name};
+
+use super::calls::Result::{self, Allowed, Refused};
+use super::calls::{Call, check, observe};
+use super::records::{Records, group, ingress, number};
+use super::site::Site;
+use super::table::{DATABASE, STORAGE, TABLE, TILLS, calls, database_rules, shop};
+use crate::dual_stack::until;
+use crate::namespace::{Namespace, is_possible};
+use crate::node::port;
+
+/// Makes a run of this test program act as the daemon with this run directory.
+const AS_DAEMON: &str = "HOLM_TEST_DAEMON_RUN_DIR";
+
+/// The shop after a change of two groups, with many rules that make the transaction long.
+fn changed_shop() -> Records {
+    let mut records = shop();
+    let mut rules = database_rules();
+    rules[0] = ingress(TCP, Some(22), Remote::Group(group(TILLS)));
+    rules.extend((10_000..10_300).map(|port| ingress(TCP, Some(port), Remote::Any)));
+    records.set_rules(DATABASE, rules);
+    let mut rules: Vec<_> = records.state.security_groups[&group(STORAGE)].rules.values().cloned().collect();
+    rules[0].ports = Some((80, 80));
+    records.set_rules(STORAGE, rules);
+    records
+}
+
+fn changed(call: &Call, before: Result) -> Result {
+    match (call.from, call.to, call.port) {
+        ("till1" | "till2", "db", 5432) | ("pc1" | "pc2", "nas", 22) => Refused,
+        ("till1", "db", 22) | ("pc1", "nas", 80) => Allowed,
+        _ => before,
+    }
+}
+
+/// Changes the rules of node 1 back and forth, until the process is killed.
+fn act_as_daemon(run_dir: PathBuf) -> ! {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let _runtime = runtime.enter();
+    let mut networks = Networks::open(Settings {
+        run_dir,
+        cluster: holm_model::ClusterId(uuid::Uuid::nil()),
+        owner: 0,
+        address: [192, 0, 2, 1].into(),
+        resolvers: Resolvers::default(),
+        managers: Managers("/nonexistent".into()),
+    });
+    let both = [changed_shop().wanted(0), shop().wanted(0)];
+    loop {
+        for wanted in &both {
+            println!("changing");
+            assert_eq!(networks.follow(1, wanted.clone()).problems, [].into());
+        }
+    }
+}
+
+#[test]
+fn killed_daemon_leaves_the_old_or_the_new_rules() {
+    if let Some(run_dir) = std::env::var_os(AS_DAEMON) {
+        act_as_daemon(run_dir.into());
+    }
+    if !is_possible("killed_daemon_leaves_the_old_or_the_new_rules") {
+        return;
+    }
+    let mut site = Site::new(shop(), 0);
+    let (all, old): (Vec<Call>, Vec<Result>) = calls(&TABLE).into_iter().unzip();
+    let new: Vec<Result> = all.iter().zip(&old).map(|(call, before)| changed(call, *before)).collect();
+    let (mut kills, mut seen) = (0, [0, 0]);
+    while kills < 10 || seen.contains(&0) {
+        assert!(kills < 100, "every kill left the same rules: {seen:?}");
+        let mut daemon = site.host("node1").command(std::env::current_exe().unwrap().to_str().unwrap());
+        daemon.args([
+            "--nocapture",
+            "--exact",
+            "groups::failures::killed_daemon_leaves_the_old_or_the_new_rules",
+        ]);
+        let mut daemon =
+            daemon.env(AS_DAEMON, site.run_dirs[0].path()).stdout(Stdio::piped()).spawn().unwrap();
+        let lines = BufReader::new(daemon.stdout.take().unwrap()).lines().map_while(|line| line.ok());
+        let mut changes = lines.filter(|line| line.ends_with("changing"));
+        changes.nth(2 + kills % 2).expect("the daemon changes the rules");
+        // Each kill comes at another moment of the change.
+        std::thread::sleep(Duration::from_millis(kills as u64 * 7 % 60));
+        daemon.kill().and_then(|()| daemon.wait()).expect("the daemon is killed");
+        let observed = observe(&site, &all, &[&old, &new]);
+        let which = [&old, &new].iter().position(|table| **table == observed);
+        seen[which.unwrap_or_else(|| panic!("neither {old:?} nor {new:?}: {observed:?}"))] += 1;
+        kills += 1;
+    }
+    println!("{kills} kills left the old rules {} times and the new rules {} times", seen[0], seen[1]);
+    site.restart_daemon(0);
+    site.follow();
+    check(&site, &calls(&TABLE), "after a restart");
+}
+
+#[test]
+fn rules_that_another_program_removes_are_restored() {
+    if !is_possible("rules_that_another_program_removes_are_restored") {
+        return;
+    }
+    let mut site = Site::new(shop(), 0);
+    let table = format!("{}_groups", site.nodes[0].host.scope.table());
+    for damage in [
+        "flush ruleset".to_owned(),
+        format!("flush table bridge {table}; flush table inet {table}"),
+        format!("insert rule bridge {table} to_guest accept"),
+        format!("flush chain bridge {table} to_guest; delete chain bridge {table} to_guest"),
+    ] {
+        site.host("node1").sh(&format!("nft '{damage}'"));
+        site.follow();
+        check(&site, &calls(&TABLE), &damage);
+    }
+    let generation = |site: &Site| site.host("node1").run(holm_net::nft::Nftables::generation).unwrap();
+    let before = generation(&site);
+    site.follow();
+    assert_eq!(generation(&site), before, "correct rules are left alone");
+}
+
+#[test]
+fn refused_rules_block_only_the_interfaces_with_groups() {
+    if !is_possible("refused_rules_block_only_the_interfaces_with_groups") {
+        return;
+    }
+    let mut site = Site::new(Records::new(), 0);
+    let scope = site.nodes[0].host.scope;
+    // The kernel refuses changes of a table that belongs to another process.
+    let mut owner = site
+        .host("node1")
+        .command("nft")
+        .arg("-i")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    writeln!(owner.stdin.as_ref().unwrap(), "add table bridge {}_groups {{ flags owner; }}", scope.table())
+        .unwrap();
+    until("the table exists", || site.host("node1").sh("nft list tables").contains("_groups"));
+    site.records.set_rules(DATABASE, database_rules());
+    site.records.set_rules(TILLS, Vec::new());
+    site.records.set_groups("db", &[DATABASE]);
+    let outcome = site.look(0);
+    assert!(matches!(Vec::from_iter(&outcome.problems)[..], [Problem::GroupsRefused { .. }]), "{outcome:?}");
+    let is_offered = |vm| outcome.taps.contains_key(&tap_name(scope, port(number(vm)).vm, 0));
+    assert_eq!((is_offered("db"), is_offered("till1"), outcome.is_settled), (false, true, false));
+    let rows = |of_db| {
+        let (tcp, udp) = (TCP, holm_model::security_group::UDP);
+        calls(&[
+            ("client", "node1", tcp, 8080, of_db, of_db),
+            ("db", "client", udp, 123, of_db, of_db),
+            ("till1", "db", udp, 123, Refused, Refused),
+            ("till2", "till1", tcp, 22, Allowed, Allowed),
+        ])
+    };
+    check(&site, &rows(Refused), "while the rules are refused");
+    owner.kill().and_then(|()| owner.wait()).expect("the owner ends");
+    until("the rules are loaded", || site.look(0).is_settled);
+    check(&site, &rows(Allowed), "after the rules were loaded");
+}
+
+#[test]
+fn probe_needs_permission_and_leaves_no_table() {
+    if !is_possible("probe_needs_permission_and_leaves_no_table") {
+        return;
+    }
+    let host = Namespace::new();
+    host.run(groups::probe).expect("this kernel can filter");
+    assert_eq!(host.sh("nft list tables"), "");
+    let as_nobody = host.run(|| {
+        // SAFETY: a plain system call. Unlike the C library's wrapper, it changes only this thread, which ends here.
+        assert_eq!(unsafe { nix::libc::syscall(nix::libc::SYS_setuid, 65534) }, 0);
+        groups::probe()
+    });
+    assert_eq!(as_nobody.map_err(|error| error.kind()), Err(std::io::ErrorKind::PermissionDenied));
+}
