@@ -61,7 +61,16 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await cluster.sh('holm project create shop');
   await signIn(page, await cluster.sh('holm access token create ben --role operator --project shop'));
   const sections = page.getByRole('navigation', { name: 'Main' }).getByRole('link');
-  await expect(sections).toHaveText(['Overview', 'VMs', 'Images', 'Volumes', 'Networks', 'Operations', 'Access']);
+  await expect(sections).toHaveText([
+    'Overview',
+    'VMs',
+    'Images',
+    'Volumes',
+    'Networks',
+    'Security groups',
+    'Operations',
+    'Access',
+  ]);
   await link(page, 'Create VM').click();
   await submit(page, 'Create VM');
   await link(page, 'Console').click();

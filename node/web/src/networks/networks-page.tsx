@@ -14,16 +14,26 @@ import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
 import { Prose } from '../widgets/prose';
 import { projectColumn, RowAction, Table } from '../widgets/table';
+import { ExplainPanel } from './explain-panel';
+import { NetworkSettingsPanel } from './settings-panel';
 
 export function NetworksPage(): VNode {
   const query = useQuery('networks', (signal) => list('/v1/networks', { ...everyProject(), signal }));
   const canChange = may('POST /v1/networks');
   const doomed = canChange && panelTarget('delete', query.data);
+  const edited = canChange && panelTarget('edit', query.data);
   return (
     <Page
       title="Networks"
       summary="Private networks for VMs, and connections to your LAN"
-      actions={canChange && <CreateLink href={panelHref('create')} label="Create network" />}
+      actions={
+        <>
+          <a class="button" href={panelHref('explain')}>
+            Check a connection
+          </a>
+          {canChange && <CreateLink href={panelHref('create')} label="Create network" />}
+        </>
+      }
     >
       <Loaded query={query}>
         {(networks) =>
@@ -42,14 +52,25 @@ export function NetworksPage(): VNode {
                   cell: ({ kind, device, vlan }) =>
                     kind === 'nat' ? 'Private, with NAT' : `LAN on ${device}${vlan ? `, VLAN ${vlan}` : ''}`,
                 },
-                { title: 'Subnet', cell: (network) => <span class="mono">{network.subnet}</span> },
+                {
+                  title: 'Subnet',
+                  cell: ({ subnet, subnet6 }) => (
+                    <span class="mono">{[subnet, subnet6].filter(Boolean).join(', ')}</span>
+                  ),
+                },
                 { title: 'Gateway', cell: (network) => <span class="mono">{network.gateway}</span> },
+                { title: 'Domain', cell: (network) => network.domain },
+                { title: 'Encrypted', cell: (network) => (network.encrypted ? 'Yes' : 'No') },
                 { title: 'VMs', cell: (network) => number(network.vm_count) },
                 canChange && {
                   title: '',
-                  cell: ({ id, name, project, vm_count }) =>
-                    vm_count === 0 &&
-                    ownsProject(project) && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />,
+                  cell: ({ id, name, project, subnet, vm_count }) =>
+                    ownsProject(project) && (
+                      <>
+                        {subnet && <RowAction verb="Edit" name={name} href={panelHref('edit', id)} />}{' '}
+                        {vm_count === 0 && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />}
+                      </>
+                    ),
                 },
               ]}
             />
@@ -57,6 +78,8 @@ export function NetworksPage(): VNode {
         }
       </Loaded>
       {canChange && param('do') === 'create' && <CreateNetworkPanel />}
+      {param('do') === 'explain' && <ExplainPanel />}
+      {edited && <NetworkSettingsPanel network={edited} />}
       {doomed && (
         <DeletePanel
           noun="network"

@@ -3,7 +3,6 @@ import { AccessPage } from '../access/access-page';
 import { CellsPage } from '../cells/cells-page';
 import { WhatIfPage } from '../failures/what-if-page';
 import { ImagesPage } from '../images/images-page';
-import { NetworksPage } from '../networks/networks-page';
 import { NodePage } from '../nodes/node-page';
 import { NodesPage } from '../nodes/nodes-page';
 import { OperationsPage } from '../operations/operations-page';
@@ -36,7 +35,32 @@ export const SECTIONS: Section[] = [
   },
   { path: 'images', label: 'Images', icon: 'image', group: 'Resources', page: () => <ImagesPage /> },
   { path: 'volumes', label: 'Volumes', icon: 'volume', group: 'Resources', page: () => <VolumesPage /> },
-  { path: 'networks', label: 'Networks', icon: 'network', group: 'Resources', page: () => <NetworksPage /> },
+  {
+    path: 'networks',
+    label: 'Networks',
+    icon: 'network',
+    group: 'Resources',
+    page: () => (
+      <LazyPage
+        key="networks"
+        title="Networks"
+        load={async () => (await import('../networks/networks-page')).NetworksPage}
+      />
+    ),
+  },
+  {
+    path: 'security-groups',
+    label: 'Security groups',
+    icon: 'shield',
+    group: 'Resources',
+    page: () => (
+      <LazyPage
+        key="security-groups"
+        title="Security groups"
+        load={async () => (await import('../security/groups-page')).SecurityGroupsPage}
+      />
+    ),
+  },
   {
     path: 'nodes',
     label: 'Nodes',
@@ -51,7 +75,9 @@ export const SECTIONS: Section[] = [
     icon: 'bell',
     group: 'Cluster',
     requires: 'GET /v1/alerts',
-    page: () => <LazyPage title="Alerts" load={async () => (await import('../alerts/alerts-page')).AlertsPage} />,
+    page: () => (
+      <LazyPage key="alerts" title="Alerts" load={async () => (await import('../alerts/alerts-page')).AlertsPage} />
+    ),
   },
   {
     path: 'what-if',

@@ -18,6 +18,7 @@ import { DisksTab } from './disks-tab';
 import { EditPanel } from './edit-panel';
 import { HistoryTab } from './history-tab';
 import { MigratePanel } from './migrate-panel';
+import { NetworkTab } from './network-tab';
 import { PlacementTab } from './placement-tab';
 import { ResizePanel } from './resize-panel';
 import { SnapshotPanel } from './snapshot-panels';
@@ -29,6 +30,7 @@ const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[
   { path: 'console', label: 'Console', View: ConsoleTab },
   { path: 'usage', label: 'Usage', View: ({ vm }) => <UsageCharts of="vm" id={vm.id} /> },
   { path: 'disks', label: 'Disks', View: DisksTab },
+  { path: 'network', label: 'Network', View: NetworkTab },
   { path: 'snapshots', label: 'Snapshots', View: SnapshotsTab },
   { path: 'placement', label: 'Placement', View: PlacementTab },
   { path: 'history', label: 'History', View: HistoryTab },

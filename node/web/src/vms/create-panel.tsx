@@ -4,6 +4,7 @@ import { dryRun, list, write } from '../api/client';
 import type { Explanation } from '../api/types';
 import { type Query, useQuery } from '../live/query';
 import { vmStore } from '../live/vm-store';
+import { GroupFields } from '../security/group-fields';
 import { homeProject, may } from '../session/session';
 import { notify } from '../shell/notices';
 import { href, navigate, param } from '../shell/router';
@@ -64,13 +65,14 @@ export function CreateVmPanel(): VNode {
     keypair: keypairs.length === 1 ? (keypairs[0] ?? '') : '',
     protection: 'pinned',
     network: '',
+    securityGroups: [],
     node: '',
     description: '',
     ...edits,
   };
   const edit = (change: Partial<VmDraft>): void => setEdits((old) => ({ ...old, ...change }));
   const changeProject = (name: string): void =>
-    setEdits(({ image, keypair, network, ...kept }) => ({ ...kept, project: name }));
+    setEdits(({ image, keypair, network, securityGroups, ...kept }) => ({ ...kept, project: name }));
   const body = createRequest(draft);
   const isComplete = body.image && body.name && !nameError(body.name) && body.memory_mib && body.vcpus;
   const plan = useQuery(
@@ -147,6 +149,11 @@ export function CreateVmPanel(): VNode {
                   value={draft.network}
                   choices={[['', 'The default network'], ...choicesOf(networks)]}
                   onChange={(network) => edit({ network })}
+                />
+                <GroupFields
+                  project={project}
+                  value={draft.securityGroups}
+                  onChange={(securityGroups) => edit({ securityGroups })}
                 />
                 {nodes.length > 0 && draft.protection === 'pinned' && (
                   <SelectField

@@ -18,6 +18,7 @@ export interface VmDraft {
   keypair: string;
   protection: Protection;
   network: string;
+  securityGroups: string[];
   node: string;
   description: string;
 }
@@ -29,6 +30,7 @@ const PROTECTIONS: Record<Protection, Partial<CreateVm>> = {
 };
 
 export function createRequest(draft: VmDraft): CreateVm {
+  const groups = draft.securityGroups.length > 0 ? draft.securityGroups : undefined;
   return {
     name: draft.name,
     image: draft.image,
@@ -36,7 +38,7 @@ export function createRequest(draft: VmDraft): CreateVm {
     memory_mib: parseMebibytes(draft.memory),
     disk_gib: draft.diskGib ? Number(draft.diskGib) : undefined,
     keypairs: draft.keypair ? [draft.keypair] : undefined,
-    networks: draft.network ? [{ network: draft.network }] : undefined,
+    networks: draft.network || groups ? [{ network: draft.network || 'default', security_groups: groups }] : undefined,
     node: draft.node || undefined,
     description: draft.description || undefined,
     ...PROTECTIONS[draft.protection],
@@ -55,6 +57,7 @@ export function createCommand(draft: VmDraft): string {
     'disk-loss': request.disk_loss,
     copies: request.copies,
     network: draft.network,
+    'security-group': draft.securityGroups,
     node: draft.node,
     description: draft.description,
     project: draft.project,

@@ -1,0 +1,75 @@
+import type { VNode } from 'preact';
+import type { Port, Vm } from '../api/types';
+import { may } from '../session/session';
+import { panelHref, param } from '../shell/router';
+import { allows } from '../vms/vm-state';
+import { Empty, Section } from '../widgets/page';
+import { RowAction, Table } from '../widgets/table';
+import { AttachInterfacePanel, DetachInterfacePanel, EditInterfacePanel, megabits } from './interface-panels';
+
+function limits({ ingress_bits_per_s, egress_bits_per_s }: Port): string {
+  const incoming = ingress_bits_per_s && `${megabits(ingress_bits_per_s)} Mbit/s in`;
+  const outgoing = egress_bits_per_s && `${megabits(egress_bits_per_s)} Mbit/s out`;
+  return [incoming, outgoing].filter(Boolean).join(', ') || 'None';
+}
+
+function addresses(port: Port): VNode[] {
+  const all = [port.ip, port.ip6, ...(port.extra_addresses ?? [])].flatMap((address) => address ?? []);
+  return all.map((address) => (
+    <p key={address} class="mono">
+      {address}
+    </p>
+  ));
+}
+
+export function NetworkTab({ vm }: { vm: Vm }): VNode {
+  const canChange = may('PATCH /v1/vms/{vm}');
+  const ports = vm.ports ?? [];
+  const chosen = canChange && ports.find((port) => port.network_id === param('on'));
+  return (
+    <>
+      <Section
+        title="Interfaces"
+        actions={
+          canChange &&
+          allows(vm, 'attach') && (
+            <a class="button" href={panelHref('attach-interface')}>
+              Attach interface
+            </a>
+          )
+        }
+      >
+        {ports.length === 0 ? (
+          <Empty icon="network" title="No interfaces" text="This VM is not connected to any network." />
+        ) : (
+          <Table
+            label="Interfaces"
+            rows={ports}
+            rowKey={(port) => port.network_id}
+            columns={[
+              { title: 'Network', cell: (port) => <span class="name">{port.network}</span> },
+              { title: 'Addresses', cell: addresses },
+              { title: 'MAC', cell: (port) => <span class="mono">{port.mac}</span> },
+              { title: 'Security groups', cell: (port) => port.security_groups?.join(', ') || 'None, so all is open' },
+              { title: 'Limits', cell: limits },
+              canChange && {
+                title: '',
+                cell: ({ network, network_id }) => (
+                  <>
+                    <RowAction verb="Edit" name={network} href={panelHref('edit-interface', network_id)} />{' '}
+                    {allows(vm, 'detach') && (
+                      <RowAction verb="Detach" name={network} href={panelHref('detach-interface', network_id)} />
+                    )}
+                  </>
+                ),
+              },
+            ]}
+          />
+        )}
+      </Section>
+      {canChange && param('do') === 'attach-interface' && <AttachInterfacePanel vm={vm} />}
+      {chosen && param('do') === 'edit-interface' && <EditInterfacePanel vm={vm} port={chosen} />}
+      {chosen && param('do') === 'detach-interface' && <DetachInterfacePanel vm={vm} port={chosen} />}
+    </>
+  );
+}
