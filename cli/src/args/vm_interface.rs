@@ -8,7 +8,8 @@ use super::value::BoundedWait;
 pub enum Verb {
     /// Connect a VM to another network.
     ///
-    /// The new interface joins the security groups of the VM's other interfaces, unless you choose different ones.
+    /// Unless you choose others, the new interface gets the security groups of the VM's first interface that has any, and
+    /// the VM's lowest bandwidth limits.
     Attach(Attach),
     /// Change the security groups, bandwidth limits or extra addresses of an interface.
     Set(Set),

@@ -127,4 +127,6 @@ fn an_interface_keeps_its_options_until_they_are_changed() {
     let vm: serde_json::Value = serde_json::from_str(&detached).expect("it is JSON");
     assert_eq!((&vm["closed_ports"][0], &vm["ports"][0]["network"]), (&"8080:80".into(), &"shop".into()));
     assert!(vm["pending"].is_null() && vm["ports"][0]["ip6"].is_string(), "{vm}");
+    let last = dev.holm_with(&["vm", "interface", "detach", "db", "shop"], &[]);
+    assert!(String::from_utf8_lossy(&last.stderr).contains("--security-group dbs"), "{last:?}");
 }

@@ -1,6 +1,6 @@
 //! Answers whether a connection would pass. The model decides that; this module resolves the names and words the result.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use holm_api::{Reachability, ReachabilityQuery, ReachabilityStep, ReachabilityVerdict};
 use holm_model::reachability::{self, Endpoint, Question, Stage, Step, Verdict};
@@ -20,8 +20,10 @@ pub fn explain(state: &Model, project: &Project, query: &ReachabilityQuery) -> R
         }
         _ => {}
     }
-    let from = endpoint(state, project, "from", &query.from)?;
-    let to = endpoint(state, project, "to", &query.to)?;
+    let literal = [&query.from, &query.to].into_iter().find_map(|text| text.parse::<IpAddr>().ok());
+    let preferred = query.family.or(literal.map(Family::of));
+    let from = endpoint(state, project, "from", &query.from, preferred)?;
+    let to = endpoint(state, project, "to", &query.to, preferred)?;
     let question = Question {
         from,
         to,
@@ -46,7 +48,13 @@ pub fn explain(state: &Model, project: &Project, query: &ReachabilityQuery) -> R
     })
 }
 
-fn endpoint(state: &Model, project: &Project, field: &str, text: &str) -> Result<Endpoint> {
+fn endpoint(
+    state: &Model,
+    project: &Project,
+    field: &str,
+    text: &str,
+    family: Option<Family>,
+) -> Result<Endpoint> {
     if let Ok(address) = text.parse::<IpAddr>() {
         return Ok(Endpoint::Address(address.to_canonical()));
     }
@@ -55,8 +63,9 @@ fn endpoint(state: &Model, project: &Project, field: &str, text: &str) -> Result
         Err(failure) => failure,
     };
     let Some(node) = state.find_node(text) else { return Err(no_vm) };
-    let literal = [&node.peer_addr, &node.api_addr].into_iter().find_map(|at| at.parse::<SocketAddr>().ok());
-    literal.map(|socket| Endpoint::Address(socket.ip())).ok_or_else(|| {
+    let addresses = reachability::addresses_of(node);
+    let address = addresses.min_by_key(|address| family.is_some_and(|family| family != Family::of(*address)));
+    address.map(Endpoint::Address).ok_or_else(|| {
         Failure::invalid_query(
             field,
             format!("names node `{}`, whose IP address the cluster does not record", node.name),

@@ -209,9 +209,9 @@ fn check_ports(state: &State) -> Result<(), String> {
         let Some(vm) = state.vms.get(id) else {
             return Err(format!("ports of VM {id}, which does not exist"));
         };
-        if vm.spec.scheduling.has_security_groups != ports.iter().any(|port| port.is_filtered()) {
+        if vm.spec.scheduling.network_needs != state.network_needs(ports) {
             return Err(format!(
-                "VM {}: its specification and its ports disagree about security groups",
+                "VM {}: its specification and its ports disagree about their needs",
                 vm.name
             ));
         }

@@ -33,6 +33,7 @@ pub const TEXTS: &[(&str, &str)] = &[
         "port {port} belongs to the Holm daemons, which guests of `nat` networks may not reach",
     ),
     ("route_published", "node {node} forwards its published port {port} to port {guest_port} of a VM"),
+    ("route_published_by_other", "node {node} forwards its published port {port} to a VM of another project"),
     ("route_to_gateway", "the gateway is the VM's own node"),
     (
         "route_extra_address",

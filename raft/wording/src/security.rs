@@ -30,17 +30,17 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("subnet_of_other_family", "{subnet} is not an {family} subnet"),
     (
         "no_node_filters",
-        "no node can enforce security groups, because their kernels lack the module `nf_conntrack_bridge`. Install a \
-         kernel that has it, such as the standard kernel of Debian or Ubuntu",
+        "no node can enforce security groups, because their kernels refuse the nftables rules. Install a \
+         kernel with the modules `nf_tables` and `nft_ct`, such as the standard kernel of Debian or Ubuntu",
     ),
     (
         "node_cannot_filter",
-        "the node cannot enforce security groups, because its kernel lacks the module `nf_conntrack_bridge`",
+        "the node cannot enforce security groups, because its kernel refuses the nftables rules",
     ),
     (
         "node_of_vm_cannot_filter",
-        "node {node} cannot enforce the security groups of VM `{vm}`, because its kernel lacks the module \
-         `nf_conntrack_bridge`. Install a kernel that has it, or migrate the VM",
+        "node {node} cannot enforce the security groups of VM `{vm}`, because its kernel refuses the nftables rules. Install a \
+         kernel with the modules `nf_tables` and `nft_ct`, or migrate the VM",
     ),
     ("invalid_bandwidth", "must be between 64 kbit/s and 400 Gbit/s"),
     ("ip_is_extra_address", "{ip} is an extra address of VM `{vm}`"),
@@ -83,7 +83,13 @@ pub const TEXTS: &[(&str, &str)] = &[
         "{address} is an IPv6 address, which DHCP cannot announce on a `bridge` network. Use an IPv4 address",
     ),
     ("cannot_encrypt", "the network cannot be encrypted: {cause}"),
-    ("encryption_ended", "the network is no longer encrypted, because the cluster was opened"),
+    (
+        "encrypted_networks_need_closed_cluster",
+        "the cluster must stay closed while networks are encrypted: {networks}. Run `holm network set NAME --encryption off` \
+         for each of them first",
+    ),
+    ("node_cannot_encrypt", "a network of the VM is encrypted, and the node cannot use WireGuard: {cause}"),
+    ("mac_is_reserved", "{mac}, or the IPv6 address that follows from it, is an extra address of VM `{vm}`"),
     (
         "mesh_needs_closed_cluster",
         "the cluster is open, so its nodes have no keys for WireGuard. To close it, run `holm access close`",

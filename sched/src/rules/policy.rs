@@ -50,6 +50,7 @@ impl Policy {
         // A node without a copy is refused for that reason, and not for its capacity.
         let status = filters.iter().position(|filter| filter.name() == filters::ComputeStatus.name());
         filters.insert(status.map_or(0, |at| at + 1), Box::new(filters::Replication::default()));
+        filters.insert(status.map_or(1, |at| at + 2), Box::new(filters::Networks));
         Self {
             filters,
             weighers: weighers::all().into_iter().map(weighing).collect(),
@@ -113,13 +114,8 @@ impl Policy {
 }
 
 /// The filters of `holm_model::policy::ALWAYS`, which come last whatever the policy lists.
-fn always() -> [Box<dyn Filter>; 4] {
-    [
-        Box::new(filters::SecurityGroups),
-        Box::new(filters::DedicatedCpu),
-        Box::new(filters::PciDevices),
-        Box::new(filters::Reserved),
-    ]
+fn always() -> [Box<dyn Filter>; 3] {
+    [Box::new(filters::DedicatedCpu), Box::new(filters::PciDevices), Box::new(filters::Reserved)]
 }
 
 impl ScaledWeigher {

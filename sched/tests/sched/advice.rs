@@ -7,6 +7,7 @@ use std::path::Path;
 
 use holm_model::flavor::Size;
 use holm_model::group::GroupPolicy;
+use holm_model::migration_facts::MigrationFacts;
 use holm_model::node::{Fence, HypervisorKind, Maintenance};
 use holm_model::policy::{ALWAYS, FILTERS};
 use holm_model::resources::InventoryOverride;
@@ -216,6 +217,22 @@ fn every_filter_says_what_to_do_next_and_every_word_of_it_is_kept() {
     let committed = std::fs::read_to_string(&golden)
         .unwrap_or_else(|e| panic!("{}: {e}; HOLM_WRITE_GOLDEN=1 adds it", golden.display()));
     assert_eq!(now, committed);
+}
+
+#[test]
+fn a_vm_with_security_groups_avoids_the_nodes_that_cannot_enforce_them() {
+    let mut cluster = Cluster::of(&[MEDIUM; 2]);
+    let lacking = || Some(MigrationFacts { lacks_filtering: true, ..MigrationFacts::default() });
+    cluster.report_with(1, |report| report.migration = lacking());
+    let vm = cluster.vm(SMALL_VM);
+    cluster.state.vms.get_mut(&vm).expect("it exists").spec.scheduling.network_needs.security_groups = true;
+    let advice = told(&cluster, vm);
+    let refusals = explain(&cluster.state, &Policy::of(&cluster.state.scheduler), cluster.record(vm)).hosts;
+    let refused =
+        refusals.iter().filter(|host| matches!(host.verdict, holm_sched::explain::Verdict::Refused { .. }));
+    assert_eq!(refused.count(), 1, "{advice:?}");
+    cluster.cordon(2, "later");
+    assert!(told(&cluster, vm).iter().any(|line| line.starts_with("Networks: install a kernel")));
 }
 
 #[test]

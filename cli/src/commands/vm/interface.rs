@@ -53,6 +53,7 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
 async fn detach(cx: &Context, typed: &Detach) -> Result<(), Error> {
     let accepted: Vm =
         cx.client.write(Method::DELETE, &path_of(&typed.target)?, &(), &look(&typed.target)).await?;
+    output::warn(&accepted.warnings);
     let closed_ports = accepted.closed_ports.clone();
     if !closed_ports.is_empty() {
         output::warn(&[format!("closed published ports: {}", closed_ports.join(", "))]);

@@ -22,7 +22,7 @@ pub fn routes() -> Vec<Route> {
 
 /// Attach a network interface to a VM, also while it runs.
 ///
-/// Without `security_groups`, the interface joins the groups of the VM's other interfaces. The change is complete when
+/// Unless the request says otherwise, the interface takes over the VM's security groups and its lowest limits. The change is complete when
 /// the VM no longer has `pending`.
 #[utoipa::path(post, path = "/v1/vms/{vm}/interfaces", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
@@ -72,5 +72,6 @@ async fn detach_interface(
 fn render(app: &App, intent: &Intent, ports: PortsChanged) -> Result<Answer<Vm>> {
     let mut answer: Answer<Vm> = changed(app, intent, StatusCode::ACCEPTED, &ports.accepted)?;
     answer.body.closed_ports = ports.closed;
+    answer.body.warnings = ports.warnings;
     Ok(answer)
 }

@@ -49,5 +49,6 @@ async fn patch_networks(
 fn render(app: &App, intent: &Intent, ports: PortsChanged) -> Result<Answer<Vm>> {
     let mut answer: Answer<Vm> = changed(app, intent, StatusCode::OK, &ports.accepted)?;
     answer.body.closed_ports = ports.closed;
+    answer.body.warnings = ports.warnings;
     Ok(answer)
 }

@@ -110,7 +110,7 @@ fn scheduling(state: &Model, project: &Project, body: &CreateVm) -> Result<Sched
         near: body.near.clone(),
         priority: body.priority.unwrap_or(0),
         preemptible: body.preemptible,
-        has_security_groups: false,
+        network_needs: Default::default(),
     })
 }
 

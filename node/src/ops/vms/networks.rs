@@ -25,6 +25,7 @@ pub struct PortsChanged {
     pub accepted: Accepted,
     /// The ports that are no longer published. It is empty for a repeated request.
     pub closed: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// Computes the new interfaces of a VM.
@@ -83,7 +84,7 @@ pub(super) async fn replace_ports(
     intent.require(AccessRole::Operator)?;
     let allow_reserved_ports = mode == Mode::List { allow_reserved_ports: true };
     publish::check_override(&intent.caller, allow_reserved_ports)?;
-    let closed = Mutex::new(Vec::new());
+    let (closed, warnings) = (Mutex::new(Vec::new()), Mutex::new(Vec::new()));
     let build = |state: &Model| {
         let vm = intent.project.find_vm(state, name)?;
         let (before, ports) = (published(state.ports_of(vm.id)), ports(state, vm)?);
@@ -95,10 +96,30 @@ pub(super) async fn replace_ports(
         }
         let gone = before.iter().filter(|old| after().all(|port| port != *old));
         *closed.lock() = gone.map(ToString::to_string).collect();
+        *warnings.lock() = Vec::from_iter(lost_groups(state, vm, &ports));
         let (is_live, expected) = (mode == Mode::OneInterface, intent.expected.or(Some(vm.revision)));
         Ok(Command::SetVmPorts(SetVmPorts { vm: vm.id, ports, is_live, expected }))
     };
     let accepted = perform_until_current(&app.raft, intent, &build).await?;
     let closed = if accepted.duplicate { Vec::new() } else { closed.into_inner() };
-    Ok(PortsChanged { accepted, closed })
+    Ok(PortsChanged { accepted, closed, warnings: warnings.into_inner() })
+}
+
+/// A warning if the VM loses all its interfaces with security groups, so that a later one has no groups to take over.
+fn lost_groups(state: &Model, vm: &vm::Vm, after: &[NewPort]) -> Option<String> {
+    let present = state.ports_of(vm.id);
+    let is_kept = |old: &Port| after.iter().any(|port| port.network == old.network);
+    let gains_one = after.iter().any(|port| present.iter().all(|old| old.network != port.network));
+    let mut filtered = present.iter().filter(|port| port.is_filtered()).peekable();
+    let groups =
+        filtered.peek().copied()?.options.groups.iter().filter_map(|id| state.security_groups.get(id));
+    let names: Vec<&str> = groups.map(|group| group.name.as_str()).collect();
+    (!gains_one && !filtered.any(is_kept)).then(|| {
+        format!(
+            "VM `{}` is no longer in any security group. To protect an interface that you attach later, add \
+             `--security-group {}`",
+            vm.name,
+            names.join(",")
+        )
+    })
 }

@@ -24,6 +24,7 @@ export function AttachInterfacePanel({ vm }: { vm: Vm }): VNode {
   const names = new Set((networks.data ?? []).map((one) => one.name));
   const free = [...names].filter((name) => !vm.ports?.some((port) => port.network === name));
   const network = chosen ?? free[0] ?? '';
+  const groups = vm.ports?.find((port) => port.security_groups?.length)?.security_groups;
 
   async function submit(): Promise<undefined> {
     await write('post', '/v1/vms/{vm}/interfaces', { path: { vm: vm.id }, project, body: { network } });
@@ -46,7 +47,11 @@ export function AttachInterfacePanel({ vm }: { vm: Vm }): VNode {
               value={network}
               choices={choicesOf(free)}
               onChange={setChosen}
-              help="The interface joins the security groups of the VM's other interfaces."
+              help={
+                groups
+                  ? `The interface joins these security groups: ${groups.join(', ')}.`
+                  : 'The VM has no security group, so the interface passes all connections.'
+              }
             />
           ) : (
             <Empty icon="network" title="No other network" text="The VM is on all networks that its project can use." />
@@ -151,8 +156,8 @@ export function EditInterfacePanel({ vm, port }: { vm: Vm; port: Port }): VNode 
 export function DetachInterfacePanel({ vm, port }: { vm: Vm; port: Port }): VNode {
   async function submit(): Promise<undefined> {
     const path = { vm: vm.id, network: port.network_id };
-    await write('delete', '/v1/vms/{vm}/interfaces/{network}', { path, project: vm.project });
-    notify(`Detaching ${vm.name} from ${port.network}.`);
+    const { warnings } = await write('delete', '/v1/vms/{vm}/interfaces/{network}', { path, project: vm.project });
+    notify(`Detaching ${vm.name} from ${port.network}.`, warnings);
   }
   const published = port.publish?.join(', ');
   return (

@@ -141,6 +141,7 @@ impl Cx<'_> {
                 return Err(wrong_state(codes::no_authority()));
             }
         }
+        self.check_no_network_is_encrypted()?;
         let needs_authority = |rotation: &Rotation| rotation.needs_authority;
         if self.state.access.rotation.as_ref().is_some_and(needs_authority) && self.knows(5) {
             return Err(wrong_state(codes::authority_being_replaced()));
@@ -150,9 +151,6 @@ impl Cx<'_> {
         // An open cluster relies on no keys.
         self.state.access.rotation = None;
         self.cluster_event("access-changed", codes::access_changed(&before, &c.mode.as_str()));
-        if c.mode != AccessMode::Closed {
-            self.end_encryption_of_networks();
-        }
         Ok(Outcome::Nothing)
     }
 

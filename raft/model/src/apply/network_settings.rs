@@ -8,7 +8,7 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state}
 use crate::command::UpdateNetwork;
 use crate::records::network::{Network, NetworkKind, NetworkSettings};
 use crate::rules::firewall;
-use crate::values::id::NetworkId;
+use crate::values::id::{NetworkId, VmId};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::{codes, limits};
 
@@ -23,16 +23,25 @@ impl Cx<'_> {
         let network = Network { settings: c.settings.clone(), revision: self.revision, ..network.clone() };
         self.event(Kind::Network, c.id, &network.name, "updated", "");
         self.state.networks.insert(c.id, network);
+        let users: Vec<VmId> = self.state.users_of_network(c.id).map(|vm| vm.id).collect();
+        for id in users {
+            let (mut vm, needs) = (self.vm(id)?, self.state.network_needs(self.state.ports_of(id)));
+            if vm.spec.scheduling.network_needs != needs {
+                vm.spec.scheduling.network_needs = needs;
+                self.put_vm(vm);
+            }
+        }
         Ok(Outcome::Network(c.id))
     }
 
-    /// An open cluster has no keys for WireGuard, so its networks would otherwise stop at each node.
-    pub(super) fn end_encryption_of_networks(&mut self) {
+    /// An open cluster has no keys for WireGuard, and encryption must never end without a request.
+    pub(super) fn check_no_network_is_encrypted(&self) -> Result<(), Reason> {
         let encrypted = self.state.networks.values().filter(|network| network.settings.is_encrypted);
-        for mut network in encrypted.cloned().collect::<Vec<_>>() {
-            (network.settings.is_encrypted, network.revision) = (false, self.revision);
-            self.event(Kind::Network, network.id, &network.name, "updated", codes::encryption_ended());
-            self.state.networks.insert(network.id, network);
+        let names: Vec<&str> = encrypted.map(|network| network.name.as_str()).take(10).collect();
+        if names.is_empty() {
+            Ok(())
+        } else {
+            Err(wrong_state(codes::encrypted_networks_need_closed_cluster(&names)))
         }
     }
 
@@ -57,11 +66,15 @@ impl Cx<'_> {
             }
         }
         settings.subnet6.map(|subnet| self.check_subnet6(id, subnet)).transpose()?;
-        self.check_resolvers(kind, &settings.resolvers)?;
+        let before = self.state.networks.get(&id).map(|network| &network.settings);
+        // A later network can cover a resolver, which must not block other changes.
+        if before.is_none_or(|before| before.resolvers != settings.resolvers) {
+            self.check_resolvers(kind, settings)?;
+        }
         if let Some(domain) = settings.domain.as_ref().filter(|domain| !is_domain(domain)) {
             return Err(invalid("domain", codes::invalid_domain(domain, &DOMAIN_MAX)));
         }
-        let was_encrypted = self.state.networks.get(&id).is_some_and(|before| before.settings.is_encrypted);
+        let was_encrypted = before.is_some_and(|before| before.is_encrypted);
         if settings.is_encrypted && !was_encrypted {
             firewall::check_mesh(self.state).map_err(|cause| wrong_state(codes::cannot_encrypt(&cause)))?;
         }
@@ -88,7 +101,8 @@ impl Cx<'_> {
         }
     }
 
-    fn check_resolvers(&self, kind: &NetworkKind, resolvers: &[IpAddr]) -> Result<(), Reason> {
+    fn check_resolvers(&self, kind: &NetworkKind, settings: &NetworkSettings) -> Result<(), Reason> {
+        let resolvers = &settings.resolvers;
         if resolvers.len() > limits::RESOLVERS_MAX {
             return Err(invalid(
                 "resolvers",
@@ -98,7 +112,11 @@ impl Cx<'_> {
         for (at, resolver) in resolvers.iter().enumerate() {
             let is_special = match resolver.to_canonical() {
                 IpAddr::V4(ip) => ip.is_broadcast() || ip.is_link_local() || self.is_in_nat_subnet(kind, ip),
-                IpAddr::V6(ip) => ip.is_unicast_link_local(),
+                IpAddr::V6(ip) => {
+                    let all = self.state.networks.values().map(|network| &network.settings).chain([settings]);
+                    ip.is_unicast_link_local()
+                        || all.filter_map(|it| it.subnet6).any(|subnet| subnet.contains(&ip))
+                }
             };
             let ip = resolver.to_canonical();
             if is_special || ip.is_loopback() || ip.is_unspecified() || ip.is_multicast() {

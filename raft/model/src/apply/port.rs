@@ -53,7 +53,7 @@ impl Cx<'_> {
         if is_live {
             self.begin_hardware_change(&mut vm);
         }
-        vm.spec.scheduling.has_security_groups = ports.iter().any(Port::is_filtered);
+        vm.spec.scheduling.network_needs = self.state.network_needs(&ports);
         self.give_ports(vm.id, ports);
         self.event(Kind::Vm, vm.id, &vm.name, "networks changed", "");
         self.put_vm(vm);
@@ -117,8 +117,8 @@ impl Cx<'_> {
             ports.push(Port {
                 network: network.id,
                 mac: match port.mac.or(before.map(|before| before.mac)) {
-                    Some(mac) => self.check_mac(vm, mac, &ports)?,
-                    None => self.free_mac(vm, &ports)?,
+                    Some(mac) => self.check_mac(vm, network, mac, &ports)?,
+                    None => self.free_mac(vm, network, &ports)?,
                 },
                 ip: match port.ip.or(before.and_then(|before| before.ip)) {
                     Some(ip) => Some(self.check_ip(vm, network, ip)?),
@@ -138,12 +138,16 @@ impl Cx<'_> {
         self.state.vms.get(holder).map(|vm| self.vm_name_for(&self.actor.project, vm))
     }
 
-    fn check_mac(&self, vm: VmId, mac: Mac, others: &[Port]) -> Result<Mac, Reason> {
+    fn check_mac(&self, vm: VmId, network: &Network, mac: Mac, others: &[Port]) -> Result<Mac, Reason> {
         if !mac.is_unicast() {
             return Err(invalid("mac", codes::mac_not_unicast(&mac.to_string())));
         }
         if others.iter().any(|port| port.mac == mac) {
             return Err(invalid("mac", codes::mac_twice(&mac.to_string())));
+        }
+        let is_new = self.state.port_index.by_mac.get(&mac) != Some(&vm);
+        if let Some(name) = self.owner(vm, self.reserving(network, mac).find(|id| is_new && **id != vm)) {
+            return Err(invalid("mac", codes::mac_is_reserved(&mac.to_string(), &name)));
         }
         match self.owner(vm, self.state.port_index.by_mac.get(&mac)) {
             Some(name) => Err(invalid("mac", codes::mac_in_use(&mac.to_string(), &name))),
@@ -151,8 +155,15 @@ impl Cx<'_> {
         }
     }
 
+    /// The VMs that have `mac`, or the IPv6 address that follows from it, as an extra address.
+    fn reserving(&self, network: &Network, mac: Mac) -> impl Iterator<Item = &VmId> {
+        let (index, id) = (&self.state.port_index, network.id);
+        let by_address = network.ipv6_of(mac).into_iter().flat_map(move |ip| index.sharers_of(id, ip.into()));
+        index.sharers_of_mac(mac).chain(by_address)
+    }
+
     /// A free MAC, derived from the VM's id, so that clusters on one LAN hardly ever give out the same MAC.
-    fn free_mac(&self, vm: VmId, others: &[Port]) -> Result<Mac, Reason> {
+    fn free_mac(&self, vm: VmId, network: &Network, others: &[Port]) -> Result<Mac, Reason> {
         let seed = u32::try_from(vm.0.as_u128() & 0xff_ffff).expect("24 bits fit");
         let candidates = (0..=0xff_ffff_u32).map(|step| {
             let [_, a, b, c] = ((seed + step) & 0xff_ffff).to_be_bytes();
@@ -160,7 +171,9 @@ impl Cx<'_> {
             Mac([x, y, z, a, b, c])
         });
         let is_free = |mac: &Mac| {
-            !self.state.port_index.by_mac.contains_key(mac) && others.iter().all(|port| port.mac != *mac)
+            !self.state.port_index.by_mac.contains_key(mac)
+                && self.reserving(network, *mac).next().is_none()
+                && others.iter().all(|port| port.mac != *mac)
         };
         let mac = candidates.into_iter().find(is_free);
         mac.ok_or_else(|| Reason::Limit { message: codes::no_free_mac() })
@@ -185,7 +198,7 @@ impl Cx<'_> {
             return Err(invalid("ip", codes::ip_is_gateway(&ip, &name)));
         }
         if let Some(owner) =
-            self.owner(vm, self.state.port_index.sharers_of(network.id, ip).find(|id| **id != vm))
+            self.owner(vm, self.state.port_index.sharers_of(network.id, ip.into()).find(|id| **id != vm))
         {
             return Err(invalid("ip", codes::ip_is_extra_address(&ip, &owner)));
         }
@@ -206,7 +219,7 @@ impl Cx<'_> {
             let index = &self.state.port_index;
             Some(*ip) != gateway
                 && !index.by_ip.contains_key(&(network.id, *ip))
-                && index.sharers_of(network.id, *ip).next().is_none()
+                && index.sharers_of(network.id, (*ip).into()).next().is_none()
         };
         let ip = (from..=last).chain(first..from).map(Ipv4Addr::from).find(is_free);
         ip.map(Some).ok_or_else(|| Reason::Limit { message: codes::no_free_ip(&network.name) })

@@ -38,11 +38,15 @@ impl Cx<'_> {
                 return Err(invalid(field, codes::invalid_bandwidth()));
             }
         }
+        let before = PortOptions::implied(self.state.ports_of(vm), network.id).extra_addresses;
         for (at, extra) in options.extra_addresses.iter().enumerate() {
             if options.extra_addresses[..at].contains(extra) {
                 return Err(invalid("extra_addresses", codes::listed_twice(&extra.to_string())));
             }
-            self.check_extra_address(vm, network, extra)?;
+            // An address that the interface already has must not block a change of its groups.
+            if !before.contains(extra) {
+                self.check_extra_address(vm, network, extra)?;
+            }
         }
         Ok(())
     }

@@ -23,7 +23,7 @@ impl Cx<'_> {
             near,
             priority,
             preemptible: _,
-            has_security_groups: _,
+            network_needs: _,
         } = scheduling;
         if let Some(zone) = availability_zone {
             let known = zone == crate::records::aggregate::DEFAULT_ZONE

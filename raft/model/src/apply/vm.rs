@@ -42,7 +42,7 @@ impl Cx<'_> {
         // Entries under earlier rules have no guest data, even if a later binary reads some in them.
         let guest = if self.knows(3) { c.guest.clone() } else { NewGuest::default() };
         let ports = self.new_ports(c.id, &self.actor.project, &guest.ports)?;
-        spec.scheduling.has_security_groups = ports.iter().any(|port| port.is_filtered());
+        spec.scheduling.network_needs = self.state.network_needs(&ports);
         if let Some(seed) = &guest.seed {
             check_seed(seed, self.image(c.image)?)?;
             self.check_seeds_fit(seed)?;

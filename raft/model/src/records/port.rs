@@ -45,17 +45,18 @@ pub struct PortOptions {
 
 impl PortOptions {
     /// The options of an interface on `network` for which none are given, if its VM has the ports `present`. An existing
-    /// interface keeps its options. A new one joins the groups of the others, so that it opens no way around them.
+    /// interface keeps its options. A new one gets the groups of the first that has any, and the lowest limits, so that it
+    /// opens no way around them.
     pub fn implied(present: &[Port], network: NetworkId) -> Self {
-        match present.iter().find(|port| port.network == network) {
-            Some(port) => port.options.clone(),
-            None => {
-                let filtered = present.iter().find(|port| port.is_filtered());
-                Self {
-                    groups: filtered.map(|port| port.options.groups.clone()).unwrap_or_default(),
-                    ..Self::default()
-                }
-            }
+        if let Some(port) = present.iter().find(|port| port.network == network) {
+            return port.options.clone();
+        }
+        let filtered = present.iter().find(|port| port.is_filtered());
+        Self {
+            groups: filtered.map(|port| port.options.groups.clone()).unwrap_or_default(),
+            ingress_bits_per_s: present.iter().filter_map(|port| port.options.ingress_bits_per_s).min(),
+            egress_bits_per_s: present.iter().filter_map(|port| port.options.egress_bits_per_s).min(),
+            extra_addresses: Vec::new(),
         }
     }
 }

@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::values::defaults::is_default;
 use crate::values::id::{GroupId, VmId};
 
 /// All requirements of a VM on its host. Each is optional, and all that are given must hold.
@@ -35,9 +36,17 @@ pub struct Scheduling {
     /// Whether the VM may be evicted, its disks lost, for a VM of greater priority.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub preemptible: bool,
-    /// Whether an interface of the VM has security groups. Apply derives this from the VM's ports.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_security_groups: bool,
+    /// Apply derives this from the VM's ports.
+    #[serde(skip_serializing_if = "is_default")]
+    pub network_needs: NetworkNeeds,
+}
+
+/// The features that a node needs for the interfaces of a VM.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NetworkNeeds {
+    pub security_groups: bool,
+    pub encryption: bool,
 }
 
 fn is_zero(n: &i32) -> bool {
@@ -56,7 +65,7 @@ impl Scheduling {
             group: None,
             different_host: BTreeSet::new(),
             same_host: BTreeSet::new(),
-            has_security_groups: false,
+            network_needs: NetworkNeeds::default(),
             ..self.clone()
         }
     }

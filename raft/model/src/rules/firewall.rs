@@ -112,10 +112,14 @@ pub fn can_filter(node: &Node) -> bool {
     node.migration_facts().is_none_or(|facts| !facts.lacks_filtering)
 }
 
-/// `SecurityGroups`: a VM with groups runs only on a node that can enforce them.
+/// `Networks`: a VM runs only on a node that can enforce its security groups and encrypt its networks.
 pub fn check_node(vm: &Vm, node: &Node) -> Result<(), Message> {
-    let passes = !vm.spec.scheduling.has_security_groups || can_filter(node);
-    if passes { Ok(()) } else { Err(codes::node_cannot_filter()) }
+    let needs = vm.spec.scheduling.network_needs;
+    if needs.security_groups && !can_filter(node) {
+        return Err(codes::node_cannot_filter());
+    }
+    let no_mesh = node.replication_facts().and_then(|facts| facts.no_mesh.as_ref());
+    no_mesh.filter(|_| needs.encryption).map_or(Ok(()), |cause| Err(codes::node_cannot_encrypt(cause)))
 }
 
 /// Checks that every node that can run VMs can join the WireGuard mesh.

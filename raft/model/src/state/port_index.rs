@@ -15,7 +15,9 @@ pub struct PortIndex {
     pub by_mac: OrdMap<Mac, VmId>,
     pub published: OrdMap<(Protocol, u16), VmId>,
     /// The single extra addresses, each with the MAC of an interface that may use it.
-    pub extra: OrdMap<(NetworkId, Ipv4Addr, Mac), VmId>,
+    pub extra: OrdMap<(NetworkId, IpAddr, Mac), VmId>,
+    /// The MACs of extra addresses, each with the MAC of an interface that may use it.
+    pub extra_macs: OrdMap<(Mac, Mac), VmId>,
 }
 
 impl PortIndex {
@@ -27,14 +29,20 @@ impl PortIndex {
     }
 
     /// The VMs that may use `ip` as an extra address.
-    pub fn sharers_of(&self, network: NetworkId, ip: Ipv4Addr) -> impl Iterator<Item = &VmId> {
+    pub fn sharers_of(&self, network: NetworkId, ip: IpAddr) -> impl Iterator<Item = &VmId> {
         self.extra.range((network, ip, Mac([0; 6]))..=(network, ip, Mac([0xff; 6]))).map(|(_, vm)| vm)
+    }
+
+    /// The VMs that may use `mac` with an extra address.
+    pub fn sharers_of_mac(&self, mac: Mac) -> impl Iterator<Item = &VmId> {
+        self.extra_macs.range((mac, Mac([0; 6]))..=(mac, Mac([0xff; 6]))).map(|(_, vm)| vm)
     }
 
     pub(crate) fn add(&mut self, vm: VmId, ports: &[Port]) {
         for port in ports {
             self.by_mac.insert(port.mac, vm);
             self.extra.extend(extra_keys(port).map(|key| (key, vm)));
+            self.extra_macs.extend(extra_mac_keys(port).map(|key| (key, vm)));
             if let Some(ip) = port.ip {
                 self.by_ip.insert((port.network, ip), vm);
             }
@@ -47,6 +55,9 @@ impl PortIndex {
     pub(crate) fn remove(&mut self, ports: &[Port]) {
         for port in ports {
             self.by_mac.remove(&port.mac);
+            for key in extra_mac_keys(port) {
+                self.extra_macs.remove(&key);
+            }
             for key in extra_keys(port) {
                 self.extra.remove(&key);
             }
@@ -60,9 +71,10 @@ impl PortIndex {
     }
 }
 
-fn extra_keys(port: &Port) -> impl Iterator<Item = (NetworkId, Ipv4Addr, Mac)> {
-    port.options.extra_addresses.iter().filter_map(|extra| match extra.single()? {
-        IpAddr::V4(ip) => Some((port.network, ip, port.mac)),
-        IpAddr::V6(_) => None,
-    })
+fn extra_keys(port: &Port) -> impl Iterator<Item = (NetworkId, IpAddr, Mac)> {
+    port.options.extra_addresses.iter().filter_map(|extra| Some((port.network, extra.single()?, port.mac)))
+}
+
+fn extra_mac_keys(port: &Port) -> impl Iterator<Item = (Mac, Mac)> {
+    port.options.extra_addresses.iter().filter_map(|extra| Some((extra.mac?, port.mac)))
 }

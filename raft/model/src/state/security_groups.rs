@@ -1,11 +1,21 @@
-//! Finds security groups and their members.
+//! Finds security groups and their members, and the needs of a VM's interfaces.
 
+use crate::records::port::Port;
+use crate::records::scheduling::NetworkNeeds;
 use crate::records::security_group::SecurityGroup;
 use crate::records::vm::Vm;
 use crate::state::replicated::State;
 use crate::values::id::SecurityGroupId;
 
 impl State {
+    pub fn network_needs(&self, ports: &[Port]) -> NetworkNeeds {
+        let mut networks = ports.iter().filter_map(|port| self.networks.get(&port.network));
+        NetworkNeeds {
+            security_groups: ports.iter().any(Port::is_filtered),
+            encryption: networks.any(|network| network.settings.is_encrypted),
+        }
+    }
+
     pub fn security_groups_of<'a>(&'a self, project: &str) -> impl Iterator<Item = &'a SecurityGroup> {
         self.security_groups.values().filter(move |group| group.project == project)
     }

@@ -373,7 +373,7 @@ pub fn steered(group: GroupId) -> CreateVm {
         policies: Default::default(),
         on_no_host: OnNoHost::Queue,
         scheduling: Scheduling {
-            has_security_groups: false,
+            network_needs: Default::default(),
             availability_zone: Some("bow".into()),
             node_selector: vec![Requirement {
                 key: "disk".into(),

@@ -94,6 +94,12 @@ fn socket(text: &str) -> Option<SocketAddr> {
     text.parse().ok()
 }
 
+/// The addresses of a node that the cluster knows, the preferred ones first.
+pub fn addresses_of(node: &Node) -> impl Iterator<Item = IpAddr> {
+    let recorded = [&node.peer_addr, &node.api_addr].into_iter().filter_map(|text| Some(socket(text)?.ip()));
+    recorded.chain(node.migration_facts().and_then(|facts| facts.ipv6_address).map(IpAddr::V6))
+}
+
 fn contains(network: &Network, address: IpAddr) -> bool {
     match address {
         IpAddr::V4(ip) => network.subnet().is_some_and(|subnet| subnet.contains(&ip)),
@@ -134,9 +140,13 @@ impl<'a> Finder<'a, '_> {
                 }
             }
             Endpoint::Address(address) => {
-                let mut all = self.state.ports.keys().flat_map(|vm| self.interfaces(*vm));
-                let owner = all.find(|interface| interface.address(family) == Some(address));
-                Ok(End { interfaces: owner.into_iter().collect(), address: Some(address) })
+                // LANs can have the same subnet, so several interfaces can have the address.
+                let all = self.state.ports.keys().flat_map(|vm| self.interfaces(*vm));
+                let owners =
+                    all.filter(|it| it.address(family) == Some(address) && self.is_known(it.network));
+                let mut owners: Vec<_> = owners.collect();
+                owners.sort_by_key(|it| Some(it.network.id) != self.question.network);
+                Ok(End { interfaces: owners, address: Some(address) })
             }
         }
     }
@@ -145,9 +155,13 @@ impl<'a> Finder<'a, '_> {
         self.question.project.as_ref().is_some_and(|own| own != project)
     }
 
+    /// Whether the caller may learn the network's name and which of its addresses are in use.
+    fn is_known(&self, network: &Network) -> bool {
+        self.question.project.as_ref().is_none_or(|own| network.is_usable_by(own))
+    }
+
     fn name_of(&self, network: &Network) -> String {
-        let is_known = self.question.project.as_ref().is_none_or(|own| network.is_usable_by(own));
-        if is_known { network.name.clone() } else { network.id.to_string() }
+        if self.is_known(network) { network.name.clone() } else { network.id.to_string() }
     }
 
     fn crossing(&self, interface: Interface<'a>, peer: Option<IpAddr>) -> Crossing<'a> {
@@ -247,15 +261,17 @@ impl<'a> Finder<'a, '_> {
         let Question { port, family, .. } = *self.question;
         let leaves = source.map(|source| self.crossing(source, Some(to)));
         let listens = |node: &Node| [&node.peer_addr, &node.api_addr].map(|text| socket(text));
-        let node =
-            self.state.nodes.values().find(|node| listens(node).iter().flatten().any(|at| at.ip() == to));
+        let node = self.state.nodes.values().find(|node| addresses_of(node).any(|address| address == to));
         let is_to_gateway = source.is_some_and(|source| is_gateway(source.network, to));
         if is_to_gateway && port == DNS_PORT && self.protocol().is_some() {
             return route(Verdict::Allowed, codes::route_gateway_dns());
         }
         let own_node = || self.state.nodes.get(&source?.vm.claim.as_ref()?.node).filter(|_| is_to_gateway);
         let is_daemon = |node: &Node| match self.protocol() {
-            Some(Protocol::Tcp) => listens(node).iter().flatten().any(|at| at.port() == port),
+            Some(Protocol::Tcp) => {
+                listens(node).iter().flatten().any(|at| at.port() == port)
+                    || self.state.mirrors_on(node.id).any(|(_, mirror)| mirror.port() == port)
+            }
             Some(Protocol::Udp) => port == TUNNEL_PORT,
             None => false,
         };
@@ -268,7 +284,10 @@ impl<'a> Finder<'a, '_> {
             }
             let client = source.map_or(from, |source| source.address(family));
             let enters = Some(Crossing { port: guest_port, ..self.crossing(target, client) });
-            let found = route(Verdict::Allowed, codes::route_published(&node.name, &port, &guest_port));
+            let found = match self.is_hidden(&target.vm.project) {
+                true => route(Verdict::Allowed, codes::route_published_by_other(&node.name, &port)),
+                false => route(Verdict::Allowed, codes::route_published(&node.name, &port, &guest_port)),
+            };
             return Route { leaves, enters, entry: Some(node), ..found };
         }
         let is_nat = |network: &&Network| matches!(network.kind, NetworkKind::Nat { .. });
@@ -279,6 +298,9 @@ impl<'a> Finder<'a, '_> {
                 if source.network.id == network.id && self.is_extra(network, to) =>
             {
                 route(Verdict::Unknown, codes::route_extra_address(&to))
+            }
+            (_, _, Some(network)) if !self.is_known(network) => {
+                return blocked(codes::route_private_network(&self.name_of(network)));
             }
             (_, _, Some(network)) => {
                 return blocked(codes::route_unused_address(&to, &self.name_of(network)));

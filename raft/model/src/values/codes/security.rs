@@ -29,7 +29,9 @@ codes! {
     invalid_resolver(address);
     ipv6_resolver_of_lan(address);
     cannot_encrypt(cause);
-    encryption_ended();
+    encrypted_networks_need_closed_cluster(networks);
+    node_cannot_encrypt(cause);
+    mac_is_reserved(mac, vm);
     mesh_needs_closed_cluster();
     node_without_mesh(node, cause);
     mesh_key_not_reported(node);
