@@ -193,3 +193,41 @@ fn vm_that_got_another_network_since_its_backup_keeps_its_instance_id() {
     assert!(!messages.contains("new machine"), "{messages}");
     assert_eq!(site.vm("web")["origin"], Value::Null);
 }
+
+#[test]
+fn restored_vm_never_loses_its_security_groups_or_limits() {
+    let Some(site) = Site::new() else { return };
+    let share = site.share();
+    let run = |command: &str| site.dev.good(&command.split(' ').collect::<Vec<_>>());
+    run("network create front --subnet 10.71.0.0/24");
+    run("security-group create tills");
+    site.create("till", &["--network", "front", "--security-group", "tills"]);
+    run(
+        "vm interface set till front --egress-limit 2Mbit --allow-address 10.71.0.200 --allow-address 10.71.0.201",
+    );
+    site.write_disk("till", "receipts");
+    let folder = site.save("till", &share);
+    let options = |vm: &str| {
+        let port = site.vm(vm)["ports"][0].take();
+        json!([port["network"], port["security_groups"], port["egress_bits_per_s"], port["extra_addresses"]])
+    };
+    run("vm delete till");
+    run("security-group delete tills");
+    let refusal = site.dev.bad(&["vm", "restore", &folder]);
+    assert!(
+        refusal.contains("cannot be restored without its security groups") && refusal.contains("`tills`"),
+        "{refusal}"
+    );
+    site.dev.bad(&["vm", "show", "till"]);
+
+    run("security-group create tills");
+    site.create("rival", &["--network", "front", "--ip", "10.71.0.201"]);
+    let messages = site.restore(&[&folder]);
+    assert!(messages.contains("is restored without extra address 10.71.0.201"), "{messages}");
+    assert_eq!(options("till"), json!(["front", ["tills"], 2_000_000, ["10.71.0.200"]]));
+
+    run("vm delete till rival");
+    run("network delete front");
+    site.restore(&[&folder]);
+    assert_eq!(options("till"), json!(["default", ["tills"], 2_000_000, null]));
+}

@@ -20,6 +20,9 @@ use crate::vm::CreateVm;
 pub const FORMAT: u32 = 1;
 /// The format of a backup with local volumes. Earlier releases refuse it, because they would restore only the root disk.
 pub const FORMAT_WITH_VOLUMES: u32 = 2;
+/// The format of a backup whose interfaces have security groups, bandwidth limits or extra addresses. Earlier releases
+/// refuse it, because they would restore the VM without them. It can have local volumes too.
+pub const FORMAT_WITH_INTERFACE_OPTIONS: u32 = 3;
 /// A longer part is damage.
 const PART_MAX: usize = 16 << 20;
 
@@ -74,6 +77,9 @@ pub struct VmBackup {
     /// The number of copies of a replicated VM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copies: Option<u32>,
+    /// Whether an interface kept its name in the guest when an earlier one was detached. In a new VM, it gets another name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_shifted_interfaces: bool,
 }
 
 /// A local volume in a backup.
@@ -104,7 +110,7 @@ pub enum BackupProgress {
     Copying { done_bytes: u64, total_bytes: u64 },
     /// The guest has resumed. Its disk follows, if it has one.
     Vm(Box<VmBackup>),
-    /// The following bytes belong to this entry of [`VmBackup::volumes`], counted from 0. Only in format 2.
+    /// The following bytes belong to this entry of [`VmBackup::volumes`], counted from 0. Not in format 1.
     Volume { index: usize },
     /// The number of bytes of the current disk that were sent so far.
     Sent { done_bytes: u64 },

@@ -139,7 +139,8 @@ pub struct BackupQuery {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1, maximum = 3600)]
     pub max_pause_s: Option<u32>,
-    /// The latest format that the client can store. The default is 1. A VM with local volumes needs 2.
+    /// The latest format that the client can store. The default is 1. A VM with local volumes needs 2, and one
+    /// with security groups, bandwidth limits or extra addresses needs 3.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<u32>,
 }

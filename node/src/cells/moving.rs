@@ -9,9 +9,11 @@ mod disk;
 mod error;
 mod identity;
 mod images;
+mod interfaces;
 mod metadata;
 mod prepare;
 mod repeat;
+mod security_groups;
 
 use holm_api::{Problem, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellPort, CellVm, MovePhase};
@@ -82,7 +84,12 @@ impl CellClient {
         for change in changes.iter().filter(|change| !moving.changes.contains(change)) {
             tracing::warn!(vm = vm.name(), change, "a VM that moves to another cell loses a setting");
         }
+        let prepared_ports = record.ports;
         let record = self.shut_down(&path, moving).await?;
+        // The switch detects only later changes, and the copy would lack a security group that was added meanwhile.
+        if record.ports != prepared_ports {
+            return Err(MoveError::abandon(codes::move_networks_changed()));
+        }
         self.copy_disk(there, &path, restore)
             .await
             .map_err(|error| error.about(|why| codes::move_disk_failed(why)))?;

@@ -19,7 +19,7 @@ async fn until_settled(top: &Daemon, cells: &[Daemon]) -> Value {
     .await
 }
 
-async fn move_to_hamburg(top: &Daemon, cells: &[Daemon]) -> Value {
+pub async fn move_to_hamburg(top: &Daemon, cells: &[Daemon]) -> Value {
     top.until("the top lists the VM", async |top| {
         (top.get("/v1/vms?name=web").await.json["items"][0]["status"] == "ACTIVE").then_some(())
     })

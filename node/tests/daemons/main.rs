@@ -29,6 +29,7 @@ mod identity_copied;
 mod image_deletions;
 mod images;
 mod imports_checked;
+mod interface_options_kept;
 mod keep_running;
 mod killed_among_three;
 mod killed_at_steps;

@@ -13,7 +13,7 @@ use crate::daemon::Daemon;
 const DISK: usize = 1 << 30;
 
 /// The record, and the packed disk.
-fn whole(answer: &[u8]) -> (VmBackup, Vec<u8>) {
+pub fn whole(answer: &[u8]) -> (VmBackup, Vec<u8>) {
     let (mut parts, mut record, mut disk) = (BackupParts::default(), None, Vec::new());
     parts.push(answer);
     while let Some(part) = parts.next_part().expect("it is a backup") {

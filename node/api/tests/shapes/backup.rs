@@ -42,6 +42,7 @@ fn record() -> VmBackup {
         tags: Vec::new(),
         protected: false,
         copies: None,
+        has_shifted_interfaces: false,
     }
 }
 

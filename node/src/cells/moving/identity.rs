@@ -66,7 +66,8 @@ impl Arrival<'_> {
     /// Whether the guest may have stored a network configuration that does not fit `copy`.
     fn needs_new_network(&self, copy: &Vm) -> bool {
         let has_booted = self.record.run > 0 || self.record.origin.is_some();
-        has_booted && !self.recipe.fits_interfaces(copy.ports.iter().map(|port| Some(port.mac.as_str())))
+        let fits = self.recipe.fits_interfaces(copy.ports.iter().map(|port| Some(port.mac.as_str())));
+        has_booted && (!fits || self.recipe.has_shifted_interfaces)
     }
 
     fn request(&self, origin: Origin) -> Option<BeginRestore> {

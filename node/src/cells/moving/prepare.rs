@@ -1,14 +1,13 @@
 //! Creates the copy of a moving VM in its new cell, off and without a disk, while the VM still runs.
 //!
 //! The copy keeps every setting that the new cell accepts. If that cell refuses the VM's addresses or published ports, the copy is
-//! created without them, and they are then added one by one. Only the refused ones are lost, and each is named.
+//! created without them, and they are then added one by one. Only the refused ones are lost, and each is named. A VM never
+//! moves without its security groups and bandwidth limits.
 
 use std::time::{Duration, Instant};
 
 use holm_api::vm::OnNoHost;
-use holm_api::{
-    BeginRestore, Code, CreateVm, Port, PortRequest, SetVmNetworks, Vm, VmBackup, header as holm,
-};
+use holm_api::{BeginRestore, Code, CreateVm, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellVm};
 use holm_model::vm::VmStatus;
 use holm_model::{State, codes};
@@ -20,70 +19,9 @@ use super::identity::Arrival;
 use super::repeat::{CREATE_TRIES, POLL_INTERVAL, create_key};
 use crate::cells::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_final};
 use crate::cells::exchange::VM;
-use crate::reserved_ports::is_reserved_everywhere;
 
 /// Longest wait until the new cell has given the copy a host.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// A network setting that another VM may have in the new cell. The number is the index of the interface.
-enum Setting {
-    Mac(usize, String),
-    Ip(usize, String),
-    Publish(String),
-}
-
-impl Setting {
-    /// The settings of the interfaces `wanted` that the interfaces `present` lack.
-    fn missing(wanted: &[Port], present: &[Port]) -> Vec<Self> {
-        let mut missing = Vec::new();
-        for (at, (wanted, present)) in wanted.iter().zip(present).enumerate() {
-            if wanted.mac != present.mac {
-                missing.push(Self::Mac(at, wanted.mac.clone()));
-            }
-            if wanted.ip != present.ip {
-                missing.extend(wanted.ip.clone().map(|ip| Self::Ip(at, ip)));
-            }
-        }
-        let is_closed = |publish: &String| present.iter().all(|port| !port.publish.contains(publish));
-        missing.extend(published(wanted).filter(is_closed).map(Self::Publish));
-        missing
-    }
-
-    /// The request that adds this setting to the interfaces `present`.
-    fn added_to(&self, present: &[Port]) -> SetVmNetworks {
-        // An interface keeps the MAC and the address that the request leaves out.
-        let unchanged =
-            |port: &Port| PortRequest { network: port.network_id.to_string(), ..Default::default() };
-        let (networks, publish) = (present.iter().map(unchanged).collect(), published(present).collect());
-        let mut request = SetVmNetworks { networks, publish, allow_reserved_ports: false };
-        match self {
-            Self::Mac(at, mac) => request.networks[*at].mac = Some(mac.clone()),
-            Self::Ip(at, ip) => request.networks[*at].ip = Some(ip.clone()),
-            Self::Publish(publish) => request.publish.push(publish.clone()),
-        }
-        request
-    }
-
-    /// Describes the loss of this setting for a VM that has the interfaces `present`.
-    fn describe_loss(&self, present: &[Port]) -> String {
-        match self {
-            Self::Mac(at, mac) => {
-                let port = &present[*at];
-                format!("MAC address {mac} on network `{}` is now {}", port.network, port.mac)
-            }
-            Self::Ip(at, ip) => {
-                let port = &present[*at];
-                let now = port.ip.as_deref().unwrap_or("assigned by the site's DHCP server");
-                format!("address {ip} on network `{}` is now {now}", port.network)
-            }
-            Self::Publish(publish) => format!("published port {publish} is closed"),
-        }
-    }
-}
-
-fn published(ports: &[Port]) -> impl Iterator<Item = String> {
-    ports.iter().flat_map(|port| port.publish.iter().cloned())
-}
 
 /// Names the differences between a VM and its copy, apart from their network settings.
 fn other_changes(record: &Vm, copy: &Vm) -> Vec<String> {
@@ -138,6 +76,7 @@ impl CellClient {
         let copy = there.until_placed(&path).await?;
         let mut changes = there.add_network_settings(&path, &record.ports, copy.ports.clone()).await?;
         changes.extend(other_changes(record, &copy));
+        changes.extend(self.group_changes(there, record).await?);
         let copy =
             there.find::<Vm>(&path).await?.ok_or_else(|| MoveError::abandon(codes::move_copy_deleted()))?;
         there.unprotect(&path, &copy).await?;
@@ -213,6 +152,9 @@ impl CellClient {
                 }
                 Some("ip") => request.networks.iter_mut().flatten().for_each(|port| port.ip = None),
                 Some("mac") => request.networks.iter_mut().flatten().for_each(|port| port.mac = None),
+                Some("extra_addresses") => {
+                    request.networks.iter_mut().flatten().for_each(|port| port.extra_addresses = None);
+                }
                 Some("publish") => request.publish.clear(),
                 _ if problem.code == Code::KeyReused => {}
                 _ => return Err(MoveError::abandon(describe_refusal(&problem))),
@@ -244,40 +186,5 @@ impl CellClient {
                 }
             }
         }
-    }
-
-    /// Gives the copy, which has the interfaces `present`, each setting of `wanted` that this cell accepts. Names the others.
-    async fn add_network_settings(
-        &self,
-        path: &str,
-        wanted: &[Port],
-        mut present: Vec<Port>,
-    ) -> Result<Vec<String>, MoveError> {
-        if !wanted.iter().map(|port| &port.network).eq(present.iter().map(|port| &port.network)) {
-            return Err(MoveError::abandon(codes::move_networks_changed()));
-        }
-        let (path, headers) = (format!("{path}/networks"), [(holm::CALLER, self.caller())]);
-        let mut losses = Vec::new();
-        for setting in Setting::missing(wanted, &present) {
-            let mut request = setting.added_to(&present);
-            // The VM was already allowed to publish such a port. Earlier releases refuse the field and do not need it.
-            request.allow_reserved_ports =
-                matches!(&setting, Setting::Publish(port) if is_reserved_everywhere(port));
-            let mut added = self.request::<Vm>(Method::PUT, &path, &headers, Some(&request), TIMEOUT).await;
-            if matches!(&added, Err(RequestError::Refused(problem)) if problem.code == Code::UnknownField) {
-                request.allow_reserved_ports = false;
-                added = self.request(Method::PUT, &path, &headers, Some(&request), TIMEOUT).await;
-            }
-            match added {
-                Ok(copy) => present = copy.ports,
-                Err(RequestError::Refused(problem)) if is_final(&problem) => {
-                    let field = problem.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
-                    let why = problem.detail.strip_prefix(&field).unwrap_or(&problem.detail);
-                    losses.push(format!("{} ({why})", setting.describe_loss(&present)));
-                }
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Ok(losses)
     }
 }

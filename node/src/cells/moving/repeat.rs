@@ -5,8 +5,9 @@ use std::time::Duration;
 use holm_model::cell_vm::{CellMove, CellVm};
 
 pub const POLL_INTERVAL: Duration = Duration::from_millis(300);
-/// Number of idempotency keys under which a move may create its copy: one, and one each after a refused address, MAC and port.
-pub const CREATE_TRIES: usize = 4;
+/// Number of idempotency keys under which a move may create its copy: one, and one each after a refused address, extra
+/// address, MAC and port.
+pub const CREATE_TRIES: usize = 5;
 
 pub fn key(what: &str, vm: &CellVm, moving: &CellMove) -> String {
     format!("cell-{what}-{}-{}", vm.id, moving.began)

@@ -20,7 +20,7 @@ use holm_wording::Worded;
 use tokio::sync::mpsc;
 
 use super::disk::disk_bytes;
-use super::recipe::recipe;
+use super::recipe::{has_interface_options, recipe};
 use crate::app::{Shared, chain};
 use crate::ops::{ByteStream, Caller, Failure, Project, READ_TIMEOUT, Result};
 
@@ -80,7 +80,9 @@ pub async fn start(
         let has_root = record.power.run > 0 && !is_simulated && disk_bytes(state, record) > 0;
         let if_missing = has_root.then(|| "the VM's disk is missing from its node".to_owned());
         let mut disks = vec![SourceDisk { id: vm.into(), if_missing }];
-        disks.extend(volumes(state, record, format.unwrap_or(backup::FORMAT))?);
+        let format = format.unwrap_or(backup::FORMAT);
+        check_interfaces(state, record, format)?;
+        disks.extend(volumes(state, record, format)?);
         (recipe(state, &project, record, app.raft.now()), claim.epoch, disks)
     };
     let (parts, receiver) = mpsc::channel::<Bytes>(PARTS);
@@ -113,6 +115,19 @@ struct SourceDisk {
     id: DiskId,
     /// The error for a missing file, if the disk is known to have had one.
     if_missing: Option<String>,
+}
+
+/// Checks that a client that stores `format` can back up the interfaces of `vm`.
+fn check_interfaces(state: &Model, vm: &Vm, format: u32) -> Result<()> {
+    if format >= backup::FORMAT_WITH_INTERFACE_OPTIONS || !has_interface_options(state, vm) {
+        return Ok(());
+    }
+    let detail = format!(
+        "VM `{}` has security groups, bandwidth limits or extra addresses, which this client cannot save",
+        vm.name
+    );
+    Err(Failure::new(Code::WrongState, detail)
+        .hint("make the backup with the current release of `holm`. Over REST, add `format=3` to the query"))
 }
 
 /// The local volumes of `vm`, if a client that stores `format` can back them up.

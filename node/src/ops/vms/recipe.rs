@@ -1,9 +1,10 @@
 //! Describes a VM without its disks, so that a restore or a move can create it again.
 
-use holm_api::{BackupImage, BackupVolume, CreateVm, PortRequest, VmBackup, backup};
+use holm_api::{BackupImage, BackupVolume, CreateVm, Port, PortRequest, VmBackup, backup};
 use holm_model::image::Image;
+use holm_model::port::PortOptions;
 use holm_model::vm::{Vm, WantPower};
-use holm_model::{ImageId, State};
+use holm_model::{ImageId, State, limits};
 
 use super::restore::shown_origin;
 use crate::ops::networks::ports;
@@ -26,8 +27,15 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         size_gib: disk.size_gib,
     });
     let volumes: Vec<_> = volumes.collect();
+    let format = match (has_interface_options(state, vm), volumes.is_empty()) {
+        (true, _) => backup::FORMAT_WITH_INTERFACE_OPTIONS,
+        (false, false) => backup::FORMAT_WITH_VOLUMES,
+        (false, true) => backup::FORMAT,
+    };
+    // Higher slots are those of attached interfaces, which guests configure under any name.
+    let mut slots = state.ports_of(vm.id).iter().filter_map(|port| port.slot);
     VmBackup {
-        format: if volumes.is_empty() { backup::FORMAT } else { backup::FORMAT_WITH_VOLUMES },
+        format,
         id: vm.id.0,
         cluster: state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default(),
         cluster_id: state.cluster.as_ref().map(|cluster| cluster.id.0),
@@ -47,6 +55,26 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         tags: vm.metadata.tags.iter().cloned().collect(),
         protected: vm.metadata.protected,
         copies: vm.spec.policies.is_replicated.then_some(holm_api::replication::COPIES),
+        has_shifted_interfaces: slots.any(|slot| usize::from(slot) < limits::VM_PORTS_MAX),
+    }
+}
+
+/// Whether an interface of `vm` has security groups, bandwidth limits or extra addresses.
+pub fn has_interface_options(state: &State, vm: &Vm) -> bool {
+    state.ports_of(vm.id).iter().any(|port| port.options != PortOptions::default())
+}
+
+/// Omits the options that are not set, so that earlier releases accept the request for an interface without any.
+fn port_request(port: Port) -> PortRequest {
+    let unless_empty = |list: Vec<String>| Some(list).filter(|list| !list.is_empty());
+    PortRequest {
+        network: port.network,
+        ip: port.ip,
+        mac: Some(port.mac),
+        security_groups: unless_empty(port.security_groups),
+        ingress_bits_per_s: port.ingress_bits_per_s,
+        egress_bits_per_s: port.egress_bits_per_s,
+        extra_addresses: unless_empty(port.extra_addresses),
     }
 }
 
@@ -101,17 +129,7 @@ fn request(state: &State, project: &Project, vm: &Vm) -> CreateVm {
         volumes: shared_volumes(state, vm),
         publish: ports.iter().flat_map(|port| port.publish.iter().cloned()).collect(),
         allow_reserved_ports: false,
-        networks: Some(
-            ports
-                .into_iter()
-                .map(|port| PortRequest {
-                    network: port.network,
-                    ip: port.ip,
-                    mac: Some(port.mac),
-                    ..Default::default()
-                })
-                .collect(),
-        ),
+        networks: Some(ports.into_iter().map(port_request).collect()),
         ssh_keys: seed.map(|seed| seed.ssh_keys.clone()).unwrap_or_default(),
         user_data: seed.and_then(|seed| seed.user_data.clone()).filter(|_| !vm.skips_user_data()),
         keypairs: Vec::new(),

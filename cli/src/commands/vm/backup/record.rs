@@ -86,7 +86,7 @@ impl BackupRecord {
         }
         let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, error);
         let Format { format } = serde_json::from_slice(&text).map_err(invalid)?;
-        if format > backup::FORMAT_WITH_VOLUMES {
+        if format > backup::FORMAT_WITH_INTERFACE_OPTIONS {
             let reason = "this backup was made by a later release of Holm. Use that release to read it";
             return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
         }

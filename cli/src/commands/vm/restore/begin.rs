@@ -187,7 +187,10 @@ impl<'a> Step<'a, '_> {
                 lacking.join(", ")
             ));
         }
-        identity::warn_if_new_machine(&entry.kept, &vm);
+        match created_vm {
+            true => identity::warn_if_created_as_new_machine(&entry.kept, &vm),
+            false => identity::warn_if_new_machine(&entry.kept, &vm),
+        }
         Ok(Begun { vm, entry, created_vm })
     }
 

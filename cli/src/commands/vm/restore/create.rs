@@ -1,11 +1,11 @@
-//! Creates the VM of a backup, off. Each setting that the cluster refuses is left out and named.
+//! Creates the VM of a backup, off. Each setting that the cluster refuses is left out and named, unless it restricts the VM.
 
 use holm_api::{Code, CreateVm, Node, Problem, Vm};
 use hyper::Method;
 use serde::de::IgnoredAny;
 
 use super::choose::Destination;
-use super::fit::Setting;
+use super::fit::{self, Setting};
 use super::source::Source;
 use super::{begin, identity, images, volumes, warn};
 use crate::args::vm_backup::Restore;
@@ -37,6 +37,7 @@ pub async fn run(
     let mut is_copy =
         cx.client.find::<IgnoredAny>(&path::of("vms", &backup.id.to_string(), "")?).await?.is_some();
     let mut is_tracked = here.tracks_restores;
+    let mut is_on_default = false;
     let vm: Vm = loop {
         // Like volumes and the tracking of restores, tags and descriptions need cluster version 6.
         (body.description, body.tags) = match is_tracked {
@@ -65,20 +66,28 @@ pub async fn run(
             is_tracked = false;
             continue;
         }
+        if problem.field.as_deref() == Some("security_groups") && problem.code == Code::UnknownReference {
+            return Err(missing_group(name, &problem));
+        }
         // A node that the user typed is not a setting of the backup.
         let setting =
             Setting::refused_in(&problem).filter(|setting| *setting != Setting::Node || typed.node.is_none());
+        let setting = setting.filter(|setting| *setting != Setting::Network || !is_on_default);
         let Some(setting) = setting.filter(|setting| !setting.items(&body).is_empty()) else {
             return Err(Error::Problem(problem));
         };
         let (at, problem) = first_refused(cx, &body, setting, problem).await?;
         warn(&left_out(&body, setting, at, &problem));
         setting.remove(&mut body, at);
+        if setting == Setting::Network && body.networks.is_none() {
+            body.networks = fit::restricted_default(&backup.vm).map(|port| vec![port]);
+            is_on_default = true;
+        }
         is_copy |= setting == Setting::Mac;
     };
     output::warn(&vm.warnings);
     if is_tracked {
-        identity::warn_if_new_machine(kept, &vm);
+        identity::warn_if_created_as_new_machine(kept, &vm);
     } else {
         warn(&format!(
             "{UNTRACKED} If this command is interrupted, run `holm vm delete {name}` and restore again"
@@ -166,11 +175,22 @@ async fn first_refused(
     Ok((accepted, reason))
 }
 
-fn left_out(body: &CreateVm, setting: Setting, at: usize, problem: &Problem) -> String {
-    let (name, item, reason) = (&body.name, &setting.items(body)[at], &problem.detail);
-    // The user typed no field of the request.
+/// The detail of `problem` without the field of the request, which the user did not type.
+fn reason(problem: &Problem) -> &str {
     let field = problem.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
-    let reason = reason.strip_prefix(&field).unwrap_or(reason);
+    problem.detail.strip_prefix(&field).unwrap_or(&problem.detail)
+}
+
+/// Without its groups, the VM would accept every connection.
+fn missing_group(name: &str, problem: &Problem) -> Error {
+    let detail = format!("VM {name} cannot be restored without its security groups ({})", reason(problem));
+    let hint = "create the group with `holm security-group create`, add its rules, and repeat this command. A backup of a \
+                VM has only the names of its groups";
+    Error::Failed { detail, hint: Some(hint.to_owned()) }
+}
+
+fn left_out(body: &CreateVm, setting: Setting, at: usize, problem: &Problem) -> String {
+    let (name, item, reason) = (&body.name, &setting.items(body)[at], reason(problem));
     let instead = setting.replacement(body).map(|instead| format!(". {instead}")).unwrap_or_default();
     format!("VM {name} is restored without {item} ({reason}){instead}")
 }

@@ -1,8 +1,10 @@
 //! The settings of a backup that a restore may leave out when they conflict with the cluster, item by item.
 
+use std::collections::BTreeSet;
+
 use holm_api::{Availability, Code, CreateVm, PortRequest, Problem, Vm};
 
-/// A field of the request that a VM can run without.
+/// A field of the request that a VM can run without. Security groups and bandwidth limits are never left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Setting {
     Flavor,
@@ -17,6 +19,7 @@ pub enum Setting {
     Network,
     Mac,
     Address,
+    ExtraAddress,
     PublishedPort,
     SshKey,
     Keypair,
@@ -40,6 +43,7 @@ impl Setting {
             Some("networks") => Self::Network,
             Some("mac") => Self::Mac,
             Some("ip") => Self::Address,
+            Some("extra_addresses") => Self::ExtraAddress,
             Some("publish") => Self::PublishedPort,
             Some("ssh_keys") => Self::SshKey,
             Some("keypairs") => Self::Keypair,
@@ -69,6 +73,9 @@ impl Setting {
             Self::Network => named("network", ports.map(|port| &port.network)),
             Self::Mac => named("MAC address", ports.filter_map(|port| port.mac.as_ref())),
             Self::Address => named("address", ports.filter_map(|port| port.ip.as_ref())),
+            Self::ExtraAddress => {
+                named("extra address", ports.flat_map(|port| port.extra_addresses.iter().flatten()))
+            }
             Self::PublishedPort => named("published port", &body.publish),
             Self::SshKey => {
                 (1..=body.ssh_keys.len()).map(|number| format!("SSH key number {number}")).collect()
@@ -100,6 +107,14 @@ impl Setting {
             }
             Self::Mac => clear(body, at, |port| &mut port.mac),
             Self::Address => clear(body, at, |port| &mut port.ip),
+            Self::ExtraAddress => {
+                let mut positions = 0..;
+                for list in
+                    body.networks.iter_mut().flatten().filter_map(|port| port.extra_addresses.as_mut())
+                {
+                    list.retain(|_| positions.next() != Some(at));
+                }
+            }
             Self::PublishedPort => drop(body.publish.remove(at)),
             Self::SshKey => drop(body.ssh_keys.remove(at)),
             Self::Keypair => drop(body.keypairs.remove(at)),
@@ -122,16 +137,31 @@ impl Setting {
     }
 }
 
+/// The interface on the network `default` for a VM that has lost all networks of `saved`, if these restricted it. It has
+/// all their security groups and their lowest limits.
+pub fn restricted_default(saved: &CreateVm) -> Option<PortRequest> {
+    let ports = || saved.networks.iter().flatten();
+    let groups: BTreeSet<&String> = ports().flat_map(|port| port.security_groups.iter().flatten()).collect();
+    let port = PortRequest {
+        security_groups: (!groups.is_empty()).then(|| groups.into_iter().cloned().collect()),
+        ingress_bits_per_s: ports().filter_map(|port| port.ingress_bits_per_s).min(),
+        egress_bits_per_s: ports().filter_map(|port| port.egress_bits_per_s).min(),
+        ..PortRequest::default()
+    };
+    (port != PortRequest::default()).then(|| PortRequest { network: "default".to_owned(), ..port })
+}
+
 /// Names the settings in `saved` that `vm` does not have. The record of a VM does not show its keys.
 pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
     use Setting::{
-        Address, Copies, DifferentHost, Failover, Flavor, Group, Mac, Network, Node, PublishedPort, SameHost,
-        Volume, Zone,
+        Address, Copies, DifferentHost, ExtraAddress, Failover, Flavor, Group, Mac, Network, Node,
+        PublishedPort, SameHost, Volume, Zone,
     };
     let port = |port: &holm_api::Port| PortRequest {
         network: port.network.clone(),
         ip: port.ip.clone(),
         mac: Some(port.mac.clone()),
+        extra_addresses: Some(port.extra_addresses.clone()),
         ..Default::default()
     };
     let present = CreateVm {
@@ -161,6 +191,7 @@ pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
         Network,
         Mac,
         Address,
+        ExtraAddress,
         PublishedPort,
     ];
     let lacking = shown.into_iter().flat_map(|setting| {

@@ -23,6 +23,7 @@ pub fn for_new_vm(kept: &BackupRecord, body: &CreateVm, here: &Destination, is_c
         .networks
         .as_ref()
         .is_some_and(|ports| backup.fits_interfaces(ports.iter().map(|port| port.mac.as_deref())));
+    let fits = fits && !backup.has_shifted_interfaces;
     // In any other cluster the VM may still run, and go on making backups.
     let has_ended = backup.cluster_id == Some(here.id);
     Origin {
@@ -53,6 +54,14 @@ fn fits(backup: &VmBackup, vm: &Vm) -> bool {
 pub fn warn_if_new_machine(kept: &BackupRecord, vm: &Vm) {
     if !fits(&kept.backup, vm) {
         warn_new_machine(kept, &vm.name, "has different MAC addresses from the backup");
+    }
+}
+
+/// Warns if `vm`, which the restore created, cannot keep the instance id of the backup.
+pub fn warn_if_created_as_new_machine(kept: &BackupRecord, vm: &Vm) {
+    match kept.backup.has_shifted_interfaces {
+        true => warn_new_machine(kept, &vm.name, "has different interface names from the backup"),
+        false => warn_if_new_machine(kept, vm),
     }
 }
 
