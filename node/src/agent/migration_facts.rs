@@ -8,6 +8,7 @@ use holm_model::migration_facts::MigrationFacts;
 use holm_model::network::{Network, NetworkKind};
 use holm_model::{NetworkId, NodeId, State};
 use holm_net::Problem;
+use tokio::sync::OnceCell;
 
 use super::peer_addresses;
 use crate::app::Shared;
@@ -21,6 +22,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct MigrationProbe {
     cpu_features: Vec<u32>,
     can_reflink: bool,
+    /// Whether the kernel accepted sample rules of security groups. Only a host with networks is probed.
+    can_filter: OnceCell<bool>,
 }
 
 impl MigrationProbe {
@@ -28,18 +31,30 @@ impl MigrationProbe {
         let storage = app.hypervisor.storage();
         let probe = tokio::task::spawn_blocking(move || storage.can_reflink());
         let can_reflink = matches!(tokio::time::timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(true)));
-        Self { cpu_features: holm_vmm::host::guest_cpu_features(), can_reflink }
+        Self { cpu_features: holm_vmm::host::guest_cpu_features(), can_reflink, can_filter: OnceCell::new() }
+    }
+
+    /// A probe that does not finish in time counts as passed, and is repeated for the next report.
+    async fn can_filter(&self) -> bool {
+        let probe = || async {
+            let result = tokio::task::spawn_blocking(holm_net::groups::probe).await;
+            let Ok(Err(error)) = result else { return true };
+            tracing::warn!(%error, "this host cannot enforce security groups, so VMs with groups do not run on this node");
+            false
+        };
+        tokio::time::timeout(PROBE_TIMEOUT, self.can_filter.get_or_init(probe)).await.map_or(true, |can| *can)
     }
 
     /// The facts for the next report. None while a member of the cluster may be unable to store them.
     pub async fn facts(&self, app: &Shared) -> Option<MigrationFacts> {
         let has_networks = app.networks.is_enabled(PROBE_TIMEOUT).await;
+        let lacks_filtering = has_networks == Some(true) && !self.can_filter().await;
         let published = app.raft.state();
         let state = &published.state;
         let ipv6_address = ipv6_address(state, app.raft.node_id()).await;
         let has_device = |name: &str| nix::net::if_::if_nametoindex(name).is_ok();
         (state.version() >= FIRST_VERSION).then(|| MigrationFacts {
-            lacks_filtering: false,
+            lacks_filtering,
             ipv6_address,
             cpu_features: self.cpu_features.clone(),
             can_reflink: self.can_reflink,

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::node::HypervisorKind;
+use holm_model::port::Port;
 use holm_model::{NodeId, OperationId, State};
 use holm_net::desired::DesiredState;
 use holm_net::{Networks, Settings};
+use imbl::ordmap::DiffItem;
 use tokio_util::sync::CancellationToken;
 
 use super::network_records::wanted;
@@ -47,7 +49,7 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
             })
         });
         let copying = before_hand_over(&published.state);
-        let shared = app.clone();
+        let (shared, checked) = (app.clone(), published.state.clone());
         // Netlink calls and name lookups may take a while.
         let finished = tokio::task::spawn_blocking(move || {
             reconciler.check(&published.state, me, &shared.networks, served_requests);
@@ -71,13 +73,12 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
             () = app.networks.requested() => {}
             () = tokio::time::sleep(pause) => {}
             Ok(()) = state.changed() => {
-                // A migrated guest is cut off until the networks have followed it.
-                let handed_over = async {
-                    state.wait_for(|now| before_hand_over(&now.state) != copying).await.is_ok()
-                };
+                // A migrated guest is cut off until the networks have followed it, and a revoked rule must not linger.
+                let is_urgent = |now: &State| before_hand_over(now) != copying || changes_filtering(&checked, now);
+                let urgent = async { state.wait_for(|now| is_urgent(&now.state)).await.is_ok() };
                 tokio::select! {
                     () = app.networks.requested() => {}
-                    true = handed_over => {}
+                    true = urgent => {}
                     () = tokio::time::sleep(BURST) => {}
                 }
             }
@@ -91,6 +92,18 @@ fn before_hand_over(state: &State) -> Vec<OperationId> {
     let copying =
         migrations.filter(|(operation, migration)| migration.to.is_some() && !operation.is_committing);
     copying.map(|(operation, _)| operation.id).collect()
+}
+
+/// Whether a security group changed, or the groups of an existing VM. New and deleted VMs can wait for their burst.
+fn changes_filtering(before: &State, now: &State) -> bool {
+    if before.security_groups.is_empty() && now.security_groups.is_empty() {
+        return false;
+    }
+    let is_filtered = |ports: &[Port]| ports.iter().any(Port::is_filtered);
+    before.security_groups != now.security_groups
+        || before.ports.diff(&now.ports).any(|change| {
+            matches!(change, DiffItem::Update { old, new } if is_filtered(old.1) || is_filtered(new.1))
+        })
 }
 
 /// State that is kept between checks.
