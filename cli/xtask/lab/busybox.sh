@@ -6,6 +6,9 @@
 #   wrote SHA256         once the file is synced
 #   found SHA256 COUNT   at each later boot
 #   synced COUNT         once a number is synced
+#
+# With `rdinit=/online` on its command line, it instead runs DHCP on every interface, and serves /www over HTTP. It reads lines
+# of the form `ID COMMAND` from its console, and prints `ID: OUTPUT;` on one line for each.
 set -euo pipefail
 scripts=$(cd "$(dirname "$0")" && pwd)
 source "$scripts/debian.sh"
@@ -63,6 +66,42 @@ append_initramfs() {
         "mitigations=off lsm=capability audit=0 random.trust_cpu=on cryptomgr.notests" >"$folder/cmdline"
 }
 
+add_online_guest() {
+    local module
+    for module in failover net_failover virtio_net; do
+        xz --decompress --stdout "$(find "$debian" -name $module.ko.xz)" >"$work/initramfs/$module.ko"
+    done
+    install -m 755 /dev/stdin "$work/initramfs/lease" <<'LEASE'
+#!/bin/sh
+[ "$1" = bound ] || exit 0
+ip address add "$ip/$mask" dev "$interface"
+ip route add default via "$router" 2>/dev/null
+LEASE
+    install -m 755 /dev/stdin "$work/initramfs/online" <<'INIT'
+#!/bin/busybox sh
+/bin/busybox mkdir -p /proc /sys /www
+/bin/busybox mount -t proc proc /proc
+/bin/busybox --install -s /bin
+mount -t sysfs sysfs /sys
+mount -t devtmpfs devtmpfs /dev
+for module in failover net_failover virtio_net; do insmod /$module.ko; done
+httpd -h /www
+while :; do
+    for device in /sys/class/net/eth*; do
+        read -r flags 2>/dev/null <"$device/flags" && [ $((flags & 1)) = 0 ] || continue
+        ip link set "${device##*/}" up
+        udhcpc -i "${device##*/}" -s /lease -t 100 -f -n -q >/dev/null 2>&1 &
+    done
+    sleep 2
+done &
+stty -echo
+echo online
+while read -r id command; do
+    echo "$id: $(sh -c "$command" </dev/null 2>&1 | xargs);"
+done
+INIT
+}
+
 small_initramfs() {
     mkdir -p "$work"/initramfs/{bin,dev,root}
     cp "$debian/usr/bin/busybox" "$work/initramfs/bin/"
@@ -76,6 +115,7 @@ until [ -b /dev/vda ]; do /bin/busybox sleep 0.1; done
 /bin/busybox mount --move /dev /root/dev
 exec /bin/busybox switch_root /root /init
 INIT
+    add_online_guest
     (cd "$work/initramfs" && find . | cpio --quiet --create --format newc)
 }
 
