@@ -8,6 +8,7 @@ pub mod fence;
 mod guest_hardware;
 mod hardware;
 mod hardware_attempt;
+mod hardware_interfaces;
 pub mod host_facts;
 pub mod host_parts;
 pub mod host_topology;

@@ -9,6 +9,7 @@ mod departure;
 pub mod firmware;
 mod host_devices;
 mod hotplug;
+mod interfaces;
 mod kill;
 pub mod landlock;
 mod observe;

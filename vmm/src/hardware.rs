@@ -1,9 +1,11 @@
 //! The hardware of a VM that can change while it runs, as the agent requests it and as the drivers report it.
 
 use holm_model::VolumeId;
+use holm_model::port::Mac;
 use holm_model::vm::{AttachedVolume, Hardware, Obstacle};
 use serde::{Deserialize, Serialize};
 
+use crate::nic::{self, Nic};
 use crate::volume::SharedVolume;
 
 /// A volume whose file is in this host's `Storage`.
@@ -26,6 +28,10 @@ pub struct WantedHardware {
     pub disk_gib: u64,
     pub shared_volumes: Vec<SharedVolume>,
     pub local_volumes: Vec<LocalVolume>,
+    /// The network interfaces that the guest may have. All others are detached.
+    pub interfaces: Vec<Mac>,
+    /// The taps for those of `interfaces` that are to be attached if the guest lacks them.
+    pub nics: Vec<Nic>,
 }
 
 impl WantedHardware {
@@ -37,7 +43,7 @@ impl WantedHardware {
             .iter()
             .map(|volume| AttachedVolume { id: volume.id, size_gib: volume.size_gib });
         Hardware {
-            interfaces: Default::default(),
+            interfaces: self.interfaces.clone(),
             vcpus: self.vcpus,
             memory_mib: self.memory_mib,
             disk_gib: self.disk_gib,
@@ -49,6 +55,8 @@ impl WantedHardware {
     pub fn is_met_by(&self, has: &Hardware) -> bool {
         let wanted = self.as_hardware();
         (wanted.vcpus, wanted.memory_mib, wanted.disk_gib) == (has.vcpus, has.memory_mib, has.disk_gib)
+            && has.interfaces.iter().all(|mac| self.interfaces.contains(mac))
+            && nic::macs(&self.nics).iter().all(|mac| has.interfaces.contains(mac))
             && wanted.volumes.len() == has.volumes.len()
             && wanted.volumes.iter().all(|volume| has.volumes.contains(volume))
     }

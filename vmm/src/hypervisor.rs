@@ -102,7 +102,7 @@ pub trait Hypervisor: Send + Sync + 'static {
     fn set_paused(&self, vm: VmId, paused: bool) -> BoxFuture<'_, Result<(), Error>>;
 
     /// Applies as much of `wanted` as possible to a running guest, or to the files of a stopped VM. A disk never shrinks.
-    /// The call waits up to 10 s for the guest to release a detached volume. If the guest releases it later, the VM is
+    /// The call waits up to 10 s for the guest to release detached volumes, and as long for interfaces. If it does so later, the VM is
     /// reported by [`changes`](Self::changes). Do not call it concurrently with [`start`](Self::start) for the same VM.
     ///
     /// The files of a copy are never changed. A replicated run gets [`Error::NotYet`] until its devices have the wanted sizes.
@@ -273,6 +273,8 @@ impl StartSpec {
             disk_gib: self.disk_gib,
             shared_volumes: self.volumes.clone(),
             local_volumes: self.local_volumes.clone(),
+            interfaces: crate::nic::macs(&self.nics),
+            nics: self.nics.clone(),
         }
     }
 }

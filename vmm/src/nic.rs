@@ -2,12 +2,16 @@
 
 use std::net::Ipv4Addr;
 
+use holm_model::port::Mac;
 use serde::{Deserialize, Serialize};
 
 /// A network interface on a tap device that is up, has its MTU, and belongs to the user of the VMM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Nic {
     pub tap: String,
+    /// The number of the interface, which stays when another one is detached. Earlier releases used its position.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub index: Option<u8>,
     /// Six pairs of hexadecimal digits with colons between them.
     pub mac: String,
     /// The guest learns the MTU from the tap, and from its network configuration.
@@ -18,6 +22,18 @@ pub struct Nic {
     /// Address that the guest gets in its network configuration, if no server answers its DHCP requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<StaticAddress>,
+}
+
+impl Nic {
+    /// `None` if the MAC address is invalid.
+    pub fn parsed_mac(&self) -> Option<Mac> {
+        self.mac.parse().ok()
+    }
+}
+
+/// The MAC addresses of `nics`.
+pub fn macs(nics: &[Nic]) -> Vec<Mac> {
+    nics.iter().filter_map(Nic::parsed_mac).collect()
 }
 
 /// An address that a guest sets by itself.

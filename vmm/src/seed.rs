@@ -23,15 +23,15 @@ pub(crate) use self::disk::write;
 pub struct Seed {
     /// The instance id of a restored guest, if it is not the VM's id.
     pub instance_id: Option<VmId>,
-    /// MACs of all interfaces that the VM is to have, in their order. A guest configures its network once: an interface
+    /// The number and the MAC of each interface that the VM is to have. A guest configures its network once: an interface
     /// that is missing at its first start may be there at the next.
-    pub macs: Vec<String>,
+    pub macs: Vec<(u8, String)>,
     /// Public keys that may log in, as lines of `authorized_keys`.
     pub ssh_keys: Vec<String>,
     /// User data as the user wrote them: cloud-config, a script, or whatever else cloud-init takes.
     pub user_data: Option<String>,
-    /// Whether the guest gets a udev rule that brings added vCPUs online.
-    pub onlines_cpus: bool,
+    /// Whether the guest gets a boot hook that puts added vCPUs and interfaces to use.
+    pub has_boot_hook: bool,
     /// Whether DHCP identifies the guest by its MAC address. The default is its machine id, which a clone shares with its source.
     pub sends_mac_to_dhcp: bool,
 }
@@ -46,21 +46,9 @@ impl fmt::Debug for Seed {
 #[derive(Clone, PartialEq, Eq)]
 struct Files(Vec<(&'static str, String)>);
 
-/// Vendor data that brings added vCPUs online, which Debian and Ubuntu do not do on KVM. A boot hook runs at every boot
-/// and is not merged with the user's cloud-config, so neither replaces the other. The rule is kept in `/run`, so the
-/// guest's disk does not depend on it.
-const ONLINE_CPUS: &str = r#"#cloud-boothook
-#!/bin/sh
-mkdir -p /run/udev/rules.d
-echo 'SUBSYSTEM=="cpu", ACTION=="add", TEST=="online", ATTR{online}=="0", ATTR{online}="1"' \
-    >/run/udev/rules.d/80-holm-online-cpus.rules
-udevadm control --reload 2>/dev/null
-# A vCPU may have been added earlier in this boot.
-for online in /sys/devices/system/cpu/cpu[0-9]*/online; do
-    grep -qs 0 "$online" && echo 1 >"$online"
-done 2>/dev/null
-exit 0
-"#;
+/// Vendor data that puts added hardware to use. A boot hook runs at every boot and is not merged with the user's
+/// cloud-config, so neither replaces the other.
+const BOOT_HOOK: &str = concat!("#cloud-boothook\n", include_str!("seed/boot-hook.sh"));
 
 /// cloud-init runs the user data, makes SSH host keys and configures the network whenever the instance id differs from the one
 /// stored on the disk. So the id follows the disk, wherever it runs and whichever VM it is restored into.
@@ -81,24 +69,32 @@ fn files(seed: &Seed, vm: VmId, name: &str, nics: &[Nic]) -> Files {
         ("user-data", seed.user_data.clone().unwrap_or_default()),
         ("network-config", format!("{network:#}\n")),
     ];
-    files.extend(seed.onlines_cpus.then(|| ("vendor-data", ONLINE_CPUS.to_owned())));
+    files.extend(seed.has_boot_hook.then(|| ("vendor-data", BOOT_HOOK.to_owned())));
     Files(files)
 }
 
 /// The interfaces are found by their MAC and named `eth0`, `eth1` and so on: cloud-init on Fedora and its like
-/// configures by name, so they need one.
-fn network_config(macs: &[String], nics: &[Nic]) -> Value {
-    let one = |(number, mac): (usize, &String)| {
+/// configures by name, so they need one. It renames them at every boot, so the numbers must not change.
+///
+/// A guest keeps this configuration, so it has no MTU where DHCP provides one. IPv6 needs no setting, because
+/// systemd-networkd, cloud-init's NetworkManager and the kernel all take the EUI-64 address from router advertisements.
+fn network_config(macs: &[(u8, String)], nics: &[Nic]) -> Value {
+    let one = |(number, mac): &(u8, String)| {
+        // Without the search domain, systemd-resolved does not look up the short names of other VMs.
+        let overrides = json!({"use-domains": true});
         let name = format!("eth{number}");
         let Some(nic) = nics.iter().find(|nic| nic.mac == *mac) else {
             // An interface that is missing holds up no boot, and does not keep other interfaces from their names.
-            return (name, json!({"match": {"macaddress": mac}, "dhcp4": true, "optional": true}));
+            return (
+                name,
+                json!({"match": {"macaddress": mac}, "dhcp4": true, "dhcp4-overrides": overrides, "optional": true}),
+            );
         };
-        let mut config = json!({"match": {"macaddress": mac}, "set-name": name, "mtu": nic.mtu});
+        let mut config = json!({"match": {"macaddress": mac}, "set-name": name});
         match &nic.address {
-            None => config["dhcp4"] = json!(true),
+            None => (config["dhcp4"], config["dhcp4-overrides"]) = (json!(true), overrides),
             Some(StaticAddress { ip, prefix_len, gateway, dns }) => {
-                config["dhcp4"] = json!(false);
+                (config["dhcp4"], config["mtu"]) = (json!(false), json!(nic.mtu));
                 config["addresses"] = json!([format!("{ip}/{prefix_len}")]);
                 if let Some(gateway) = gateway {
                     config["routes"] = json!([{"to": "0.0.0.0/0", "via": gateway}]);
@@ -110,7 +106,7 @@ fn network_config(macs: &[String], nics: &[Nic]) -> Value {
         }
         (name, config)
     };
-    let ethernets: Map<String, Value> = macs.iter().enumerate().map(one).collect();
+    let ethernets: Map<String, Value> = macs.iter().map(one).collect();
     json!({"version": 2, "ethernets": ethernets})
 }
 
@@ -128,6 +124,7 @@ mod tests {
             mac: format!("52:54:00:00:00:{number:02x}"),
             mtu: 1450,
             is_multi_queue: false,
+            index: None,
             address,
         }
     }
@@ -167,12 +164,13 @@ mod tests {
             gateway: Some(Ipv4Addr::new(192, 168, 7, 1)),
             dns: vec![Ipv4Addr::new(192, 168, 7, 2)],
         };
-        let macs = ["52:54:00:00:00:01", "52:54:00:00:00:02", "52:54:00:00:00:03"].map(str::to_owned);
+        let macs = [(0, 1), (1, 2), (3, 3)].map(|(number, mac)| (number, nic(mac, None).mac));
         assert_eq!(
             network_config(&macs, &[nic(1, None), nic(2, Some(address))]),
             json!({"version": 2, "ethernets": {
                 "eth0": {
-                    "match": {"macaddress": "52:54:00:00:00:01"}, "set-name": "eth0", "mtu": 1450, "dhcp4": true,
+                    "match": {"macaddress": "52:54:00:00:00:01"}, "set-name": "eth0", "dhcp4": true,
+                    "dhcp4-overrides": {"use-domains": true},
                 },
                 "eth1": {
                     "match": {"macaddress": "52:54:00:00:00:02"}, "set-name": "eth1", "mtu": 1450, "dhcp4": false,
@@ -180,16 +178,19 @@ mod tests {
                     "routes": [{"to": "0.0.0.0/0", "via": "192.168.7.1"}],
                     "nameservers": {"addresses": ["192.168.7.2"]},
                 },
-                "eth2": {"match": {"macaddress": "52:54:00:00:00:03"}, "dhcp4": true, "optional": true},
+                "eth3": {
+                    "match": {"macaddress": "52:54:00:00:00:03"}, "dhcp4": true, "optional": true,
+                    "dhcp4-overrides": {"use-domains": true},
+                },
             }})
         );
     }
 
     #[test]
-    fn rule_for_added_cpus_is_vendor_data_and_leaves_the_user_data_alone() {
+    fn boot_hook_is_vendor_data_and_leaves_the_user_data_alone() {
         let seed = Seed { user_data: Some("#cloud-config\n".into()), ..Seed::default() };
         let of = |seed: &Seed| files(seed, VmId(uuid::Uuid::from_u128(7)), "web", &[]).0;
-        let (without, with) = (of(&seed), of(&Seed { onlines_cpus: true, ..seed }));
+        let (without, with) = (of(&seed), of(&Seed { has_boot_hook: true, ..seed }));
         assert_eq!(with[..3], without);
         assert_eq!(with[3].0, "vendor-data");
         assert!(with[3].1.starts_with("#cloud-boothook\n#!/bin/sh\n"));
@@ -198,7 +199,7 @@ mod tests {
     #[test]
     fn only_a_new_guest_identifies_itself_to_dhcp_by_its_mac() {
         for (sends_mac_to_dhcp, expected) in [(false, Value::Null), (true, json!("mac"))] {
-            let seed = Seed { macs: vec![nic(1, None).mac], sends_mac_to_dhcp, ..Seed::default() };
+            let seed = Seed { macs: vec![(0, nic(1, None).mac)], sends_mac_to_dhcp, ..Seed::default() };
             let files = files(&seed, VmId(uuid::Uuid::from_u128(7)), "web", &[nic(1, None)]);
             assert_eq!(file(&files, "network-config")["ethernets"]["eth0"]["dhcp-identifier"], expected);
         }

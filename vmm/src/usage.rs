@@ -6,6 +6,7 @@ mod parse;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use holm_model::{BootId, DiskId, VmId};
 use serde::Deserialize;
@@ -65,7 +66,10 @@ pub struct Reader {
 
 struct Run {
     vmm: ProcessId,
-    taps: Vec<String>,
+    /// The taps, with the numbers of their interfaces.
+    taps: Vec<(u8, String)>,
+    /// The time of `spec.json`, which is written again when the interfaces change.
+    written_at: Option<SystemTime>,
 }
 
 /// The part of `spec.json` that names the taps.
@@ -94,7 +98,10 @@ impl Reader {
         let mut readings = Readings::default();
         for (vm, volumes) in vms {
             let dir = VmDir::new(&self.vm_root, *vm);
-            let known = earlier_runs.remove(vm).and_then(|run| Some((self.process(run.vmm)?, run)));
+            let known = earlier_runs
+                .remove(vm)
+                .filter(|run| run.written_at == spec_time(&dir))
+                .and_then(|run| Some((self.process(run.vmm)?, run)));
             let running = known.or_else(|| self.find_run(&dir));
             let mut reading = Reading::default();
             if let Some((of_process, run)) = running {
@@ -112,9 +119,11 @@ impl Reader {
     fn find_run(&self, dir: &VmDir) -> Option<(Reading, Run)> {
         let vmm = dir.shim().ok()?.filter(|record| record.boot_id == self.boot_id)?.vmm?;
         let reading = self.process(vmm)?;
+        let written_at = spec_time(dir);
         let spec = durable::read_json::<Spec>(&dir.file("spec.json")).ok().flatten();
-        let taps = spec.into_iter().flat_map(|spec| spec.start.nics).map(|nic| nic.tap).collect();
-        Some((reading, Run { vmm, taps }))
+        let nics = (0..).zip(spec.into_iter().flat_map(|spec| spec.start.nics));
+        let taps = nics.map(|(position, nic)| (nic.index.unwrap_or(position), nic.tap)).collect();
+        Some((reading, Run { vmm, taps, written_at }))
     }
 
     /// The reading of a VMM, unless it has ended. Its CPU time includes the guest's.
@@ -172,12 +181,16 @@ impl Reader {
 }
 
 /// Takes a VM's taps out of `interfaces`. A tap receives the bytes that its guest transmits.
-fn take_taps(taps: &[String], interfaces: &mut BTreeMap<&str, (u64, u64)>) -> Vec<Traffic> {
-    let traffic = |(number, tap): (usize, &String)| {
+fn take_taps(taps: &[(u8, String)], interfaces: &mut BTreeMap<&str, (u64, u64)>) -> Vec<Traffic> {
+    let traffic = |(number, tap): &(u8, String)| {
         let (out_bytes, in_bytes) = interfaces.remove(tap.as_str())?;
         Some(Traffic { device: number.to_string(), in_bytes, out_bytes })
     };
-    taps.iter().enumerate().filter_map(traffic).collect()
+    taps.iter().filter_map(traffic).collect()
+}
+
+fn spec_time(dir: &VmDir) -> Option<SystemTime> {
+    dir.file("spec.json").metadata().and_then(|metadata| metadata.modified()).ok()
 }
 
 /// The space that a sparse file occupies. A disk that was not created yet occupies none.

@@ -1,13 +1,14 @@
 //! Translates a VM's record into the hardware that the hypervisor gives to its guest.
 
+use holm_model::port::Mac;
 use holm_model::resources::ResourceClass;
 use holm_model::vm::{GuestProfile, Vm};
 use holm_model::volume::VolumeLock;
 use holm_model::{NodeId, State};
-use holm_vmm::hypervisor::{Error, HostSize, LocalVolume, SharedVolume, WantedHardware};
+use holm_vmm::hypervisor::{Error, HostSize, LocalVolume, Nic, SharedVolume, WantedHardware};
 
-/// The vCPUs, memory and disks that the record asks for.
-pub fn wanted(state: &State, vm: &Vm) -> Result<WantedHardware, Error> {
+/// The vCPUs, memory, disks and interfaces that the record asks for. `nics` are the taps that this host has made for them.
+pub fn wanted(state: &State, vm: &Vm, nics: Vec<Nic>) -> Result<WantedHardware, Error> {
     let size = vm.spec.size;
     let (mut shared_volumes, mut local_volumes) = (Vec::new(), Vec::new());
     for &id in &vm.spec.volumes {
@@ -30,7 +31,13 @@ pub fn wanted(state: &State, vm: &Vm) -> Result<WantedHardware, Error> {
         }
     }
     let (vcpus, memory_mib, disk_gib) = (size.vcpus, size.memory_mib, size.disk_gib);
-    Ok(WantedHardware { vcpus, memory_mib, disk_gib, shared_volumes, local_volumes })
+    let interfaces = macs(state, vm);
+    Ok(WantedHardware { vcpus, memory_mib, disk_gib, shared_volumes, local_volumes, interfaces, nics })
+}
+
+/// The MAC addresses of the VM's ports.
+pub fn macs(state: &State, vm: &Vm) -> Vec<Mac> {
+    state.ports_of(vm.id).iter().map(|port| port.mac).collect()
 }
 
 /// The largest VM that the node accepts, including an administrator's overrides.

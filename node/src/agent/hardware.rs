@@ -14,7 +14,8 @@ use super::executor::Executor;
 use super::hardware_attempt::Attempt;
 use super::mirror::gate::{self, Use};
 use super::plan::{Guest, HardwareTarget, satisfies};
-use super::{guest_hardware, volumes};
+use super::{guest_hardware, hardware_interfaces, volumes};
+use crate::app::networks::Interfaces;
 use crate::error_chain::chain;
 use crate::propose::propose;
 
@@ -105,8 +106,10 @@ impl Executor {
     ) -> Result<Outcome, Error> {
         let hypervisor = &self.app.hypervisor;
         if record.pending.is_none() {
-            let has = hypervisor.hardware(record.id).await?;
-            if has.is_none_or(|has| satisfies(&has, &state.wanted_hardware(record))) {
+            let Some(has) = hypervisor.hardware(record.id).await? else { return Ok(Outcome::Unchanged) };
+            let interfaces = guest_hardware::macs(state, record);
+            if satisfies(&has, &Hardware { interfaces, ..state.wanted_hardware(record) }) {
+                self.attach_missing_interfaces(state, record, target, &has).await;
                 return Ok(Outcome::Unchanged);
             }
         } else if state.is_uncertain(target.epoch) {
@@ -121,8 +124,19 @@ impl Executor {
         if record.keeps_disks() && target.guest != Guest::Off {
             gate::enter(&self.app, record.id, Use::Change, MIRROR_PATIENCE).await.map_err(Error::NotYet)?;
         }
-        let Reconfigured { has, obstacle } =
-            hypervisor.reconfigure(record.id, guest_hardware::wanted(state, record)?).await?;
+        let Interfaces { nics, lacks } = self.prepare_interfaces(state, record).await?;
+        let wanted = guest_hardware::wanted(state, record, nics.clone())?;
+        let Reconfigured { mut has, obstacle } = hypervisor.reconfigure(record.id, wanted).await?;
+        let ports = state.ports_of(record.id);
+        let is_complete = ports.iter().all(|port| has.interfaces.contains(&port.mac));
+        let changes_ports = record
+            .pending
+            .as_ref()
+            .is_some_and(|pending| pending.has.interfaces != guest_hardware::macs(state, record));
+        if target.guest == Guest::Running && changes_ports && is_complete == lacks.is_none() {
+            self.note_lack(record, target, lacks).await;
+        }
+        has.interfaces = hardware_interfaces::reported(ports, &has, &nics);
         Ok(match obstacle {
             None => Outcome::Complete,
             Some(Obstacle::Failed { reason }) => {

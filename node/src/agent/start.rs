@@ -12,6 +12,7 @@ use holm_vmm::hypervisor::{Boot, Error, NewRootDisk, Nic};
 use holm_vmm::lease::Lease;
 
 use super::executor::{Executor, Failure, RetryState, wanted};
+use super::hardware_interfaces::lack_note;
 use super::mirror::gate::{self, Use};
 use super::plan::{Report, needs_lease};
 use super::start_spec::{self, Boots};
@@ -146,7 +147,7 @@ impl Executor {
         let Interfaces { nics, lacks } = interfaces.map_err(Error::NotYet)?;
         self.try_start(vm, epoch, run, boots, nics).await?;
         if let Some(why) = lacks {
-            let note = Some(format!("the VM runs without a network: {why}"));
+            let note = Some(lack_note(&why));
             let report = Report { epoch, run, state: ObservedState::Running, armed_for: None, note };
             // The report is only for people: the VM runs.
             let _ = self.report(vm, report).await;

@@ -29,7 +29,7 @@ pub fn build(
     lease: Option<Lease>,
 ) -> Result<StartSpec, Error> {
     let (vm, run, size) = (record.id, record.power.run, record.spec.size);
-    let hardware = guest_hardware::wanted(state, record)?;
+    let hardware = guest_hardware::wanted(state, record, Vec::new())?;
     Ok(StartSpec {
         vm,
         name: record.name.clone(),
@@ -76,10 +76,13 @@ fn seed(state: &State, vm: &Vm) -> Option<Seed> {
     let runs_user_data = !vm.skips_user_data() && vm.rescue.is_none();
     (given.is_some() || !ports.is_empty()).then(|| Seed {
         instance_id: vm.origin.as_ref().and_then(|origin| origin.instance_id),
-        macs: ports.iter().map(|port| port.mac.to_string()).collect(),
+        macs: (0..)
+            .zip(ports)
+            .map(|(position, port)| (port.tap_index(position), port.mac.to_string()))
+            .collect(),
         ssh_keys: given.map(|given| given.ssh_keys.clone()).unwrap_or_default(),
         user_data: given.and_then(|given| given.user_data.clone()).filter(|_| runs_user_data),
-        onlines_cpus: vm.spec.profile == GuestProfile::Current,
+        has_boot_hook: vm.spec.profile == GuestProfile::Current,
         sends_mac_to_dhcp: vm.spec.profile == GuestProfile::Current,
     })
 }

@@ -71,10 +71,18 @@ impl HostNetworks {
             Err(lacks) => return Ok(Interfaces { nics: Vec::new(), lacks: lacks.clone() }),
         };
         let mut nics = Vec::new();
-        for (index, port) in (0..).zip(ports) {
+        for (position, port) in (0..).zip(ports) {
+            let index = port.tap_index(position);
             let tap = tap_name(scope, vm, index);
             if let Some(mtu) = checked.outcome.taps.get(&tap) {
-                nics.push(Nic { tap, mac: port.mac.to_string(), mtu: *mtu, is_multi_queue, address: None });
+                nics.push(Nic {
+                    tap,
+                    index: Some(index),
+                    mac: port.mac.to_string(),
+                    mtu: *mtu,
+                    is_multi_queue,
+                    address: None,
+                });
             }
         }
         if nics.len() == ports.len() {

@@ -4,7 +4,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use holm_model::VolumeId;
 use holm_model::vm::Obstacle;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -13,7 +12,8 @@ use crate::hypervisor::Error;
 use crate::shim::client::{self, Connection};
 use crate::shim::protocol::{Endpoint, ErrorKind, Op, Reply};
 use crate::vm_files::io_error;
-use crate::vmm_process::disks::{self, Disk};
+use crate::vmm_process::config::Net;
+use crate::vmm_process::disks::Disk;
 use crate::vmm_process::info::Info;
 
 /// How long one call may take. Adding memory to a guest with a passed-through device touches every added page.
@@ -85,24 +85,28 @@ impl Guest {
         self.change(Endpoint::AddDisk, json!(disk)).await
     }
 
-    /// Asks the guest to release the volumes, and returns its devices when it has done so or its time is over. A guest
+    pub async fn add_net(&self, net: &Net) -> Result<(), Setback> {
+        self.change(Endpoint::AddNet, json!(net)).await
+    }
+
+    /// Asks the guest to release the devices `ids`, and returns its devices when it has done so or its time is over. A guest
     /// that was still booting has missed an earlier request, so the request is repeated, but not awaited again.
-    pub async fn remove_volumes(&self, volumes: &[VolumeId]) -> Result<Info, Setback> {
+    pub async fn remove_devices(&self, ids: &[String]) -> Result<Info, Setback> {
         // The shim sends a status for each removed device.
         let mut events = Connection::open(&self.shim_socket, Op::Watch).await.map_err(no_response)?;
         let before = self.info().await?;
         let mut deadline = Instant::now();
-        for id in volumes.iter().filter(|id| before.volumes.contains(id)) {
-            let asked = self.change(Endpoint::RemoveDevice, json!({"id": disks::device_id(*id)})).await;
+        for id in ids.iter().filter(|id| before.devices.contains(id)) {
+            let asked = self.change(Endpoint::RemoveDevice, json!({"id": id})).await;
             // The call is refused if the guest has just complied with an earlier request.
-            if !before.leaving.contains(id) {
+            if !before.leaving_devices().contains(id) {
                 asked?;
                 deadline = Instant::now() + RELEASE_PATIENCE;
             }
         }
         loop {
             let info = self.info().await?;
-            if info.leaving.is_empty()
+            if !ids.iter().any(|id| info.devices.contains(id))
                 || !matches!(tokio::time::timeout_at(deadline, events.next()).await, Ok(Ok(Some(_))))
             {
                 return Ok(info);

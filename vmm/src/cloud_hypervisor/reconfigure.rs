@@ -5,16 +5,17 @@ use holm_model::vm::{AttachedVolume, Hardware, Obstacle};
 use holm_model::{VmId, VolumeId};
 
 use super::hotplug::{Guest, Setback};
+use super::interfaces::Interfaces;
 use super::{CloudHypervisor, give_up_volumes};
 use crate::durable::{self, Sync};
-use crate::hypervisor::{Error, LocalVolume, Reconfigured, SharedVolume, WantedHardware};
+use crate::hypervisor::{Error, LocalVolume, Reconfigured, SharedVolume, StartSpec, WantedHardware};
 use crate::storage::Storage;
 use crate::vm_dir::VmDir;
 use crate::vm_files::{self, io_error};
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::disks::{self, Disk};
 use crate::vmm_process::info::Info;
-use crate::{device_nodes, volume, volume_links};
+use crate::{device_nodes, nic, volume, volume_links};
 
 /// The specification of the present run, or `None` if the VM is not running.
 pub(super) fn present_run(dir: &VmDir) -> Result<Option<RunSpec>, Error> {
@@ -42,17 +43,21 @@ impl CloudHypervisor {
             guest: Guest::new(record.control_socket),
             dir: &dir,
             has: run.hardware(),
+            interfaces: Interfaces::new(&run.start.nics),
             run: &run,
             obstacle: None,
             awaited_device: None,
         };
         let outcome = change.apply(&wanted).await;
         change.note(outcome)?;
-        let Change { has, obstacle, awaited_device, .. } = change;
-        if has != run.hardware() {
+        let Change { mut has, obstacle, awaited_device, interfaces: Interfaces { nics }, .. } = change;
+        has.interfaces = nic::macs(&nics);
+        if has != run.hardware()
+            || !nics.iter().map(|nic| &nic.tap).eq(run.start.nics.iter().map(|nic| &nic.tap))
+        {
             give_up_volumes(&dir, &has).await;
             let path = dir.file("spec.json");
-            let run = RunSpec { changed: Some(has.clone()), ..run };
+            let run = RunSpec { changed: Some(has.clone()), start: StartSpec { nics, ..run.start }, ..run };
             durable::write_json(&path, &run, Sync::Yes).map_err(io_error("cannot write", &path))?;
         }
         if let Some(reason) = awaited_device {
@@ -95,6 +100,7 @@ struct Change<'a> {
     dir: &'a VmDir,
     run: &'a RunSpec,
     has: Hardware,
+    interfaces: Interfaces,
     /// The first obstacle that was found.
     obstacle: Option<Obstacle>,
     /// The reason why the first replicated disk is not ready.
@@ -130,6 +136,8 @@ impl Change<'_> {
             let outcome = self.attach_or_grow(volume).await;
             self.note(outcome)?;
         }
+        let outcome = self.interfaces.change(&self.guest, wanted).await;
+        self.note(outcome)?;
         let attached: Vec<_> = self.has.volumes.iter().map(|volume| volume.id).collect();
         Ok(keep_links(self.dir, &attached)?)
     }
@@ -214,7 +222,8 @@ impl Change<'_> {
         if volumes.is_empty() {
             return Ok(());
         }
-        let info = self.guest.remove_volumes(volumes).await?;
+        let ids: Vec<_> = volumes.iter().map(|id| disks::device_id(*id)).collect();
+        let info = self.guest.remove_devices(&ids).await?;
         self.adopt(&info);
         if info.leaving.is_empty() { Ok(()) } else { Err(Obstacle::GuestKeepsDevice.into()) }
     }

@@ -175,7 +175,8 @@ impl CloudHypervisor {
 
     fn run_spec(&self, dir: &VmDir, spec: StartSpec, payload: &Payload, binary: program::Binary) -> RunSpec {
         let (kernel, firmware) = (payload.kernel.as_deref(), payload.firmware.as_deref());
-        let vm_config = config::vm_config(&spec, dir.path(), kernel, firmware, landlock::check().is_ok());
+        let mut vm_config = config::vm_config(&spec, dir.path(), kernel, firmware, landlock::check().is_ok());
+        vm_config.allow_taps();
         RunSpec::new(spec, vm_config, binary.path, self.settings.vmm_user)
     }
 

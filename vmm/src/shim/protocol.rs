@@ -176,6 +176,10 @@ mod tests {
                 r#"{"v":1,"op":"forward","endpoint":"add-disk","body":"{}"}"#,
                 Op::Forward { endpoint: Endpoint::AddDisk, body: "{}".into() },
             ),
+            (
+                r#"{"v":1,"op":"forward","endpoint":"add-net","body":"{}"}"#,
+                Op::Forward { endpoint: Endpoint::AddNet, body: "{}".into() },
+            ),
             (r#"{"v":1,"op":"hold-receiver"}"#, Op::HoldReceiver),
             (r#"{"v":1,"op":"keep-incoming","paused_at_ns":7}"#, Op::KeepIncoming { paused_at_ns: Some(7) }),
             (r#"{"v":1,"op":"resume-incoming","paused":false}"#, Op::ResumeIncoming { paused: false }),

@@ -1,5 +1,5 @@
 //! Changes to a simulated guest. Its vCPUs and memory follow the same rules as those of a real guest. It accepts and
-//! releases every volume at once.
+//! releases every volume and interface at once.
 
 use holm_model::VmId;
 use holm_model::vm::Hardware;
@@ -27,7 +27,6 @@ impl Simulated {
         let vcpus = headroom.check_vcpus(had.vcpus, wanted.vcpus).err();
         let memory = headroom.check_memory(had.memory_mib, wanted.memory_mib).err();
         let has = Hardware {
-            interfaces: Default::default(),
             vcpus: if vcpus.is_none() { wanted.vcpus } else { had.vcpus },
             memory_mib: if memory.is_none() { wanted.memory_mib } else { had.memory_mib },
             ..wanted.as_hardware()

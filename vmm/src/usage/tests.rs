@@ -77,6 +77,18 @@ fn vm_is_read_from_the_view_of_its_guest() {
 }
 
 #[test]
+fn interface_that_is_attached_later_is_read_under_its_number() {
+    let mut host = Host::new();
+    let spec = format!("vms/{VM}/spec.json");
+    host.write(&spec, r#"{"start":{}}"#);
+    let file = std::fs::File::open(host.dir.path().join(&spec)).unwrap();
+    file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    assert_eq!(host.vm().interfaces, []);
+    host.write(&spec, r#"{"start":{"nics":[{"tap":"ht1","index":2,"mac":"02:00:00:00:00:01","mtu":1500}]}}"#);
+    assert_eq!(host.vm().interfaces, traffic("2", 300, 700));
+}
+
+#[test]
 fn only_the_recorded_process_counts() {
     let mut host = Host::new();
     assert!(host.vm().process.is_some());

@@ -45,6 +45,7 @@ pub enum Endpoint {
     ResizeDisk,
     AddDisk,
     RemoveDevice,
+    AddNet,
 }
 
 impl Endpoint {
@@ -56,6 +57,7 @@ impl Endpoint {
             Self::ResizeDisk => "vm.resize-disk",
             Self::AddDisk => "vm.add-disk",
             Self::RemoveDevice => "vm.remove-device",
+            Self::AddNet => "vm.add-net",
         }
     }
 }

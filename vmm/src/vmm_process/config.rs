@@ -17,6 +17,7 @@ use crate::vm_dir::VmDir;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RunSpec {
     pub version: u32,
+    /// Its `nics` follow the interfaces that are attached and detached during the run.
     pub start: StartSpec,
     /// The body of `vm.create`.
     pub vm_config: VmConfig,
@@ -69,7 +70,9 @@ impl RunSpec {
 
     /// The hardware that the guest was last known to have.
     pub fn hardware(&self) -> Hardware {
-        self.changed.clone().unwrap_or_else(|| self.start.hardware().as_hardware())
+        let started = self.start.hardware().as_hardware();
+        // Earlier releases list no interfaces in `changed`.
+        Hardware { interfaces: started.interfaces.clone(), ..self.changed.clone().unwrap_or(started) }
     }
 }
 
@@ -141,10 +144,13 @@ struct Payload {
     cmdline: Option<String>,
 }
 
+/// The beginning of the device id of every network interface.
+pub const NET_PREFIX: &str = "net-";
+
 /// A network interface, without its MTU: Cloud Hypervisor would set that on the tap, which its user may not. It reads
 /// the MTU from the tap.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Net {
+pub struct Net {
     tap: String,
     mac: String,
     id: String,
@@ -154,9 +160,14 @@ struct Net {
 }
 
 impl Net {
-    fn new(number: usize, nic: &Nic, vcpus: u32) -> Self {
+    /// An interface for `vm.add-net`. Its id cannot be that of another interface, even after a migration.
+    pub fn added(nic: &Nic, vcpus: u32) -> Self {
+        Self::new(nic.mac.replace(':', ""), nic, vcpus)
+    }
+
+    fn new(name: impl std::fmt::Display, nic: &Nic, vcpus: u32) -> Self {
         let num_queues = nic.is_multi_queue.then(|| 2 * vcpus.min(disks::MAX_QUEUES));
-        Self { tap: nic.tap.clone(), mac: nic.mac.clone(), id: format!("net-{number}"), num_queues }
+        Self { tap: nic.tap.clone(), mac: nic.mac.clone(), id: format!("{NET_PREFIX}{name}"), num_queues }
     }
 }
 
@@ -263,11 +274,25 @@ fn landlock_rules(spec: &StartSpec, dir: &Path, firmware: Option<&Path>) -> Vec<
         rules.push(rule(Path::new("/dev/vfio"), "rw"));
     }
     if !spec.nics.is_empty() {
-        rules.push(rule(Path::new("/dev/net/tun"), "rw"));
-        // Cloud Hypervisor reads there whether the tap has several queues.
-        rules.push(rule(Path::new("/sys/devices/virtual/net"), "r"));
+        rules.extend(tap_rules());
     }
     rules
+}
+
+fn tap_rules() -> [LandlockRule; 2] {
+    // Cloud Hypervisor reads in sysfs whether a tap has several queues.
+    [("/dev/net/tun", "rw"), ("/sys/devices/virtual/net", "r")]
+        .map(|(path, access)| LandlockRule { path: path.into(), access: access.to_owned() })
+}
+
+impl VmConfig {
+    /// Lets a guest without interfaces get one later, if the host supports taps. A rule for a missing file fails the start.
+    pub fn allow_taps(&mut self) {
+        let rules = tap_rules();
+        if self.landlock_enable && self.net.is_empty() && rules.iter().all(|rule| rule.path.exists()) {
+            self.landlock_rules.extend(rules);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -446,6 +471,7 @@ pub(crate) mod tests {
             mac: "52:54:00:00:00:01".into(),
             mtu: 1450,
             is_multi_queue: false,
+            index: None,
             address: None,
         };
         let boot = Boot::Disk { source: "/images/d".into(), format: DiskFormat::Raw, kernel: None };

@@ -213,7 +213,14 @@ mod tests {
             cpu_affinity: [0, 1].map(|vcpu| VcpuAffinity { vcpu, host_cpus: vec![vcpu + 4] }).into(),
             volumes: vec![volume("/srv/data.img")],
             local_volumes: vec![LocalVolume { id, name: "b".into(), size_gib: 1, kept_serial: None }],
-            nics: vec![Nic { tap: "new".into(), mac, mtu: 1450, is_multi_queue: false, address: None }],
+            nics: vec![Nic {
+                tap: "new".into(),
+                mac,
+                mtu: 1450,
+                is_multi_queue: false,
+                index: None,
+                address: None,
+            }],
             ..spec(Boot::Disk { source: "/images/d".into(), format: DiskFormat::Raw, kernel: None })
         };
         let dir = VmDir::at("/new".into());

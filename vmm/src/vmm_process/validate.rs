@@ -38,7 +38,7 @@ pub fn validate(spec: &StartSpec) -> Result<(), String> {
     }
     validate_affinity(spec)?;
     validate_volumes(spec)?;
-    validate_nics(spec)?;
+    validate_nics(&spec.nics)?;
     let mut devices = BTreeSet::new();
     match spec.pci_devices.iter().find(|device| !devices.insert(**device)) {
         Some(twice) => Err(format!("PCI device {twice} is listed twice")),
@@ -66,9 +66,9 @@ fn validate_volumes(spec: &StartSpec) -> Result<(), String> {
     Ok(())
 }
 
-fn validate_nics(spec: &StartSpec) -> Result<(), String> {
+pub fn validate_nics(nics: &[Nic]) -> Result<(), String> {
     let (mut taps, mut macs) = (BTreeSet::new(), BTreeSet::new());
-    for Nic { tap, mac, mtu, .. } in &spec.nics {
+    for Nic { tap, mac, mtu, .. } in nics {
         let is_name = (1..=TAP_NAME_MAX).contains(&tap.len())
             && tap.bytes().all(|b| b.is_ascii_graphic() && !matches!(b, b'/' | b':' | b'%'));
         if !is_name {
@@ -135,6 +135,7 @@ mod tests {
             mac: mac.into(),
             mtu,
             is_multi_queue: false,
+            index: None,
             address: None,
         };
         let cases = [

@@ -207,7 +207,14 @@ async fn configuration_with_every_option_conforms_to_the_description() {
         cpu_affinity: vec![VcpuAffinity { vcpu: 0, host_cpus: vec![0] }],
         rescue: Some(Boot::Kernel { kernel: rig.image(Variant::Echo) }),
         local_volumes: vec![local("data", 1)],
-        nics: vec![Nic { tap: "tap7".into(), mac, mtu: 1450, is_multi_queue: true, address: None }],
+        nics: vec![Nic {
+            tap: "tap7".into(),
+            mac,
+            mtu: 1450,
+            is_multi_queue: true,
+            index: None,
+            address: None,
+        }],
         ..rig.spec(Variant::Banner)
     };
     rig.driver.start(spec.clone()).await.expect_err("the stand-in exits");

@@ -6,6 +6,7 @@ mod console;
 mod disks;
 mod failed_pause;
 mod hotplug;
+mod interface_changes;
 mod leases;
 mod lifecycle;
 mod migration;

@@ -55,6 +55,7 @@ async fn vm_runs_on_the_tap_that_belongs_to_the_user_of_its_vmm() {
         mac: "52:54:00:00:00:07".into(),
         mtu: 1450,
         is_multi_queue: false,
+        index: None,
         address: None,
     };
     let spec = StartSpec { nics: vec![nic], ..rig.spec(Variant::Banner) };

@@ -69,6 +69,10 @@ impl Guest {
         Ok(())
     }
 
+    pub fn keeps_devices(&self) -> bool {
+        self.options.text("keep") == Some("1")
+    }
+
     /// The time between two writes, if the guest writes.
     pub fn period(&self) -> Option<Duration> {
         self.files.as_ref().map(|_| Duration::from_micros(1_000_000 / self.options.number("rate", 100)))

@@ -19,6 +19,7 @@
 //! | `append` | With `1`, block N is written to page N of the disk and never overwritten. | |
 //! | `memory_kib` | The memory in use. The guest has as many zeros again. A receiver refuses `State` if a page differs. | 256 |
 //! | `busy` | With `1`, the guest changes all its memory in every pass and never converges. | |
+//! | `keep` | With `1`, the guest releases a removed device only by rebooting. | |
 //! | `refuse`, `hang` | A receiver refuses, or never answers, `config` or `state`. Only in the file. | |
 //!
 //! Each block holds its number, counted from 1. The counter is part of the migrated state. The witness gets one JSON

@@ -31,12 +31,22 @@ pub struct Machine {
     pub sending_since: Option<&'static str>,
     /// The error with which the process exits when the outgoing migration ends.
     pub fatal: Option<&'static str>,
+    /// The ids of the devices that the guest has refused to release since its boot.
+    kept_devices: Vec<Value>,
 }
 
 impl Vmm {
     pub fn new(events: File) -> Self {
         let (config, guest) = (Value::Null, Guest::default());
-        let machine = Machine { events, state: "Created", config, guest, sending_since: None, fatal: None };
+        let machine = Machine {
+            events,
+            state: "Created",
+            config,
+            guest,
+            sending_since: None,
+            fatal: None,
+            kept_devices: Vec::new(),
+        };
         Self { control: Mutex::new(()), machine: Mutex::new(machine), writer: Once::new() }
     }
 
@@ -56,7 +66,7 @@ impl Vmm {
             "vm.power-button" => std::process::exit(0),
             "vm.pause" => machine.pause()?,
             "vm.resume" => machine.resume()?,
-            "vm.resize" | "vm.resize-disk" | "vm.add-disk" | "vm.remove-device" => {
+            "vm.resize" | "vm.resize-disk" | "vm.add-disk" | "vm.add-net" | "vm.remove-device" => {
                 machine.change(name, body)?
             }
             "vm.send-migration" => {
@@ -125,9 +135,10 @@ impl Machine {
     }
 
     fn info(&self) -> Value {
-        let disks = self.config["disks"].as_array().into_iter().flatten();
-        let devices: Map<_, _> =
-            disks.filter_map(|disk| Some((disk["id"].as_str()?.to_owned(), json!({})))).collect();
+        let configured =
+            ["disks", "net"].into_iter().filter_map(|kind| self.config[kind].as_array()).flatten();
+        let ids = configured.map(|device| &device["id"]).chain(&self.kept_devices);
+        let devices: Map<_, _> = ids.filter_map(|id| Some((id.as_str()?.to_owned(), json!({})))).collect();
         json!({"state": self.sending_since.unwrap_or(self.state), "config": self.config, "device_tree": devices})
     }
 
@@ -135,6 +146,7 @@ impl Machine {
         if let Some(kernel) = self.config["payload"]["kernel"].as_str() {
             File::open(kernel).with_context(|| format!("cannot open {kernel}"))?;
         }
+        self.kept_devices.clear();
         (self.guest, self.state) = (Guest::boot(&self.config)?, "Running");
         Ok(())
     }
@@ -154,12 +166,24 @@ impl Machine {
         self.guest.resumed()
     }
 
-    /// Changes the hardware. The guest accepts and releases every device at once.
+    /// Changes the hardware. The guest accepts every device at once, and releases it at once unless it has the option `keep`.
     fn change(&mut self, call: &str, body: Value) -> Result<()> {
         let mut disks = self.config["disks"].as_array().cloned().unwrap_or_default();
+        let mut nets = self.config["net"].as_array().cloned().unwrap_or_default();
         match call {
             "vm.add-disk" => disks.push(body),
-            "vm.remove-device" => disks.retain(|disk| disk["id"] != body["id"]),
+            "vm.add-net" => {
+                let is_taken = |net: &Value| net["id"] == body["id"] || net["tap"] == body["tap"];
+                ensure!(!nets.iter().any(is_taken), "the id or the tap is in use");
+                nets.push(body);
+            }
+            "vm.remove-device" => {
+                disks.retain(|disk| disk["id"] != body["id"]);
+                nets.retain(|net| net["id"] != body["id"]);
+                if self.guest.keeps_devices() {
+                    self.kept_devices.push(body["id"].clone());
+                }
+            }
             "vm.resize-disk" => {
                 let path =
                     disks.iter().find(|disk| disk["id"] == body["id"]).and_then(|disk| disk["path"].as_str());
@@ -176,7 +200,7 @@ impl Machine {
             }
             _ => self.config["cpus"]["boot_vcpus"] = body["desired_vcpus"].clone(),
         }
-        self.config["disks"] = json!(disks);
+        (self.config["disks"], self.config["net"]) = (json!(disks), json!(nets));
         Ok(())
     }
 }

@@ -58,10 +58,12 @@ fn target(on: PlanContext, vm: &Vm, observed: &Observation) -> Option<HardwareTa
 }
 
 /// Whether a guest that `has` this hardware needs no change. A disk may be larger than requested, because it never shrinks.
+/// An interface may be missing, because a guest runs without the networks that its node lacks.
 pub fn satisfies(has: &Hardware, wanted: &Hardware) -> bool {
     let is_there = |id, gib| has.volumes.iter().any(|volume| volume.id == id && volume.size_gib >= gib);
     (has.vcpus, has.memory_mib) == (wanted.vcpus, wanted.memory_mib)
         && has.disk_gib >= wanted.disk_gib
+        && has.interfaces.iter().all(|mac| wanted.interfaces.contains(mac))
         && has.volumes.len() == wanted.volumes.len()
         && wanted.volumes.iter().all(|volume| is_there(volume.id, volume.size_gib))
 }

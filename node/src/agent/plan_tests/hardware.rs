@@ -1,5 +1,6 @@
 //! When the plan changes a VM's hardware.
 
+use holm_model::port::Mac;
 use holm_model::vm::{AttachedVolume, Hardware, PendingHardware};
 use holm_model::{OperationId, VolumeId};
 
@@ -129,4 +130,14 @@ fn only_disks_may_be_larger_than_requested() {
     ] {
         assert_eq!(satisfies(&has, &wanted), expected, "{has:?}");
     }
+}
+
+#[test]
+fn guest_may_lack_an_interface_but_not_have_another_one() {
+    let with = |numbers: &[u8]| Hardware {
+        interfaces: numbers.iter().map(|number| Mac([2, 0, 0, 0, 0, *number])).collect(),
+        ..hardware(&[])
+    };
+    assert!(satisfies(&with(&[2]), &with(&[1, 2])));
+    assert!(!satisfies(&with(&[1, 3]), &with(&[1, 2])));
 }

@@ -4,6 +4,7 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{PendingHardware, ResizeVm, Vm};
+use holm_model::port::Port;
 use holm_model::vm::{self, Hardware, Obstacle};
 use holm_model::{State as Model, VolumeId};
 use holm_wording::Worded;
@@ -44,8 +45,11 @@ pub fn pending(state: &Model, vm: &vm::Vm) -> Option<PendingHardware> {
     let name =
         |id: VolumeId| state.volumes.get(&id).map_or_else(|| id.to_string(), |volume| volume.name.clone());
     let (has, obstacle) = (&pending.has, pending.obstacle.as_ref());
+    let wanted = state.wanted_hardware(vm);
+    let mut changes = changes(has, &wanted, &name);
+    changes.extend(interface_changes(state, vm, has, &wanted));
     Some(PendingHardware {
-        changes: changes(has, &state.wanted_hardware(vm), &name),
+        changes,
         needs_restart: obstacle.is_some_and(Obstacle::needs_restart),
         obstacle: obstacle.map(|obstacle| obstacle.code().to_owned()),
         reason: obstacle.map(|obstacle| obstacle.message().worded()),
@@ -80,6 +84,17 @@ fn changes(has: &Hardware, wanted: &Hardware, name: &dyn Fn(VolumeId) -> String)
     let detached = has.volumes.iter().filter(|volume| !wanted.has_volume(volume.id));
     changes.extend(detached.map(|volume| format!("detach volume {}", name(volume.id))));
     changes
+}
+
+/// The port of a detached interface no longer exists, so only its MAC address is known.
+fn interface_changes(state: &Model, vm: &vm::Vm, has: &Hardware, wanted: &Hardware) -> Vec<String> {
+    let is_missing =
+        |port: &&Port| wanted.interfaces.contains(&port.mac) && !has.interfaces.contains(&port.mac);
+    let networks =
+        state.ports_of(vm.id).iter().filter(is_missing).filter_map(|port| state.networks.get(&port.network));
+    let attached = networks.map(|network| format!("attach interface on network {}", network.name));
+    let detached = has.interfaces.iter().filter(|mac| !wanted.interfaces.contains(mac));
+    attached.chain(detached.map(|mac| format!("detach interface {mac}"))).collect()
 }
 
 fn memory(mib: u64) -> String {
