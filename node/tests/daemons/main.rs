@@ -30,6 +30,7 @@ mod image_deletions;
 mod images;
 mod imports_checked;
 mod interface_options_kept;
+mod interfaces;
 mod keep_running;
 mod killed_among_three;
 mod killed_at_steps;
