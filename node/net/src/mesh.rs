@@ -1,4 +1,4 @@
-//! The WireGuard interface that carries the replication of disks in a closed cluster.
+//! The WireGuard interface that carries replicated disks and encrypted networks in a closed cluster.
 //!
 //! The interface outlives the daemon, and a pass that finds it correct changes nothing. Packets for the inner addresses
 //! never leave in plain text. An unreachable route and an nftables table each prevent that. Both are installed before the
@@ -55,8 +55,8 @@ pub enum Error {
     #[error("the program `wg` is not installed. Run `apt install wireguard-tools`")]
     NoProgram,
     #[error(
-        "the kernel has no WireGuard module. Install a kernel that has it, or declare a dedicated link with \
-         `holm cluster policy set --trusted-link CIDR`"
+        "the kernel has no WireGuard module. Install a kernel that has it. Replicated disks can instead use a \
+         dedicated link: `holm cluster policy set --trusted-link CIDR`"
     )]
     NoModule,
     #[error("holmd lacks permission to create a WireGuard interface. Run holmd as root")]
@@ -64,8 +64,8 @@ pub enum Error {
     #[error("another program uses UDP port {0}, which WireGuard needs. To find it, run `ss -ulpn`")]
     PortTaken(u16),
     #[error(
-        "{interface} has the address {address}, but Holm needs {SUBNET} for WireGuard. Change that address, or \
-         declare a dedicated link with `holm cluster policy set --trusted-link CIDR`"
+        "{interface} has the address {address}, but Holm needs {SUBNET} for WireGuard. Change that address. \
+         Replicated disks can instead use a dedicated link: `holm cluster policy set --trusted-link CIDR`"
     )]
     Overlap { interface: String, address: IpAddr },
     #[error("`wg {command}` failed: {output}")]
@@ -104,7 +104,8 @@ impl Mesh {
         let mut netlink = Netlink::open().map_err(failed_to("open a netlink socket"))?;
         let observed = observe(&mut netlink, self.scope).map_err(failed_to("list the interfaces"))?;
         check_overlap(&observed)?;
-        guard::install(&mut netlink, self.scope).map_err(failed_to("block unencrypted replication"))?;
+        guard::install(&mut netlink, self.scope)
+            .map_err(failed_to("block unencrypted packets for the mesh"))?;
         if observed.named(&name).is_none() {
             let made = make(&mut netlink, &name, InfoKind::Wireguard, None, Vec::new());
             made.map_err(|error| match error.raw_os_error() {

@@ -57,6 +57,7 @@ pub fn packets(scope: Scope, wanted: &DesiredState, circumstances: &HostFacts) -
     if let Some(tunnels) = &circumstances.tunnels {
         table.sets.push(tunnels.members());
         table.chains.push(chain("tunnels", "filter", HookPoint::Input, 0, tunnels.rules()));
+        table.chains.extend(tunnels.leaving_chain());
     }
     table
 }
