@@ -52,6 +52,7 @@ impl MigrationProbe {
         let published = app.raft.state();
         let state = &published.state;
         let ipv6_address = ipv6_address(state, app.raft.node_id()).await;
+        let lacks_mesh = app.replication_links.mesh_health().problem.is_some();
         let has_device = |name: &str| nix::net::if_::if_nametoindex(name).is_ok();
         (state.version() >= FIRST_VERSION).then(|| MigrationFacts {
             lacks_filtering,
@@ -61,7 +62,7 @@ impl MigrationProbe {
             missing_networks: match has_networks {
                 None => BTreeSet::new(),
                 Some(false) => state.networks.keys().copied().collect(),
-                Some(true) => missing_networks(state, &app.networks.problems(), &has_device),
+                Some(true) => missing_networks(state, &app.networks.problems(), &has_device, lacks_mesh),
             },
         })
     }
@@ -92,11 +93,14 @@ fn missing_networks(
     state: &State,
     problems: &BTreeSet<Problem>,
     has_device: &dyn Fn(&str) -> bool,
+    lacks_mesh: bool,
 ) -> BTreeSet<NetworkId> {
     let is_missing = |network: &&Network| {
         let lacks_device =
             matches!(&network.kind, NetworkKind::Bridge(bridge) if !has_device(&bridge.device));
-        lacks_device || problems.iter().any(|problem| problem.is_lasting() && concerns(problem, network))
+        lacks_device
+            || lacks_mesh && network.settings.is_encrypted
+            || problems.iter().any(|problem| problem.is_lasting() && concerns(problem, network))
     };
     state.networks.values().filter(is_missing).map(|network| network.id).collect()
 }
@@ -154,11 +158,15 @@ mod tests {
         }
         assert!(has_same_inputs(&state, &state.clone()) && !has_same_inputs(&State::default(), &state));
         let missing = |problem: Problem| -> Vec<u128> {
-            let missing = missing_networks(&state, &[problem].into(), &|device| device == "eth0");
+            let missing = missing_networks(&state, &[problem].into(), &|device| device == "eth0", false);
             missing.into_iter().map(|id| id.0.as_u128()).collect()
         };
         assert_eq!(missing(Problem::TunnelPortTaken), [3]);
         assert_eq!(missing(Problem::AddressByDhcp { device: "eth0".into() }), [2, 3]);
         assert_eq!(missing(Problem::NoPermission), [1, 2, 3]);
+
+        let nat = NetworkId(Uuid::from_u128(1));
+        state.networks.get_mut(&nat).unwrap().settings.is_encrypted = true;
+        assert_eq!(missing_networks(&state, &BTreeSet::new(), &|_| true, true), [nat].into());
     }
 }

@@ -184,7 +184,10 @@ async fn next_report(
         // It holds no VMs, and so misses nothing that they need.
         Facts { hypervisor_problem: None, ..host }
     } else {
-        Facts { missing_parts: missing, networks: app.networks.problems(), orphan_volumes, ..host }
+        let mut networks = app.networks.problems();
+        let mesh = app.replication_links.mesh_health().problem;
+        networks.extend(mesh.map(|message| holm_net::Problem::Other { message }));
+        Facts { missing_parts: missing, networks, orphan_volumes, ..host }
     };
     let before = last.map(|report| report.conditions.clone()).unwrap_or_default();
     let found = health::evaluate(&host, &before.keys().map(String::as_str).collect());

@@ -41,9 +41,11 @@ pub fn has_same_inputs(before: &State, now: &State) -> bool {
 fn probe(app: &App, drbd: &Drbd, before: &ReplicationFacts) -> ReplicationFacts {
     let published = app.raft.state();
     let state = &published.state;
-    let no_mesh = mesh::check().err().map(|missing| Message::from(missing.to_string()));
+    let missing = mesh::check().err().map(|missing| missing.to_string());
     // A tunnel keeps working without the program that made it, so its key stays.
-    let has_key = state.access.mode != AccessMode::Open && (no_mesh.is_none() || before.mesh_key.is_some());
+    let has_key = state.access.mode != AccessMode::Open && (missing.is_none() || before.mesh_key.is_some());
+    let no_mesh =
+        missing.or(app.replication_links.mesh_health().failure).map(|why| Message::from(why).clip());
     let identity = app.raft.trust().keys().pop().filter(|_| has_key);
     let own = state.nodes.get(&app.raft.node_id());
     let peer_address = own.and_then(|node| node.peer_addr.parse::<SocketAddr>().ok()).map(|it| it.ip());

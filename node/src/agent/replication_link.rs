@@ -1,4 +1,5 @@
-//! The addresses between which DRBD connects two nodes, and the task that prepares them.
+//! The addresses between which DRBD connects two nodes, and the task that prepares them. The task also keeps the WireGuard
+//! mesh for encrypted networks, whichever transport DRBD uses.
 //!
 //! The cluster's transport alone decides which addresses are used. If it is not ready there are none, so a closed cluster never
 //! falls back to plain text.
@@ -10,6 +11,7 @@ mod ports;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use holm_model::node::HypervisorKind;
 use holm_model::replication::{Transport, transport};
 use holm_model::{NodeId, State};
 use holm_net::{Scope, mesh};
@@ -58,8 +60,9 @@ pub fn is_allowed(state: &State, local: IpAddr, remote: IpAddr) -> bool {
 
 /// Keeps the WireGuard interface and resolves the names of peers, until cancelled. The interface stays when the task ends.
 ///
-/// WireGuard listens on the UDP port with the number `peer_port`.
-pub async fn run(app: Shared, scope: Scope, peer_port: u16, stop: CancellationToken) {
+/// WireGuard listens on the UDP port with the number `peer_port`. `has_networks` is the setting `networks.enabled`.
+pub async fn run(app: Shared, scope: Scope, peer_port: u16, has_networks: bool, stop: CancellationToken) {
+    let has_networks = has_networks && app.hypervisor.facts().await.kind != HypervisorKind::Simulated;
     let (mut states, mut caught_up) = (app.raft.watch(), app.watch_caught_up());
     let mut host = Host::new(scope, peer_port);
     let (mut checked, mut due) = (None, Instant::now());
@@ -68,7 +71,7 @@ pub async fn run(app: Shared, scope: Scope, peer_port: u16, stop: CancellationTo
         // An old replica could lack the peers of an interface that is in use.
         let wanted = match (app.removed(), app.caught_up()) {
             (true, _) => Some(None),
-            (false, true) => Some(Peers::of(&app.raft.state().state, app.raft.node_id())),
+            (false, true) => Some(Peers::of(&app.raft.state().state, app.raft.node_id(), has_networks)),
             (false, false) => None,
         };
         if wanted != checked || Instant::now() >= due {
@@ -79,7 +82,7 @@ pub async fn run(app: Shared, scope: Scope, peer_port: u16, stop: CancellationTo
                     tokio::task::spawn_blocking(move || (host.check(peers.as_ref(), &identities), host));
                 let Ok((outcome, returned)) = check.await else { return };
                 host = returned;
-                app.replication_links.publish(outcome.prepared);
+                app.replication_links.publish(outcome.prepared, outcome.health);
                 pause = if outcome.is_settled { PERIOD } else { RETRY };
             }
             (checked, due) = (wanted, Instant::now() + pause);

@@ -103,7 +103,7 @@ pub fn start(
     });
     essential(tasks, stop, "networks", network::run(app.clone(), networks, stop.clone()));
     let (scope, peer_port) = (holm_net::Scope::of(&config.run_dir), config.peer.listen.port());
-    let links = replication_link::run(app.clone(), scope, peer_port, stop.clone());
+    let links = replication_link::run(app.clone(), scope, peer_port, config.networks.enabled, stop.clone());
     essential(tasks, stop, "replication links", links);
     app.usage.start_history(data_dir);
     let reader = holm_vmm::usage::Reader::new(vm_dir(data_dir), boot_id);

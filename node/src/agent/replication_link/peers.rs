@@ -1,4 +1,5 @@
-//! The nodes with which this node shares a mirror, and the decisions about their addresses and keys. Pure.
+//! The nodes with which this node shares a mirror or an encrypted network, and the decisions about their addresses and
+//! keys. Pure.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -17,7 +18,10 @@ use crate::app::replication_links::Ends;
 pub struct Peers {
     pub transport: Transport,
     pub own: Member,
-    pub others: Vec<Member>,
+    /// The nodes that share a mirror with this node.
+    pub mirrored: Vec<Member>,
+    /// The nodes of the encrypted networks, or none if this node needs no mesh for them.
+    pub tunnelled: Option<Vec<Member>>,
 }
 
 /// The part of a node's record on which its links depend.
@@ -30,16 +34,39 @@ pub struct Member {
 }
 
 impl Peers {
-    /// None if `me` shares no mirror with another node of the cluster.
-    pub fn of(state: &State, me: NodeId) -> Option<Self> {
-        let others = state.mirrors_on(me).filter_map(|(_, mirror)| Some(mirror.other_than(me)?.node));
-        let others: BTreeSet<NodeId> = others.collect();
-        let others: Vec<Member> = others.into_iter().filter_map(|node| Member::of(state, node)).collect();
-        if others.is_empty() {
+    /// None if `me` needs no link. `has_networks` is false on a node that makes no networks for its guests.
+    pub fn of(state: &State, me: NodeId, has_networks: bool) -> Option<Self> {
+        let members = |nodes: BTreeSet<NodeId>| -> Vec<Member> {
+            nodes.into_iter().filter_map(|node| Member::of(state, node)).collect()
+        };
+        let mirrored = state.mirrors_on(me).filter_map(|(_, mirror)| Some(mirror.other_than(me)?.node));
+        let mirrored = members(mirrored.collect());
+        let tunnelled = tunnelled_nodes(state, me).filter(|_| has_networks).map(members);
+        if mirrored.is_empty() && tunnelled.is_none() {
             return None;
         }
-        Some(Self { transport: transport(state), own: Member::of(state, me)?, others })
+        Some(Self { transport: transport(state), own: Member::of(state, me)?, mirrored, tunnelled })
     }
+
+    /// The nodes to which disks are replicated through the mesh.
+    pub fn mirrored_in_mesh(&self) -> &[Member] {
+        if self.transport == Transport::WireGuard { &self.mirrored } else { &[] }
+    }
+
+    pub fn needs_mesh(&self) -> bool {
+        self.tunnelled.is_some() || !self.mirrored_in_mesh().is_empty()
+    }
+}
+
+/// The other nodes that can run VMs, if `me` can and any network is encrypted. All of them are peers, so that a VM that
+/// starts or migrates never waits for a handshake.
+pub fn tunnelled_nodes(state: &State, me: NodeId) -> Option<BTreeSet<NodeId>> {
+    if !state.networks.values().any(|network| network.settings.is_encrypted) {
+        return None;
+    }
+    let mut nodes: BTreeSet<NodeId> =
+        state.nodes.values().filter(|node| !node.witness).map(|node| node.id).collect();
+    nodes.remove(&me).then_some(nodes)
 }
 
 impl Member {
@@ -47,6 +74,11 @@ impl Member {
         let node = state.nodes.get(&id)?;
         let facts = node.replication_facts().cloned().unwrap_or_default();
         Some(Self { id, name: node.name.clone(), peer_addr: node.peer_addr.clone(), facts })
+    }
+
+    /// Whether the node has reported its key, or the reason why it has none.
+    pub fn has_reported(&self) -> bool {
+        self.facts.mesh_key.is_some() || self.facts.no_mesh.is_some()
     }
 
     /// The node's address on the trusted link. Its report can still be about an earlier link.
@@ -129,6 +161,10 @@ pub fn plain_ends(own: &[IpAddr], remote: IpAddr, source_towards: impl Fn(IpAddr
 #[cfg(test)]
 mod tests {
     use holm_model::mirror::MeshKey;
+    use holm_model::network::{Network, NetworkKind, NetworkSettings};
+    use holm_model::node::Node;
+    use holm_model::{NetworkId, Revision, Timestamp};
+    use serde_json::json;
 
     use super::*;
 
@@ -138,6 +174,55 @@ mod tests {
 
     fn ip(text: &str) -> IpAddr {
         text.parse().unwrap()
+    }
+
+    /// Nodes 1 to 3, of which the last is a witness, with one network.
+    fn cluster(is_encrypted: bool) -> State {
+        let mut state = State::default();
+        for n in 1..=3 {
+            let node = json!({
+                "id": n, "name": format!("n{n}"), "peer_addr": format!("192.0.2.{n}:7461"), "api_addr": "",
+                "enabled": true, "disabled_reason": null, "up": true, "up_changed_at": 0, "report": null,
+                "report_sequence": 0, "past_boots": [], "allocated": {}, "created_at": 0, "revision": 0,
+            });
+            state.nodes.insert(NodeId(n), Node { witness: n == 3, ..serde_json::from_value(node).unwrap() });
+        }
+        let network = Network {
+            id: NetworkId(uuid::Uuid::nil()),
+            project: "default".into(),
+            name: "default".into(),
+            kind: NetworkKind::Nat { subnet: "10.86.0.0/16".parse().unwrap() },
+            number: 1,
+            last_given: None,
+            settings: NetworkSettings { is_encrypted, ..Default::default() },
+            created_at: Timestamp(0),
+            revision: Revision(1),
+        };
+        state.networks.insert(network.id, network);
+        state
+    }
+
+    #[test]
+    fn encrypted_network_joins_all_nodes_that_run_vms() {
+        let mut state = cluster(true);
+        state.policy.replication.trusted_link = "10.9.0.0/24".parse().ok();
+        let peers = Peers::of(&state, NodeId(1), true).unwrap();
+        assert!(peers.needs_mesh());
+        assert_eq!(peers.tunnelled.unwrap().iter().map(|other| other.id).collect::<Vec<_>>(), [NodeId(2)]);
+        assert_eq!(Peers::of(&state, NodeId(3), true), None);
+        assert_eq!(Peers::of(&state, NodeId(1), false), None);
+        assert_eq!(Peers::of(&cluster(false), NodeId(1), true), None);
+    }
+
+    #[test]
+    fn firewall_must_admit_wireguard_for_an_encrypted_network() {
+        let inbound = |state: &State| {
+            let mut address = |text: &str| text.parse::<SocketAddr>().ok().map(|address| address.ip());
+            let inbound = super::super::inbound(state, NodeId(1), &mut address);
+            inbound.iter().map(|it| (it.from, it.protocol.name(), it.port)).collect::<Vec<_>>()
+        };
+        assert_eq!(inbound(&cluster(true)), [(ip("192.0.2.2"), "udp", 7461)]);
+        assert_eq!(inbound(&cluster(false)), []);
     }
 
     #[test]

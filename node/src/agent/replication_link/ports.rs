@@ -1,4 +1,4 @@
-//! The ports of the replication, as the networks of this host must know them. Pure.
+//! The ports of the replication and of the mesh, as the networks of this host must know them. Pure.
 //!
 //! `address` looks up the address of a node from the text in its record.
 
@@ -11,14 +11,15 @@ use holm_model::{NodeId, State};
 use holm_net::desired::{Inbound, Protocol, Service};
 use holm_net::mesh;
 
-use super::peers::port_of;
+use super::peers::{port_of, tunnelled_nodes};
 
 type Lookup<'a> = &'a mut dyn FnMut(&str) -> Option<IpAddr>;
 
-/// The packets that the host's firewall must admit for the copies on `me`.
+/// The packets that the host's firewall must admit for the copies and the encrypted networks on `me`.
 pub fn inbound(state: &State, me: NodeId, address: Lookup) -> BTreeSet<Inbound> {
     let mut inbound = BTreeSet::new();
     let Some(own) = state.nodes.get(&me) else { return inbound };
+    let mut in_mesh = tunnelled_nodes(state, me).unwrap_or_default();
     for (_, mirror) in state.mirrors_on(me) {
         let Some(other) = mirror.other_than(me).and_then(|other| state.nodes.get(&other.node)) else {
             continue;
@@ -28,8 +29,10 @@ pub fn inbound(state: &State, me: NodeId, address: Lookup) -> BTreeSet<Inbound> 
         {
             inbound.insert(Inbound { from, to, protocol: Protocol::Tcp, port: mirror.port() });
         }
-        if transport(state) == Transport::WireGuard
-            && let (Some(from), Some(to)) = (address(&other.peer_addr), address(&own.peer_addr))
+        in_mesh.extend((transport(state) == Transport::WireGuard).then_some(other.id));
+    }
+    for other in in_mesh.iter().filter_map(|node| state.nodes.get(node)) {
+        if let (Some(from), Some(to)) = (address(&other.peer_addr), address(&own.peer_addr))
             && let Some(port) = port_of(&own.peer_addr)
         {
             inbound.insert(Inbound { from, to, protocol: Protocol::Udp, port });
