@@ -29,3 +29,4 @@ mod running;
 mod several_nodes;
 mod trouble;
 mod tunnels;
+mod wireguard;

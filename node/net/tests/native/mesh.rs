@@ -1,25 +1,12 @@
-//! The WireGuard mesh. On a kernel without WireGuard, `wireguard-go` provides the interfaces.
+//! The WireGuard mesh, and the guard that keeps its packets from leaving in plain text.
 
-use std::io::Write;
-use std::net::{SocketAddr, TcpListener};
-use std::path::Path;
-use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
+use std::net::TcpListener;
 
-use holm_net::Scope;
-use holm_net::mesh::{Config, Mesh, Peer, PrivateKey};
+use holm_net::mesh::Mesh;
 
-use crate::namespace::{Namespace, PATIENCE, is_possible};
+use crate::namespace::{Namespace, is_possible};
 use crate::node::{Node, nat, port};
-
-/// The settings of node `own`, whose peer is the other one of nodes 1 and 2. `identities` has the identity of each.
-fn config(own: u8, identities: [&str; 2]) -> Config {
-    let key = |node: u8| PrivateKey::derive(identities[usize::from(node) - 1].as_bytes());
-    let other = 3 - own;
-    let endpoint = Some(SocketAddr::from(([192, 0, 2, other], 7461)));
-    let peer = Peer { key: key(other).public(), address: [240, 0, 0, other].into(), endpoint };
-    Config { key: key(own), port: 7461, address: [240, 0, 0, own].into(), peers: vec![peer] }
-}
+use crate::wireguard::{MeshedNodes, config, until};
 
 /// A node whose site answers for 240.0.0.2 in plain text, and whose WireGuard interface is missing.
 fn guarded_node() -> (Node, Namespace) {
@@ -64,66 +51,20 @@ fn guard_stays_until_the_last_inner_socket_closes() {
     assert_eq!(node.namespace.sh("nft list tables; ip route show type unreachable"), "");
 }
 
-#[track_caller]
-fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !condition() {
-        assert!(begun.elapsed() < PATIENCE, "waited in vain until {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
-/// A process of `wireguard-go`, and the name of its interface.
-struct Userspace(Child, String);
-
-impl Userspace {
-    fn start(namespace: &Namespace, interface: String) -> Self {
-        let mut command = namespace.command("wireguard-go");
-        command.args(["--foreground", &interface]).stdout(Stdio::null()).stderr(Stdio::null());
-        let process = Self(command.spawn().expect("wireguard-go starts"), interface);
-        until("wireguard-go serves its interface", || namespace.succeeds(&format!("wg show {}", process.1)));
-        process
-    }
-}
-
-impl Drop for Userspace {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-        let _ = std::fs::remove_file(format!("/var/run/wireguard/{}.sock", self.1));
-    }
-}
-
 #[test]
 fn tunnel_serves_only_members_across_restarts_and_new_keys() {
-    let name = "tunnel_serves_only_members_across_restarts_and_new_keys";
-    if !is_possible(name) {
+    let Some(meshed) = MeshedNodes::new("tunnel_serves_only_members_across_restarts_and_new_keys") else {
         return;
-    }
-    let (nodes, site) = Node::connected(["192.0.2.1", "192.0.2.2"]);
-    let has_module = site.succeeds("ip link add probe type wireguard");
-    if !site.succeeds("command -v wg") || !(has_module || site.succeeds("command -v wireguard-go")) {
-        drop(writeln!(std::io::stderr(), "SKIPPED: {name}: needs wg, and WireGuard or wireguard-go"));
-        return;
-    }
-    // All namespaces share the sockets of `wireguard-go`, so the interfaces need different names.
-    let scopes = ["/run/first", "/run/second"].map(|dir| Scope::of(Path::new(dir)));
-    let _userspace =
-        (!has_module).then(|| [0, 1].map(|at| Userspace::start(&nodes[at].namespace, scopes[at].mesh())));
-    let restart = |identities: [&str; 2]| {
-        for (own, (node, scope)) in (1..).zip(nodes.iter().zip(scopes)) {
-            node.namespace.run(|| Mesh::new(scope).apply(&config(own, identities))).expect("applied");
-        }
     };
+    let MeshedNodes { nodes, switch: site, scopes, .. } = &meshed;
     let (first, interface) = (&nodes[0].namespace, scopes[0].mesh());
-    restart(["a", "b"]);
     assert!(first.reaches("240.0.0.2"));
     first.sh("ping -n -c 1 -W 30 -M do -s 1392 240.0.0.2");
     assert!(!first.succeeds("ping -n -c 1 -W 1 -M do -s 1393 240.0.0.2"));
 
-    restart(["a", "b"]);
+    meshed.restart(["a", "b"]);
     assert!(first.reaches_at_once("240.0.0.2"));
-    restart(["c", "b"]);
+    meshed.restart(["c", "b"]);
     assert!(first.reaches("240.0.0.2"));
     assert_eq!(nodes[1].namespace.sh(&format!("wg show {} peers", scopes[1].mesh())).lines().count(), 1);
 

@@ -1,0 +1,90 @@
+//! A WireGuard mesh of two nodes. On a kernel without WireGuard, `wireguard-go` provides the interfaces.
+
+use std::io::Write;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::{Child, Stdio};
+use std::time::{Duration, Instant};
+
+use holm_net::Scope;
+use holm_net::mesh::{Config, Mesh, Peer, PrivateKey};
+
+use crate::namespace::{Namespace, PATIENCE, is_possible};
+use crate::node::Node;
+
+/// The nodes 192.0.2.1 and 192.0.2.2 on one switch.
+pub struct MeshedNodes {
+    pub nodes: [Node; 2],
+    pub switch: Namespace,
+    /// The scopes of their WireGuard interfaces.
+    pub scopes: [Scope; 2],
+    _userspace: Option<[Userspace; 2]>,
+}
+
+impl MeshedNodes {
+    /// None if `test` cannot run here.
+    pub fn new(test: &str) -> Option<Self> {
+        if !is_possible(test) {
+            return None;
+        }
+        let (nodes, switch) = Node::connected(["192.0.2.1", "192.0.2.2"]);
+        let has_module = switch.succeeds("ip link add probe type wireguard");
+        if !switch.succeeds("command -v wg") || !(has_module || switch.succeeds("command -v wireguard-go")) {
+            drop(writeln!(std::io::stderr(), "SKIPPED: {test}: needs wg, and WireGuard or wireguard-go"));
+            return None;
+        }
+        // All namespaces share the sockets of `wireguard-go`, so the interfaces need different names.
+        let scopes = [1, 2].map(|node| Scope::of(Path::new(&format!("/run/{test}/{node}"))));
+        let start = |at: usize| Userspace::start(&nodes[at].namespace, scopes[at].mesh());
+        let _userspace = (!has_module).then(|| [0, 1].map(start));
+        let meshed = Self { nodes, switch, scopes, _userspace };
+        meshed.restart(["a", "b"]);
+        Some(meshed)
+    }
+
+    /// Applies the settings as daemons with these identities do at their start.
+    pub fn restart(&self, identities: [&str; 2]) {
+        for (own, (node, scope)) in (1..).zip(self.nodes.iter().zip(self.scopes)) {
+            node.namespace.run(|| Mesh::new(scope).apply(&config(own, identities))).expect("applied");
+        }
+    }
+}
+
+/// The settings of node `own`, whose peer is the other one of nodes 1 and 2. `identities` has the identity of each.
+pub fn config(own: u8, identities: [&str; 2]) -> Config {
+    let key = |node: u8| PrivateKey::derive(identities[usize::from(node) - 1].as_bytes());
+    let other = 3 - own;
+    let endpoint = Some(SocketAddr::from(([192, 0, 2, other], 7461)));
+    let peer = Peer { key: key(other).public(), address: [240, 0, 0, other].into(), endpoint };
+    Config { key: key(own), port: 7461, address: [240, 0, 0, own].into(), peers: vec![peer] }
+}
+
+#[track_caller]
+pub fn until(what: &str, mut condition: impl FnMut() -> bool) {
+    let begun = Instant::now();
+    while !condition() {
+        assert!(begun.elapsed() < PATIENCE, "waited in vain until {what}");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// A process of `wireguard-go`, and the name of its interface.
+struct Userspace(Child, String);
+
+impl Userspace {
+    fn start(namespace: &Namespace, interface: String) -> Self {
+        let mut command = namespace.command("wireguard-go");
+        command.args(["--foreground", &interface]).stdout(Stdio::null()).stderr(Stdio::null());
+        let process = Self(command.spawn().expect("wireguard-go starts"), interface);
+        until("wireguard-go serves its interface", || namespace.succeeds(&format!("wg show {}", process.1)));
+        process
+    }
+}
+
+impl Drop for Userspace {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+        let _ = std::fs::remove_file(format!("/var/run/wireguard/{}.sock", self.1));
+    }
+}
