@@ -6,6 +6,7 @@ mod bandwidth;
 mod deceit;
 mod detached;
 mod dual_stack;
+mod encrypted;
 mod extra_addresses;
 mod firewalls;
 mod groups;

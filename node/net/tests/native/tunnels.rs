@@ -24,12 +24,12 @@ fn frame(content: u8) -> Vec<u8> {
     [&vxlan[..], &port(2).mac, &port(3).mac, &[8, 0], &ip, &[0, 9, 0, 9, 0, 9, 0, 0, content]].concat()
 }
 
-fn send(host: &Namespace, from: &str, to: IpAddr, content: u8) {
+pub fn send(host: &Namespace, from: &str, to: IpAddr, content: u8) {
     let socket = host.run(|| UdpSocket::bind((from, 0))).expect("a socket");
     socket.send_to(&frame(content), (to, 4789)).expect("the frame is sent");
 }
 
-fn next(socket: &UdpSocket) -> u8 {
+pub fn next(socket: &UdpSocket) -> u8 {
     let mut content = [0];
     socket.set_read_timeout(Some(PATIENCE)).expect("a time limit");
     socket.recv(&mut content).expect("a datagram arrives");
