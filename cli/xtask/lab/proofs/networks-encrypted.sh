@@ -3,7 +3,8 @@
 # - a capture of the LAN contains their data on an unencrypted network, which shows that the search works;
 # - it contains none on a new network, which is attached to the running guests, and full-size packets pass unfragmented;
 # - the first network is switched to encryption, and the guests keep both interfaces when they reboot themselves;
-# - a guest migrates with the interface that was attached later, and releases it on the other host.
+# - a security group blocks and allows ports as `holm network explain` predicts;
+# - a guest migrates with its rules, an open connection and the attached interface, and releases one on the other host.
 # needs: two-hosts busybox
 source /lab/hosts.sh
 
@@ -127,12 +128,53 @@ switch_first_network() {
     is_encrypted switched first
 }
 
-migrate_and_detach() {
+# fetches PORT RESULT: whether `right` gets a page from this port of `left`, as `allowed` or `blocked`.
+fetches() {
+    prints right "timeout 4 wget -q -O /dev/null http://$server:$1/data 2>/dev/null && echo allowed || echo blocked" "$2"
+}
+
+# passes PORT RESULT: the guests and `holm network explain` agree on this result.
+passes() {
+    until_so 120 "port $1 is $2" fetches "$1" "$2"
+    same "explanation for port $1" "$(holm network explain right "left:$1" -o name)" "$2"
+}
+
+filter_ports() {
+    server=$(address left second)
+    inside left 'echo page >/www/data; httpd -p 81 -h /www' >/dev/null
+    passes 80 allowed
+    passes 81 allowed
+    run holm security-group create tills
+    run holm security-group create database
+    run holm vm set right --security-group tills
+    run holm vm set left --security-group database
+    passes 80 blocked
+    run holm security-group allow database --port 7000 --from tills
+    run holm security-group allow database --port 80 --from tills
+    passes 80 allowed
+    passes 81 blocked
+    run holm network explain right left:81 || true
+}
+
+has_echoes_beyond() {
+    [ "$(inside right 'wc -l </echoes')" -gt "$1" ]
+}
+
+migrate() {
+    local echoes
+    inside left 'nc -l -p 7000 -e cat >/dev/null 2>&1 &' >/dev/null
+    inside right "(while sleep 1; do echo line; done | nc $server 7000) >/echoes 2>/dev/null &" >/dev/null
+    until_so 120 "a connection is open" has_echoes_beyond 0
     # The disk and the memory are copied slowly, so the pause says nothing about real hardware.
     run holm vm migrate left --node host2 --max-pause 2m || fail "the migration failed"
     nodes[left]=host2
-    until_so 120 "left reaches right after its migration" \
-        prints left "ping -c 1 -W 5 $(address right second) >/dev/null && echo passed" passed
+    echoes=$(inside right 'wc -l </echoes')
+    until_so 180 "the connection continues after the migration" has_echoes_beyond $((echoes + 5))
+    passes 80 allowed
+    passes 81 blocked
+}
+
+detach() {
     run holm vm interface detach left first || fail "no detach"
     has_addresses left second
     run holm vm interface attach left first || fail "no interface"
@@ -154,5 +196,7 @@ echo "occurrences of the guest's data on the unencrypted network: $found"
 [ "$found" -ge 1500 ] || fail "the search does not find plain text, so it proves nothing about encryption"
 attach_new_network
 switch_first_network
-migrate_and_detach
+filter_ports
+migrate
+detach
 no_differences
