@@ -7,6 +7,7 @@ mod deceit;
 mod detached;
 mod dual_stack;
 mod encrypted;
+mod encrypted_dual_stack;
 mod extra_addresses;
 mod firewalls;
 mod groups;

@@ -18,7 +18,7 @@ pub struct MeshedNodes {
     pub switch: Namespace,
     /// The scopes of their WireGuard interfaces.
     pub scopes: [Scope; 2],
-    _userspace: Option<[Userspace; 2]>,
+    _userspace: Vec<Userspace>,
 }
 
 impl MeshedNodes {
@@ -28,15 +28,7 @@ impl MeshedNodes {
             return None;
         }
         let (nodes, switch) = Node::connected(["192.0.2.1", "192.0.2.2"]);
-        let has_module = switch.succeeds("ip link add probe type wireguard");
-        if !switch.succeeds("command -v wg") || !(has_module || switch.succeeds("command -v wireguard-go")) {
-            drop(writeln!(std::io::stderr(), "SKIPPED: {test}: needs wg, and WireGuard or wireguard-go"));
-            return None;
-        }
-        // All namespaces share the sockets of `wireguard-go`, so the interfaces need different names.
-        let scopes = [1, 2].map(|node| Scope::of(Path::new(&format!("/run/{test}/{node}"))));
-        let start = |at: usize| Userspace::start(&nodes[at].namespace, scopes[at].mesh());
-        let _userspace = (!has_module).then(|| [0, 1].map(start));
+        let (scopes, _userspace) = prepare(test, &nodes)?;
         let meshed = Self { nodes, switch, scopes, _userspace };
         meshed.restart(["a", "b"]);
         Some(meshed)
@@ -48,6 +40,21 @@ impl MeshedNodes {
             node.namespace.run(|| Mesh::new(scope).apply(&config(own, identities))).expect("applied");
         }
     }
+}
+
+/// The scopes for the nodes' WireGuard interfaces, and the processes that provide them if the kernel cannot. None if
+/// `test` cannot run here.
+pub fn prepare<const N: usize>(test: &str, nodes: &[Node; N]) -> Option<([Scope; N], Vec<Userspace>)> {
+    let probe = Namespace::new();
+    let has_module = probe.succeeds("ip link add probe type wireguard");
+    if !probe.succeeds("command -v wg") || !(has_module || probe.succeeds("command -v wireguard-go")) {
+        drop(writeln!(std::io::stderr(), "SKIPPED: {test}: needs wg, and WireGuard or wireguard-go"));
+        return None;
+    }
+    // All namespaces share the sockets of `wireguard-go`, so the interfaces need different names.
+    let scopes: [Scope; N] = std::array::from_fn(|at| Scope::of(Path::new(&format!("/run/{test}/{at}"))));
+    let lacking = nodes.iter().zip(scopes).filter(|_| !has_module);
+    Some((scopes, lacking.map(|(node, scope)| Userspace::start(&node.namespace, scope.mesh())).collect()))
 }
 
 /// The settings of node `own`, whose peer is the other one of nodes 1 and 2. `identities` has the identity of each.
@@ -69,7 +76,7 @@ pub fn until(what: &str, mut condition: impl FnMut() -> bool) {
 }
 
 /// A process of `wireguard-go`, and the name of its interface.
-struct Userspace(Child, String);
+pub struct Userspace(Child, String);
 
 impl Userspace {
     fn start(namespace: &Namespace, interface: String) -> Self {
