@@ -11,7 +11,7 @@ use holm_api::{Code, CreateNetwork, PatchNetwork, Port};
 use holm_model::access::AccessRole;
 use holm_model::network::{self, Bridge, NetworkKind, NetworkSettings};
 use holm_model::reply::Kind;
-use holm_model::vm::WantPower;
+use holm_model::vm::{Vm, WantPower};
 use holm_model::{Command, NetworkId, SecurityGroupId, State as Model, VmId, command, port};
 use ipnet::Ipv4Net;
 use parking_lot::Mutex;
@@ -121,6 +121,16 @@ pub async fn update(
         conflicts::check_subnet6(settings.subnet6, &hosts)?;
         let is_used = state.users_of_network(id).any(|vm| vm.power.want != WantPower::Off);
         *warnings.lock() = if is_used { settings::effects_on_guests(network, &settings) } else { Vec::new() };
+        let publishes =
+            |vm: &Vm| state.ports_of(vm.id).iter().any(|it| it.network == id && !it.publish.is_empty());
+        if network.settings.subnet6.is_none()
+            && settings.subnet6.is_some()
+            && state.users_of_network(id).any(publishes)
+        {
+            let opened = "the network's published ports are now also open at the IPv6 addresses of the nodes. Check that \
+                          your site's firewall protects these addresses";
+            warnings.lock().push(opened.to_owned());
+        }
         // The command repeats the settings that the request omits, so it must not overwrite a later change of them.
         let expected = intent.expected.or(Some(network.revision));
         Ok(Command::UpdateNetwork(command::UpdateNetwork { id, settings, expected }))

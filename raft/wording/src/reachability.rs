@@ -34,6 +34,10 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("route_published", "node {node} forwards its published port {port} to port {guest_port} of a VM"),
     ("route_published_by_other", "node {node} forwards its published port {port} to a VM of another project"),
+    (
+        "route_node_lacks_family",
+        "the VM runs on node {node}, which has no {family} address to forward the port to",
+    ),
     ("route_to_gateway", "the gateway is the VM's own node"),
     (
         "route_extra_address",

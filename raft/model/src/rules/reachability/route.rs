@@ -192,7 +192,7 @@ impl<'a> Finder<'a, '_> {
                     |it: &&Interface<'a>| from.address.is_some_and(|address| is_gateway(it.network, address));
                 let on_lan = || to.interfaces.iter().find(|it| !it.is_nat());
                 let target = to.interfaces.iter().find(calls_as_host).or_else(on_lan).unwrap_or(first);
-                self.into_network(source, from.address, *target)
+                self.towards_vm(source, from.address, *target)
             }
             (None, Some(address)) => self.towards_address(source, from.address, address),
             (None, None) => route(Verdict::Unknown, codes::route_outside()),
@@ -212,7 +212,7 @@ impl<'a> Finder<'a, '_> {
     }
 
     /// The way to a VM from a machine that is not on its network.
-    fn into_network(
+    fn towards_vm(
         &self,
         source: Option<Interface<'a>>,
         address: Option<IpAddr>,
@@ -281,6 +281,14 @@ impl<'a> Finder<'a, '_> {
         if let Some((node, (target, guest_port))) = node.zip(self.published()) {
             if !target.has_family(family) {
                 return blocked(codes::network_without_ipv6(&self.name_of(target.network)));
+            }
+            let holder = target.vm.claim.as_ref().and_then(|claim| self.state.nodes.get(&claim.node));
+            let is_unreachable = |holder: &&Node| {
+                let has_name = socket(&holder.peer_addr).is_none();
+                holder.id != node.id && !has_name && addresses_of(holder).all(|ip| Family::of(ip) != family)
+            };
+            if let Some(holder) = holder.filter(is_unreachable) {
+                return blocked(codes::route_node_lacks_family(&holder.name, &family.to_string()));
             }
             let client = source.map_or(from, |source| source.address(family));
             let enters = Some(Crossing { port: guest_port, ..self.crossing(target, client) });

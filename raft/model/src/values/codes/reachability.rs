@@ -1,6 +1,7 @@
 //! The explanations of connections.
 
 codes! {
+    route_node_lacks_family(node, family);
     route_published_by_other(node, port);
     route_no_interface(vm);
     route_outside();
