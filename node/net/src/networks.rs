@@ -137,6 +137,10 @@ impl Networks {
         let taps = taps.map(|(name, device)| (name.clone(), mtu(device))).collect();
         let mut problems = self.problems(&after, &errors, urgency);
         problems.extend(unlimited);
+        // If the other rules were refused, this problem has the same cause.
+        if !errors.iter().any(|error| matches!(error, Error::Tables(_))) {
+            problems.extend(self.servers.prepare_absence(scope, &self.memory.wanted).err());
+        }
         // A bridge that has just taken over the host's routes does not forward yet.
         let is_routing = is_unchanged || after.forward.is_empty();
         let is_settled = after.steps.is_empty() && after.moves.is_empty() && is_routing && refused.is_none();

@@ -3,6 +3,7 @@
 //! A third table relays the connections of migrated guests. None affects traffic outside Holm's networks.
 
 pub(crate) mod addresses;
+pub(crate) mod dns;
 mod frames;
 pub(crate) mod matching;
 mod mesh;

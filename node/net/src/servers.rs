@@ -14,10 +14,13 @@ use crate::desired::{DesiredState, Network};
 use crate::dhcp::Leases;
 use crate::dhcp_server;
 use crate::dns::{self, Directory, Sources};
-use crate::host::HostPlan;
+use crate::host::{HostPlan, replace_named};
 use crate::leases::leases;
 use crate::names::Scope;
+use crate::nft::table::Family;
+use crate::problems::Problem;
 use crate::resolvers::Resolvers;
+use crate::rules;
 
 /// Pause before a server that failed starts again.
 const REST: Duration = Duration::from_secs(1);
@@ -68,6 +71,20 @@ impl Servers {
         self.routers.update(routers, |_, bridge, router| advertise::serve(bridge, router));
         self.dhcp
             .update(leases, |_, bridge, leases| async move { dhcp_server::serve(bridge, &leases).await });
+    }
+
+    /// Installs the rules that redirect DNS queries while these servers do not run.
+    pub(crate) fn prepare_absence(&self, scope: Scope, wanted: &DesiredState) -> Result<(), Problem> {
+        let table = rules::dns::table(scope, wanted, &self.resolvers.for_guests());
+        match replace_named(&rules::dns::table_name(scope), &[Family::Ipv4], table.as_slice()) {
+            Err(error) if table.is_some() => Err(Problem::Other {
+                message: format!(
+                    "VMs on this node cannot resolve names while holmd is stopped, because the kernel refused a \
+                     firewall rule: {error}. Load the kernel module nft_socket"
+                ),
+            }),
+            _ => Ok(()),
+        }
     }
 
     /// The bridge of a network and its router, if it has prefixes to advertise or to withdraw.

@@ -30,6 +30,10 @@ pub enum Expression {
     DestinationKind {
         to: Register,
     },
+    /// Loads whether the socket that would receive the packet is a transparent proxy. Ends the rule if there is none.
+    IsSocketTransparent {
+        to: Register,
+    },
     Mask {
         register: Register,
         mask: Vec<u8>,
@@ -206,6 +210,10 @@ impl Expression {
                 const ADDRESS_TYPE: u32 = 3;
                 const OF_DESTINATION: u32 = 2;
                 ("fib", new().number(1, to.number()).number(2, ADDRESS_TYPE).number(3, OF_DESTINATION))
+            }
+            Self::IsSocketTransparent { to } => {
+                const TRANSPARENT: u32 = 0;
+                ("socket", new().number(1, TRANSPARENT).number(2, to.number()))
             }
             Self::Mask { register, mask } => {
                 let registers = new().number(1, register.number()).number(2, register.number());

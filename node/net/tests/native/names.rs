@@ -6,6 +6,7 @@ use std::io::{Read, Write};
 use std::net::{TcpStream, UdpSocket};
 
 use hickory_proto::op::ResponseCode;
+use holm_model::SecurityGroupId;
 use holm_net::desired::{DesiredState, Name, Port};
 
 use self::upstream::upstream;
@@ -142,6 +143,51 @@ fn other_names_go_to_the_resolvers_of_the_network_or_the_host() {
     std::fs::remove_file(dir.path().join("resolv.conf")).expect("remove the file");
     is_forwarded("www.example.org", 101);
     resolves(&guest, "vm2.example.org", "NOERROR 10.86.0.2");
+}
+
+#[test]
+fn guest_resolves_outside_names_while_the_daemon_is_down() {
+    if !is_possible_with("dig", "guest_resolves_outside_names_while_the_daemon_is_down") {
+        return;
+    }
+    for (is_filtered, bridges_call_netfilter) in [(false, 0), (true, 0), (true, 1)] {
+        let (mut node, dir) = (Node::new("192.0.2.1"), tempfile::tempdir().expect("a directory"));
+        let site = node.site();
+        node.namespace.succeeds(&format!(
+            "echo {bridges_call_netfilter} > /proc/sys/net/bridge/bridge-nf-call-iptables"
+        ));
+        site.sh("ip address add 192.0.2.101/24 dev eth0");
+        let _resolvers = [100, 101].map(|n| upstream(&site, [192, 0, 2, n].into(), ResponseCode::NoError));
+        let conf = "nameserver 127.0.0.1\nnameserver 192.0.2.100\n";
+        std::fs::write(dir.path().join("resolv.conf"), conf).expect("write the file");
+        let mut state = named(nat(vec![port(2)]), &[port(2)]);
+        if is_filtered {
+            // A group without rules allows no connection.
+            state.networks[0].ports[0].options.groups.insert(SecurityGroupId(uuid::Uuid::nil()));
+            state.networks[0].resolvers = vec![[192, 0, 2, 101].into()];
+        }
+        let mut daemon = Running::start(&mut node, dir.path());
+        daemon.follow(1, &state);
+        let guest = configured(&node, 2);
+        resolves(&guest, "vm2", "NOERROR 10.86.0.2");
+        assert!(!is_filtered || guest.namespace.is_cut_off_from("192.0.2.100"));
+
+        // As after a kill, the sockets close and nothing else changes.
+        drop(daemon);
+        let resolver = if is_filtered { 101 } else { 100 };
+        resolves(&guest, "example.org TXT", &format!("NOERROR \"{resolver} udp 192.0.2.1\""));
+        resolves(&guest, "+tcp example.org TXT", &format!("NOERROR \"{resolver} tcp 192.0.2.1\""));
+        let unanswered = dig(&guest, "+timeout=1 vm2.default.internal");
+        assert!(unanswered.contains("timed out"), "{unanswered}");
+        assert!(node.namespace.sh("nft list ruleset").contains("socket transparent"));
+
+        let mut daemon = Running::start(&mut node, dir.path());
+        daemon.follow(1, &state);
+        resolves(&guest, "vm2.default.internal", "NOERROR 10.86.0.2");
+        resolves(&guest, "+tcp vm2.default.internal", "NOERROR 10.86.0.2");
+        daemon.follow(2, &DesiredState::default());
+        assert!(!node.namespace.sh("nft list tables").contains("_dns"));
+    }
 }
 
 #[test]
