@@ -1,8 +1,9 @@
 //! The emulated host: QEMU, started from the files in the store, with one folder shared between inside and outside.
 //!
 //! The folder holds the files that `cli/xtask/lab/start` expects there: `script`, `arguments`, programs in `bin`,
-//! `files`; shared functions in `proof.sh`, `hosts.sh` and `copies.sh`, the guest `disk-writer.elf`, and a node's systemd units in
-//! `units`. The script leaves its `log`, its `exit-code` and its `out` there. Changes to the host's disk are dropped at the end.
+//! `files`; shared functions in `proof.sh`, `hosts.sh`, `copies.sh` and `online.sh`, the guest `disk-writer.elf`, and a node's
+//! systemd units in `units`. The script leaves its `log`, its `exit-code` and its `out` there.
+//! Changes to the host's disk are dropped at the end.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -156,7 +157,7 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
     let start = shared.join("start");
     fs::copy(scripts().join("start"), &start)?;
     fs::set_permissions(&start, fs::Permissions::from_mode(0o755))?;
-    for file in ["proof.sh", "hosts.sh", "copies.sh", "verifier.py"] {
+    for file in ["proof.sh", "hosts.sh", "copies.sh", "online.sh", "verifier.py"] {
         fs::copy(scripts().join(file), shared.join(file))?;
     }
     fs::copy(job.script, shared.join("script"))
