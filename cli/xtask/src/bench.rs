@@ -11,6 +11,7 @@ mod devices;
 mod disks;
 mod etcd;
 mod failover;
+mod groups;
 mod growth;
 mod idle;
 mod images;
@@ -84,6 +85,8 @@ enum Part {
     Devices,
     /// Snapshots and clones on XFS and ext4, compared with `cp`. Needs root.
     Disks,
+    /// Security groups with 200 ports and 2,000 rules: a rule change, and throughput compared with no rules. Needs root.
+    Groups,
     /// A cold migration, compared with `tar` through TLS, and the pause of a live one on XFS, which needs root.
     Migration,
     /// A replicated disk, compared with DRBD configured by hand, on the lab's emulated hosts. Needs root, and runs only
@@ -266,6 +269,10 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
     if arguments.wants(Part::Disks) {
         let hypervisor = if real_guests().is_ok() { "cloud-hypervisor" } else { "simulated" };
         disks::measure(programs, parent, hypervisor, report)?;
+    }
+    if arguments.wants(Part::Groups) {
+        eprintln!("one node in a network namespace, security groups");
+        groups::measure(arguments.programs.as_deref(), arguments.quick, report)?;
     }
     if arguments.wants(Part::Migration) {
         migration::measure(programs, parent, arguments.quick, report)?;

@@ -1,0 +1,160 @@
+//! Measures security groups on a node with 200 ports and 2,000 rules, in network namespaces. Prints one line of JSON for
+//! each measurement, which `cargo xtask bench` reads. Needs root.
+
+#[allow(dead_code)]
+#[path = "../tests/native/guest.rs"]
+mod guest;
+#[allow(dead_code)]
+#[path = "../tests/native/namespace.rs"]
+mod namespace;
+#[allow(dead_code)]
+#[path = "../tests/native/node.rs"]
+mod node;
+
+use std::io::{self, Write};
+use std::net::{TcpListener, TcpStream};
+use std::time::{Duration, Instant};
+
+use holm_model::SecurityGroupId;
+use holm_model::security_group::{Direction, Remote, Rule, TCP};
+use holm_net::Networks;
+use holm_net::desired::DesiredState;
+use holm_net::nft::Nftables;
+use serde_json::json;
+
+use crate::guest::Guest;
+use crate::node::{Node, nat, port};
+
+const PORTS: u8 = 200;
+const RULES: u16 = 2_000;
+const SERVER_PORT: u16 = 5201;
+const TRANSFER: Duration = Duration::from_millis(500);
+
+struct Bench {
+    node: Node,
+    networks: Networks,
+    runtime: tokio::runtime::Runtime,
+}
+
+fn group(number: u16) -> SecurityGroupId {
+    SecurityGroupId(uuid::Uuid::from_u128(number.into()))
+}
+
+/// The node with its rules divided among `groups`, and each port in one of them. The last two rules of a group allow the
+/// measured connection, and `variant` changes the first rule of the first group.
+fn wanted(groups: u16, variant: u16) -> DesiredState {
+    let mut wanted = nat((2..PORTS + 2).map(port).collect());
+    for (n, port) in (0..).zip(&mut wanted.networks[0].ports).filter(|_| groups > 0) {
+        port.options.groups.insert(group(n % groups));
+        let members = wanted.policy.members.entry(group(n % groups)).or_default();
+        members.subnets.extend(port.ip.map(|ip| ipnet::IpNet::V4(ip.into())));
+    }
+    let tcp =
+        |port, remote| Rule { protocol: Some(TCP), ports: Some((port, port)), remote, ..Rule::default() };
+    for number in 0..groups {
+        let subnet = Remote::Subnet("198.51.100.0/24".parse().expect("a subnet"));
+        let remotes = [subnet, Remote::Group(group((number + 1) % groups)), Remote::Any].into_iter().cycle();
+        let first = 10_000 + if number == 0 { variant } else { 0 };
+        let ports = std::iter::once(first).chain(20_000..).take(usize::from(RULES / groups) - 2);
+        let mut rules: Vec<Rule> = ports.zip(remotes).map(|(port, remote)| tcp(port, remote)).collect();
+        rules.push(tcp(SERVER_PORT, Remote::Subnet("10.86.0.0/16".parse().expect("a subnet"))));
+        rules.push(Rule { direction: Direction::Egress, ..tcp(SERVER_PORT, Remote::Any) });
+        wanted.policy.rules.insert(group(number), rules);
+    }
+    wanted
+}
+
+impl Bench {
+    /// Returns the milliseconds until the kernel has committed the change, and until the node's whole pass has ended.
+    fn follow(&mut self, wanted: DesiredState) -> [f64; 2] {
+        let Self { node, networks, runtime } = self;
+        node.namespace.run(|| {
+            let generation = || Nftables::generation().expect("nftables");
+            let (before, begun) = (generation(), Instant::now());
+            std::thread::scope(|scope| {
+                let pass = scope.spawn(|| {
+                    let _runtime = runtime.enter();
+                    assert_eq!(networks.follow(1, wanted).problems, [].into());
+                    begun.elapsed()
+                });
+                while generation() == before && !pass.is_finished() {
+                    std::thread::sleep(Duration::from_millis(1));
+                }
+                [begun.elapsed(), pass.join().expect("the pass ends")].map(|time| time.as_secs_f64() * 1e3)
+            })
+        })
+    }
+}
+
+/// The megabits per second of one TCP connection. The guests have no offloads, so the rules see every small frame.
+fn throughput(client: &Guest, server: &TcpListener) -> f64 {
+    let mut sender = client.namespace.run(|| TcpStream::connect(("10.86.0.3", SERVER_PORT))).expect("a call");
+    let (mut receiver, _) = server.accept().expect("the call");
+    let begun = Instant::now();
+    let received = std::thread::spawn(move || io::copy(&mut receiver, &mut io::sink()));
+    while begun.elapsed() < TRANSFER {
+        sender.write_all(&[0; 1 << 16]).expect("the data is sent");
+    }
+    drop(sender);
+    let bytes = received.join().expect("the receiver ends").expect("the data arrives");
+    bytes as f64 * 8e-6 / begun.elapsed().as_secs_f64()
+}
+
+fn print(name: &str, unit: &str, mut values: Vec<f64>, note: &str) {
+    values.sort_by(f64::total_cmp);
+    let [p50, p99, max] =
+        [0.5, 0.99, 1.0].map(|share| values[(values.len() as f64 * share).ceil() as usize - 1]);
+    println!(
+        "{}",
+        json!({"name": name, "unit": unit, "value": p50, "p50": p50, "p99": p99, "max": max, "note": note})
+    );
+}
+
+fn main() {
+    if !namespace::is_possible("the benchmark of security groups") {
+        return;
+    }
+    let rounds: u16 = if std::env::args().any(|argument| argument == "--quick") { 5 } else { 21 };
+    let run_dir = tempfile::tempdir().expect("a directory");
+    let node = Node::new("192.0.2.1").beside(run_dir.path().to_str().expect("a plain path"));
+    let _site = node.site();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let mut bench = Bench { networks: node.networks(run_dir.path()), node, runtime };
+    bench.follow(wanted(0, 0));
+    let [client, server] = [2, 3].map(|n| {
+        let guest = bench.node.guest(&port(n));
+        guest.configure(n);
+        guest.namespace.sh("ip link set eth0 mtu 1450");
+        guest
+    });
+    let listener = server.namespace.run(|| TcpListener::bind(("0.0.0.0", SERVER_PORT))).expect("a server");
+    for groups in [PORTS.into(), 10] {
+        let layout = format!("{PORTS} ports, {RULES} rules in {groups} groups");
+        let (mut loads, mut ratios, mut rates) = (Vec::new(), Vec::new(), Vec::new());
+        for _ in 0..rounds {
+            bench.follow(wanted(0, 0));
+            let without = throughput(&client, &listener);
+            loads.push(bench.follow(wanted(groups, 0))[0]);
+            ratios.push(100.0 * throughput(&client, &listener) / without);
+            rates.push(without);
+        }
+        let changes: Vec<[f64; 2]> =
+            (1..=rounds).map(|variant| bench.follow(wanted(groups, variant))).collect();
+        let column = |index: usize| changes.iter().map(|times| times[index]).collect();
+        print(&format!("rule change in force, {layout}"), "ms", column(0), "target < 100");
+        print(
+            &format!("rule change, whole pass, {layout}"),
+            "ms",
+            column(1),
+            "with the check of all devices",
+        );
+        print(&format!("first load, {layout}"), "ms", loads, "");
+        print(
+            &format!("TCP without rules, {PORTS} ports"),
+            "Mbit/s",
+            rates,
+            "two guests on one node, no offloads",
+        );
+        print(&format!("TCP with rules, {layout}"), "%", ratios, "of the rate without rules; target > 90");
+    }
+}
