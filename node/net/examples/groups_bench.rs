@@ -23,17 +23,21 @@ use holm_net::nft::Nftables;
 use serde_json::json;
 
 use crate::guest::Guest;
+use crate::namespace::Namespace;
 use crate::node::{Node, nat, port};
 
 const PORTS: u8 = 200;
 const RULES: u16 = 2_000;
 const SERVER_PORT: u16 = 5201;
-const TRANSFER: Duration = Duration::from_millis(500);
+const TRANSFER: Duration = Duration::from_millis(50);
 
 struct Bench {
     node: Node,
     networks: Networks,
     runtime: tokio::runtime::Runtime,
+    guests: Vec<Guest>,
+    _site: Namespace,
+    _run_dir: tempfile::TempDir,
 }
 
 fn group(number: u16) -> SecurityGroupId {
@@ -65,9 +69,30 @@ fn wanted(groups: u16, variant: u16) -> DesiredState {
 }
 
 impl Bench {
+    /// A node without groups, with guests on two of its ports.
+    fn new() -> Self {
+        let run_dir = tempfile::tempdir().expect("a directory");
+        let node = Node::new("192.0.2.1").beside(run_dir.path().to_str().expect("a plain path"));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        let (networks, site) = (node.networks(run_dir.path()), node.site());
+        let mut bench = Self { node, networks, runtime, guests: Vec::new(), _site: site, _run_dir: run_dir };
+        bench.follow(wanted(0, 0));
+        for n in [2, 3] {
+            let guest = bench.node.guest(&port(n));
+            guest.configure(n);
+            guest.namespace.sh("ip link set eth0 mtu 1450");
+            bench.guests.push(guest);
+        }
+        bench
+    }
+
+    fn listen(&self) -> TcpListener {
+        self.guests[1].namespace.run(|| TcpListener::bind(("0.0.0.0", SERVER_PORT))).expect("a server")
+    }
+
     /// Returns the milliseconds until the kernel has committed the change, and until the node's whole pass has ended.
     fn follow(&mut self, wanted: DesiredState) -> [f64; 2] {
-        let Self { node, networks, runtime } = self;
+        let Self { node, networks, runtime, .. } = self;
         node.namespace.run(|| {
             let generation = || Nftables::generation().expect("nftables");
             let (before, begun) = (generation(), Instant::now());
@@ -115,31 +140,22 @@ fn main() {
         return;
     }
     let rounds: u16 = if std::env::args().any(|argument| argument == "--quick") { 5 } else { 21 };
-    let run_dir = tempfile::tempdir().expect("a directory");
-    let node = Node::new("192.0.2.1").beside(run_dir.path().to_str().expect("a plain path"));
-    let _site = node.site();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    let mut bench = Bench { networks: node.networks(run_dir.path()), node, runtime };
-    bench.follow(wanted(0, 0));
-    let [client, server] = [2, 3].map(|n| {
-        let guest = bench.node.guest(&port(n));
-        guest.configure(n);
-        guest.namespace.sh("ip link set eth0 mtu 1450");
-        guest
-    });
-    let listener = server.namespace.run(|| TcpListener::bind(("0.0.0.0", SERVER_PORT))).expect("a server");
-    for groups in [PORTS.into(), 10] {
-        let layout = format!("{PORTS} ports, {RULES} rules in {groups} groups");
-        let (mut loads, mut ratios, mut rates) = (Vec::new(), Vec::new(), Vec::new());
-        for _ in 0..rounds {
-            bench.follow(wanted(0, 0));
-            let without = throughput(&client, &listener);
-            loads.push(bench.follow(wanted(groups, 0))[0]);
-            ratios.push(100.0 * throughput(&client, &listener) / without);
-            rates.push(without);
-        }
+    let (plain, mut filtered) = (Bench::new(), Bench::new());
+    let servers = [plain.listen(), filtered.listen()];
+    for groups in [PORTS.into(), 1] {
+        let layout = format!(
+            "{PORTS} ports, {RULES} rules in {}",
+            if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") }
+        );
+        filtered.follow(wanted(0, 0));
+        print(
+            &format!("first load of all rules, {layout}"),
+            "ms",
+            vec![filtered.follow(wanted(groups, 0))[0]],
+            "",
+        );
         let changes: Vec<[f64; 2]> =
-            (1..=rounds).map(|variant| bench.follow(wanted(groups, variant))).collect();
+            (1..=rounds).map(|variant| filtered.follow(wanted(groups, variant))).collect();
         let column = |index: usize| changes.iter().map(|times| times[index]).collect();
         print(&format!("rule change in force, {layout}"), "ms", column(0), "target < 100");
         print(
@@ -148,13 +164,18 @@ fn main() {
             column(1),
             "with the check of all devices",
         );
-        print(&format!("first load, {layout}"), "ms", loads, "");
+        // Short transfers in turn, so that both nodes meet the machine in the same state.
+        let pair =
+            |_| [throughput(&plain.guests[0], &servers[0]), throughput(&filtered.guests[0], &servers[1])];
+        let rates: Vec<[f64; 2]> = (0..rounds * 5).map(pair).collect();
+        let without = rates.iter().map(|[without, _]| *without).collect();
         print(
-            &format!("TCP without rules, {PORTS} ports"),
+            &format!("TCP without rules, compared with {layout}"),
             "Mbit/s",
-            rates,
+            without,
             "two guests on one node, no offloads",
         );
+        let ratios = rates.iter().map(|[without, with]| 100.0 * with / without).collect();
         print(&format!("TCP with rules, {layout}"), "%", ratios, "of the rate without rules; target > 90");
     }
 }

@@ -61,7 +61,7 @@ impl Groups {
     /// When the kernel refuses the rules. The taps of interfaces with groups are then blocked.
     pub fn apply(&mut self, wanted: &DesiredState) -> Result<(), Refused> {
         let leaving = self.leaving(wanted);
-        let tables = rulesets(&self.table(), self.scope, self.address, wanted, &leaving);
+        let tables = self.rulesets(&self.table(), wanted, &leaving);
         let (published, is_needed) = (tables[1].clone(), !tables.iter().all(Ruleset::is_empty));
         let result = self.load(tables.into()).and_then(|()| self.block(&BTreeSet::new()));
         // A host without nftables has no networks at all, which is reported as another problem.
@@ -95,12 +95,39 @@ impl Groups {
         format!("{}_groups", self.scope.table())
     }
 
+    /// The table for frames at the taps, and the table for published ports.
+    fn rulesets(&self, name: &str, wanted: &DesiredState, leaving: &BTreeSet<String>) -> [Ruleset; 2] {
+        let [mut frames, mut packets] =
+            [Family::Bridge, Family::Inet].map(|family| Ruleset::new(family, name.to_owned()));
+        let filtered = taps::filtered(self.scope, wanted);
+        let node = Node { scope: self.scope, address: self.address, wanted, filtered: &filtered };
+        if !filtered.is_empty() || !leaving.is_empty() {
+            let (forwarded, taps) =
+                (Forwarded::add(&mut frames, &node), Taps::add(&mut frames, &filtered, leaving));
+            permits::add(
+                &mut frames,
+                self.loaded(Family::Bridge),
+                &wanted.policy,
+                &filtered,
+                &taps,
+                &forwarded,
+            );
+            filter::add(&mut frames, &taps, &forwarded);
+        }
+        published::add(&mut packets, &node);
+        [frames, packets]
+    }
+
+    fn loaded(&self, family: Family) -> Option<&Ruleset> {
+        self.loaded.iter().find(|loaded| loaded.family() == family)
+    }
+
     fn load(&mut self, tables: Vec<Ruleset>) -> io::Result<()> {
         let before = Nftables::generation()?;
         let is_untouched = self.generation.take() == Some(before);
         let mut messages = Vec::new();
         for table in &tables {
-            let loaded = self.loaded.iter().find(|loaded| loaded.family() == table.family());
+            let loaded = self.loaded(table.family());
             let found = match loaded.filter(|_| is_untouched) {
                 Some(loaded) => loaded.outline(),
                 None => Outline::read(table.family(), &self.table())?,
@@ -108,7 +135,7 @@ impl Groups {
             messages.extend(table.changes(&found, loaded));
         }
         // After an error, the contents of the kernel's chains are unknown.
-        self.loaded.clear();
+        let _earlier = std::mem::take(&mut self.loaded);
         if !messages.is_empty() {
             Nftables::transact(&messages)?;
         }
@@ -143,28 +170,6 @@ impl Groups {
     }
 }
 
-/// The table for frames at the taps, and the table for published ports.
-fn rulesets(
-    name: &str,
-    scope: Scope,
-    address: IpAddr,
-    wanted: &DesiredState,
-    leaving: &BTreeSet<String>,
-) -> [Ruleset; 2] {
-    let [mut frames, mut packets] =
-        [Family::Bridge, Family::Inet].map(|family| Ruleset::new(family, name.to_owned()));
-    let filtered = taps::filtered(scope, wanted);
-    let node = Node { scope, address, wanted, filtered: &filtered };
-    if !filtered.is_empty() || !leaving.is_empty() {
-        let forwarded = Forwarded::add(&mut frames, &node);
-        let taps = Taps::add(&mut frames, &filtered, leaving);
-        permits::add(&mut frames, &wanted.policy, &filtered, &taps, &forwarded);
-        filter::add(&mut frames, &taps, &forwarded);
-    }
-    published::add(&mut packets, &node);
-    [frames, packets]
-}
-
 /// Checks that this host can enforce security groups. One transaction loads sample rules and removes them again, so no
 /// packet ever meets them.
 ///
@@ -173,7 +178,7 @@ fn rulesets(
 pub fn probe() -> io::Result<()> {
     let scope = Scope::of("probe".as_ref());
     let name = format!("{}_probe", scope.table());
-    let tables = rulesets(&name, scope, Ipv4Addr::LOCALHOST.into(), &sample(), &BTreeSet::new());
+    let tables = Groups::new(scope, Ipv4Addr::LOCALHOST.into()).rulesets(&name, &sample(), &BTreeSet::new());
     let load_and_remove =
         |table: &Ruleset| [table.changes(&Outline::default(), None), table.removal()].concat();
     Nftables::transact(&tables.iter().flat_map(load_and_remove).collect::<Vec<_>>())

@@ -56,11 +56,14 @@ pub fn add(table: &mut Ruleset, taps: &Taps, forwarded: &Forwarded) {
 fn add_version(table: &mut Ruleset, flows: Flows, taps: &Taps, forwarded: &Forwarded) -> String {
     let Flows { side, version, .. } = flows;
     let is = |kind: Kind| kind.matches(version, &protocol());
-    let mut rules = vec![
+    let fragments = vec![
+        rule([&flows.is_first_fragment(), &Mark::FirstFragment.set()]),
         // Later fragments have no ports.
         rule([&flows.is_later_fragment(), &flows.follows_first_fragment(), &ACCEPT]),
         rule([&flows.is_later_fragment(), &DROP]),
-        rule([&flows.is_first_fragment(), &Mark::FirstFragment.set()]),
+    ];
+    let mut rules = vec![
+        rule([&flows.is_fragment(), &jump(&table.add_chain(flows.chain("fragment"), None, fragments))]),
         rule([&is(Kind::Tcp), &has_only(ACK), &flows.is_cached(Kind::Tcp), &ACCEPT]),
         rule([&is(Kind::Udp), &flows.is_cached(Kind::Udp), &ACCEPT]),
         rule([&forwarded.is_through_gateway(side, version), &taps.is_gateway(side, version), &ACCEPT]),

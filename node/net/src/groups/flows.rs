@@ -166,6 +166,10 @@ impl Flows {
         self.version.pick(payload(Header::Network, 6, Type::Port), of_ipv6)
     }
 
+    pub fn is_fragment(self) -> [Expression; 3] {
+        self.fragment().has_any(&self.version.pick([0x3f, 0xff], [0xff, 0xf9]))
+    }
+
     pub fn is_later_fragment(self) -> [Expression; 3] {
         self.fragment().has_any(&self.version.pick([0x1f, 0xff], [0xff, 0xf8]))
     }

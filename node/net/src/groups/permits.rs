@@ -13,24 +13,31 @@ use ipnet::IpNet;
 use super::packet::{Field, Role, Side, VERSIONS, find, is_in, is_version, jump, protocol};
 use super::published::Forwarded;
 use super::taps::{self, Filtered, Taps};
-use crate::nft::ruleset::Ruleset;
+use crate::nft::ruleset::{Ruleset, hash};
 use crate::nft::table::Type;
 use crate::rules::addresses::{Version, in_subnet, octets};
 use crate::rules::matching::{ACCEPT, Rule, rule};
 
 const DNS_PORT: u16 = 53;
+/// The average number of a group's rules in one chain. The kernel takes long to load a rule, and a change loads a whole
+/// chain again.
+const RULES_PER_CHAIN: u64 = 32;
 
 /// Subnets as one set for each prefix length. Sets of ranges are slow to load, and cannot overlap.
+#[derive(Hash)]
 pub struct Subnets(Vec<(IpNet, String)>);
 
 /// The sets by which rules recognise the members of a group.
+#[derive(Hash)]
 struct MemberSets {
     subnets: Subnets,
-    macs: Option<String>,
+    /// The members' MACs, and the taps on which they count.
+    macs: Option<[String; 2]>,
 }
 
 struct Compiler<'a> {
-    taps: &'a Taps,
+    /// The table that was loaded last.
+    earlier: Option<&'a Ruleset>,
     members: BTreeMap<SecurityGroupId, MemberSets>,
 }
 
@@ -46,13 +53,15 @@ pub fn family(version: Version) -> Family {
 /// Adds the four chains of [`chain`], and those of the groups.
 pub fn add(
     table: &mut Ruleset,
+    earlier: Option<&Ruleset>,
     policy: &Policy,
     filtered: &[Filtered<'_>],
     taps: &Taps,
     forwarded: &Forwarded,
 ) {
-    let members = policy.members.iter().map(|(id, members)| (*id, MemberSets::add(table, members))).collect();
-    let compiler = Compiler { taps, members };
+    let members =
+        policy.members.iter().map(|(id, members)| (*id, MemberSets::add(table, members, taps))).collect();
+    let compiler = Compiler { earlier, members };
     let mut users: BTreeMap<SecurityGroupId, Vec<&Filtered<'_>>> = BTreeMap::new();
     for interface in filtered {
         interface.port.options.groups.iter().for_each(|id| users.entry(*id).or_default().push(interface));
@@ -69,10 +78,15 @@ pub fn add(
         let mut rules = vec![role.mark().set().to_vec()];
         rules.extend(if is_ingress { forwarded.permits(side, role, taps) } else { dns(side, role, taps) });
         for (id, of_group, users) in &groups {
-            let own = of_group.iter().filter(|rule| rule.direction == direction);
-            let permits: Vec<Rule> = own.flat_map(|rule| compiler.compile(rule, side, role)).collect();
-            if !permits.is_empty() {
-                let name = table.add_chain(format!("{}_{}", chain(side, role), id.0.simple()), None, permits);
+            let own: Vec<_> = of_group.iter().filter(|rule| rule.direction == direction).collect();
+            if !own.is_empty() {
+                let name = compiler.add_group(
+                    table,
+                    format!("{}_{}", chain(side, role), id.0.simple()),
+                    &own,
+                    side,
+                    role,
+                );
                 rules.push(rule([&is_in(&[side.tap()], users), &jump(&name)]));
             }
         }
@@ -111,16 +125,55 @@ impl Subnets {
 }
 
 impl MemberSets {
-    fn add(table: &mut Ruleset, members: &Members) -> Self {
+    fn add(table: &mut Ruleset, members: &Members, taps: &Taps) -> Self {
         let macs = members.macs.iter().map(|mac| mac.0.to_vec());
         Self {
-            macs: (!members.macs.is_empty()).then(|| table.add_set("macs", &[Type::Mac], macs)),
+            macs: (!members.macs.is_empty())
+                .then(|| [table.add_set("macs", &[Type::Mac], macs), taps.on_lan.clone()]),
             subnets: Subnets::add(table, members.subnets.iter().copied()),
         }
     }
 }
 
 impl Compiler<'_> {
+    /// Adds the chain of one group. Many rules are divided among further chains at places that depend only on the rules
+    /// themselves, so a new or a removed rule leaves the other chains as they are.
+    fn add_group(
+        &self,
+        table: &mut Ruleset,
+        name: String,
+        rules: &[&security_group::Rule],
+        side: Side,
+        role: Role,
+    ) -> String {
+        let digests: Vec<_> = rules.iter().map(|rule| (*rule, self.digest(rule))).collect();
+        let parts: Vec<_> =
+            digests.split_inclusive(|(_, digest)| digest.is_multiple_of(RULES_PER_CHAIN)).collect();
+        let mut add = |name: &dyn Fn(u64) -> String, part: &[(&security_group::Rule, u64)]| {
+            let digest = hash(&Vec::from_iter(part.iter().map(|(_, digest)| digest)));
+            let compile = || part.iter().flat_map(|(rule, _)| self.compile(rule, side, role)).collect();
+            table.derive_chain(name(digest), digest, self.earlier, compile)
+        };
+        if rules.len() as u64 <= RULES_PER_CHAIN {
+            return add(&|_| name.clone(), &digests);
+        }
+        let jumps = parts
+            .iter()
+            .map(|part| jump(&add(&|digest| format!("{name}_{digest:016x}"), part)).to_vec())
+            .collect();
+        table.add_chain(name, None, jumps)
+    }
+
+    /// A hash of everything that the compiled rule depends on.
+    fn digest(&self, rule: &security_group::Rule) -> u64 {
+        let remote = match rule.remote {
+            Remote::Any => (None, None),
+            Remote::Subnet(subnet) => (Some(subnet), None),
+            Remote::Group(id) => (None, Some(self.members.get(&id))),
+        };
+        hash(&(rule.family, rule.protocol, rule.ports, remote))
+    }
+
     fn compile(&self, source: &security_group::Rule, side: Side, role: Role) -> Vec<Rule> {
         let ports = source
             .ports
@@ -148,9 +201,9 @@ impl Compiler<'_> {
             Remote::Subnet(subnet) => vec![in_subnet(side.peer_offset(version), subnet, true).to_vec()],
             Remote::Group(id) => {
                 let Some(members) = self.members.get(&id) else { return Vec::new() };
-                let on_lan = is_in(&[side.tap()], &self.taps.on_lan);
-                let by_mac =
-                    members.macs.iter().map(|macs| rule([&is_in(&[side.peer_mac()], macs), &on_lan]));
+                let by_mac = members.macs.iter().map(|[macs, on_lan]| {
+                    rule([&is_in(&[side.peer_mac()], macs), &is_in(&[side.tap()], on_lan)])
+                });
                 members.subnets.contain(version, &side.peer(version)).into_iter().chain(by_mac).collect()
             }
         }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
+use std::sync::Arc;
 
 use super::attributes::{Attributes, find};
 use super::expression::Expression;
@@ -20,7 +21,7 @@ const GET_SET: u8 = 10;
 const DELETE_SET: u8 = 11;
 
 /// Sets with the same name are taken to be equal, so a set whose definition changes needs a new name.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug)]
 pub struct Ruleset {
     family: Family,
     name: String,
@@ -43,10 +44,12 @@ enum Contents {
     },
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug)]
 struct Chain {
     hook: Option<Hook>,
-    rules: Vec<Vec<Expression>>,
+    rules: Arc<[Vec<Expression>]>,
+    /// A hash of the rules, or of the data that they were made from.
+    digest: u64,
 }
 
 /// The names in a table of the kernel, and the number of rules in each chain.
@@ -110,13 +113,29 @@ impl Ruleset {
 
     /// Adds a chain and returns its name. The hook of a name must never change.
     pub fn add_chain(&mut self, name: String, hook: Option<Hook>, rules: Vec<Vec<Expression>>) -> String {
-        self.chains.insert(name.clone(), Chain { hook, rules });
+        self.chains.insert(name.clone(), Chain { hook, digest: hash(&rules), rules: rules.into() });
+        name
+    }
+
+    /// Adds a chain whose rules depend only on data with this `digest`. They are taken from `earlier` if it has them.
+    pub fn derive_chain(
+        &mut self,
+        name: String,
+        digest: u64,
+        earlier: Option<&Self>,
+        make: impl FnOnce() -> Vec<Vec<Expression>>,
+    ) -> String {
+        let known =
+            earlier.and_then(|earlier| earlier.chains.get(&name)).filter(|chain| chain.digest == digest);
+        let chain = known.cloned().unwrap_or_else(|| Chain { hook: None, rules: make().into(), digest });
+        self.chains.insert(name.clone(), chain);
         name
     }
 
     /// A hash of everything that was added so far.
     pub fn fingerprint(&self) -> u64 {
-        hash(self)
+        let chains = self.chains.iter().map(|(name, chain)| (name, chain.digest));
+        hash(&(Vec::from_iter(self.sets.keys()), Vec::from_iter(chains)))
     }
 
     pub fn outline(&self) -> Outline {
@@ -140,7 +159,9 @@ impl Ruleset {
         let is_kept = |name: &String| {
             self.chains.get(name).is_some_and(|chain| {
                 found.chains.get(name) == Some(&chain.rules.len())
-                    && loaded.is_some_and(|loaded| loaded.chains.get(name) == Some(chain))
+                    && loaded
+                        .and_then(|loaded| loaded.chains.get(name))
+                        .is_some_and(|old| old.digest == chain.digest)
             })
         };
         // Chains are emptied instead of replaced: a packet could pass between an old hook and a new one.
@@ -161,7 +182,7 @@ impl Ruleset {
             add(NEW_CHAIN, CREATE, chain.hook.into_iter().fold(named, |chain, hook| hook.attributes(chain)));
         }
         for (name, chain) in self.chains.iter().filter(|(name, _)| !is_kept(name)) {
-            for rule in &chain.rules {
+            for rule in chain.rules.iter() {
                 add(NEW_RULE, CREATE | APPEND, table().text(2, name).nested(4, &Expression::list(rule)));
             }
         }
@@ -196,7 +217,7 @@ impl Set {
     }
 }
 
-fn hash(value: &impl Hash) -> u64 {
+pub fn hash(value: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
