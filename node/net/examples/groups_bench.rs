@@ -11,7 +11,7 @@ mod namespace;
 #[path = "../tests/native/node.rs"]
 mod node;
 
-use std::io::{self, Write};
+use std::io::{self, BufWriter, Read};
 use std::net::{TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
@@ -29,7 +29,7 @@ use crate::node::{Node, nat, port};
 const PORTS: u8 = 200;
 const RULES: u16 = 2_000;
 const SERVER_PORT: u16 = 5201;
-const TRANSFER: Duration = Duration::from_millis(50);
+const TRANSFER_BYTES: u64 = 2 << 20;
 
 struct Bench {
     node: Node,
@@ -86,8 +86,14 @@ impl Bench {
         bench
     }
 
-    fn listen(&self) -> TcpListener {
-        self.guests[1].namespace.run(|| TcpListener::bind(("0.0.0.0", SERVER_PORT))).expect("a server")
+    /// Both ends of a connection between the guests.
+    fn connect(&self) -> [TcpStream; 2] {
+        let server =
+            self.guests[1].namespace.run(|| TcpListener::bind(("0.0.0.0", SERVER_PORT))).expect("a server");
+        let client =
+            self.guests[0].namespace.run(|| TcpStream::connect(("10.86.0.3", SERVER_PORT))).expect("a call");
+        client.set_nodelay(true).expect("a socket option");
+        [client, server.accept().expect("the call").0]
     }
 
     /// Returns the milliseconds until the kernel has committed the change, and until the node's whole pass has ended.
@@ -111,18 +117,17 @@ impl Bench {
     }
 }
 
-/// The megabits per second of one TCP connection. The guests have no offloads, so the rules see every small frame.
-fn throughput(client: &Guest, server: &TcpListener) -> f64 {
-    let mut sender = client.namespace.run(|| TcpStream::connect(("10.86.0.3", SERVER_PORT))).expect("a call");
-    let (mut receiver, _) = server.accept().expect("the call");
+/// The megabits per second of a short transfer. The guests have no offloads, so the rules see every small frame.
+fn throughput([sender, receiver]: &[TcpStream; 2]) -> f64 {
     let begun = Instant::now();
-    let received = std::thread::spawn(move || io::copy(&mut receiver, &mut io::sink()));
-    while begun.elapsed() < TRANSFER {
-        sender.write_all(&[0; 1 << 16]).expect("the data is sent");
-    }
-    drop(sender);
-    let bytes = received.join().expect("the receiver ends").expect("the data arrives");
-    bytes as f64 * 8e-6 / begun.elapsed().as_secs_f64()
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            io::copy(&mut io::repeat(0).take(TRANSFER_BYTES), &mut BufWriter::with_capacity(1 << 16, sender))
+                .expect("the data is sent")
+        });
+        io::copy(&mut receiver.take(TRANSFER_BYTES), &mut io::sink()).expect("the data arrives");
+    });
+    TRANSFER_BYTES as f64 * 8e-6 / begun.elapsed().as_secs_f64()
 }
 
 fn print(name: &str, unit: &str, mut values: Vec<f64>, note: &str) {
@@ -141,7 +146,6 @@ fn main() {
     }
     let rounds: u16 = if std::env::args().any(|argument| argument == "--quick") { 5 } else { 21 };
     let (plain, mut filtered) = (Bench::new(), Bench::new());
-    let servers = [plain.listen(), filtered.listen()];
     for groups in [PORTS.into(), 1] {
         let layout = format!(
             "{PORTS} ports, {RULES} rules in {}",
@@ -165,9 +169,8 @@ fn main() {
             "with the check of all devices",
         );
         // Short transfers in turn, so that both nodes meet the machine in the same state.
-        let pair =
-            |_| [throughput(&plain.guests[0], &servers[0]), throughput(&filtered.guests[0], &servers[1])];
-        let rates: Vec<[f64; 2]> = (0..rounds * 5).map(pair).collect();
+        let connections = [plain.connect(), filtered.connect()];
+        let rates: Vec<[f64; 2]> = (0..rounds * 5).map(|_| connections.each_ref().map(throughput)).collect();
         let without = rates.iter().map(|[without, _]| *without).collect();
         print(
             &format!("TCP without rules, compared with {layout}"),

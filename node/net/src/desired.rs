@@ -33,6 +33,9 @@ pub struct DesiredState {
     /// The address by which other nodes know this one over IPv6. It forwards connections to published ports from there.
     #[serde(default)]
     pub ipv6_address: Option<Ipv6Addr>,
+    /// Those of them that cannot enforce security groups. Their connections to published ports need a rule.
+    #[serde(default)]
+    pub unfiltered_members: BTreeSet<IpAddr>,
     /// The id of this node.
     #[serde(default)]
     pub node: u64,

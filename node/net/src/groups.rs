@@ -1,20 +1,25 @@
 //! Enforces security groups. Each change is one transaction of nftables, and the rules keep working without the daemon.
 //! If the kernel refuses them, the interfaces with groups pass no traffic. A node without groups has none of these tables.
 
+mod arrivals;
+mod essentials;
 mod filter;
 mod flows;
 mod packet;
 mod permits;
 mod published;
+mod recording;
 mod taps;
 
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
+use std::time::Instant;
 
 use holm_model::security_group::Rule;
 use holm_model::{SecurityGroupId, VmId};
 
+use self::arrivals::Arrivals;
 use self::packet::Side;
 use self::published::{Forwarded, Node};
 use self::taps::Taps;
@@ -40,6 +45,7 @@ pub struct Groups {
     may_block: bool,
     /// The taps that had groups at the latest call.
     taps: BTreeSet<String>,
+    arrivals: Arrivals,
 }
 
 /// The rules could not be loaded.
@@ -48,11 +54,33 @@ pub struct Refused {
     pub source: io::Error,
     /// The taps on which no VM may start.
     pub taps: BTreeSet<String>,
+    /// Whether the rules for published ports were loaded nevertheless.
+    guards_ports: bool,
+}
+
+impl Refused {
+    /// `wanted` without the published ports that this node would forward unchecked. None if there are none.
+    pub fn restrict(&self, wanted: &DesiredState) -> Option<DesiredState> {
+        let guarded: BTreeSet<(u8, u16)> = wanted.policy.published.iter().map(published::key).collect();
+        (!self.guards_ports && !guarded.is_empty()).then(|| {
+            let mut safe = wanted.clone();
+            safe.published_elsewhere.retain(|far| !guarded.contains(&(far.protocol.number(), far.node_port)));
+            safe
+        })
+    }
 }
 
 impl Groups {
     pub fn new(scope: Scope, address: IpAddr) -> Self {
-        Self { scope, address, loaded: Vec::new(), generation: None, may_block: true, taps: BTreeSet::new() }
+        Self {
+            scope,
+            address,
+            loaded: Vec::new(),
+            generation: None,
+            may_block: true,
+            taps: BTreeSet::new(),
+            arrivals: Arrivals::default(),
+        }
     }
 
     /// Makes the host enforce the groups of `wanted`, and restores rules that another program has removed.
@@ -60,7 +88,9 @@ impl Groups {
     /// # Errors
     /// When the kernel refuses the rules. The taps of interfaces with groups are then blocked.
     pub fn apply(&mut self, wanted: &DesiredState) -> Result<(), Refused> {
-        let leaving = self.leaving(wanted);
+        let filtered = taps::filtered(self.scope, wanted);
+        self.arrivals.update(&wanted.policy, &filtered, Instant::now());
+        let leaving = self.leaving(wanted, filtered.into_iter().map(|it| it.tap).collect());
         let tables = self.rulesets(&self.table(), wanted, &leaving);
         let (published, is_needed) = (tables[1].clone(), !tables.iter().all(Ruleset::is_empty));
         let result = self.load(tables.into()).and_then(|()| self.block(&BTreeSet::new()));
@@ -71,17 +101,20 @@ impl Groups {
             tracing::debug!(%error, "cannot block the interfaces with security groups");
         }
         // Other nodes rely on this one to check the connections that it makes to their published ports.
-        if let Err(error) = self.load(vec![published]) {
-            tracing::debug!(%error, "cannot guard the published ports of other nodes");
-        }
+        let guards_ports = self.load(vec![published]).is_ok();
         self.generation = None;
-        Err(Refused { source, taps })
+        Err(Refused { source, taps, guards_ports })
+    }
+
+    /// Whether a connection failed within the last minute because the node could not record any more flows.
+    pub fn has_overflowed(&self) -> bool {
+        let table = self.loaded(Family::Bridge).filter(|table| !table.is_empty());
+        table.is_some_and(|table| table.has_elements(recording::OVERFLOWS).unwrap_or(false))
     }
 
     /// Notes the filtered taps, and returns the earlier ones whose interfaces are gone. A guest may still have such a tap
     /// open, so it stays closed until the other tables have followed.
-    fn leaving(&mut self, wanted: &DesiredState) -> BTreeSet<String> {
-        let now = taps::filtered(self.scope, wanted).into_iter().map(|it| it.tap).collect();
+    fn leaving(&mut self, wanted: &DesiredState, now: BTreeSet<String>) -> BTreeSet<String> {
         let mut leaving = std::mem::replace(&mut self.taps, now);
         if !leaving.is_empty() {
             for port in wanted.networks.iter().flat_map(|network| &network.ports) {
@@ -102,8 +135,10 @@ impl Groups {
         let filtered = taps::filtered(self.scope, wanted);
         let node = Node { scope: self.scope, address: self.address, wanted, filtered: &filtered };
         if !filtered.is_empty() || !leaving.is_empty() {
-            let (forwarded, taps) =
-                (Forwarded::add(&mut frames, &node), Taps::add(&mut frames, &filtered, leaving));
+            let (forwarded, taps) = (
+                Forwarded::add(&mut frames, &node),
+                Taps::add(&mut frames, &filtered, leaving, &self.arrivals),
+            );
             permits::add(
                 &mut frames,
                 self.loaded(Family::Bridge),

@@ -109,8 +109,10 @@ impl Networks {
             self.save_if(is_new);
         }
         let refused = self.groups.apply(&self.memory.wanted).err();
+        let restricted = refused.as_ref().and_then(|refused| refused.restrict(&self.memory.wanted));
+        let safe = restricted.as_ref().unwrap_or(&self.memory.wanted);
         let mut netlink = Netlink::open().map_err(Error::Look)?;
-        let mut todo = self.host.compare(&mut netlink, &self.memory.wanted, &self.memory.routing_for_us)?;
+        let mut todo = self.host.compare(&mut netlink, safe, &self.memory.routing_for_us)?;
         if urgency == Urgency::VmIsWaiting {
             todo.postpone_cleanup();
         }
@@ -120,7 +122,7 @@ impl Networks {
         let is_unchanged = todo.steps.is_empty() && todo.moves.is_empty();
         let after = match is_unchanged {
             true => todo,
-            false => self.host.compare(&mut netlink, &self.memory.wanted, &self.memory.routing_for_us)?,
+            false => self.host.compare(&mut netlink, safe, &self.memory.routing_for_us)?,
         };
         let (scope, wanted) = (self.host.scope, &self.memory.wanted);
         self.servers.serve(scope, wanted, &after);
@@ -141,6 +143,7 @@ impl Networks {
         if !errors.iter().any(|error| matches!(error, Error::Tables(_))) {
             problems.extend(self.servers.prepare_absence(scope, &self.memory.wanted).err());
         }
+        problems.extend(self.groups.has_overflowed().then_some(Problem::TooManyFlows));
         // A bridge that has just taken over the host's routes does not forward yet.
         let is_routing = is_unchanged || after.forward.is_empty();
         let is_settled = after.steps.is_empty() && after.moves.is_empty() && is_routing && refused.is_none();

@@ -68,6 +68,8 @@ pub enum Problem {
     GroupsRefused {
         cause: String,
     },
+    /// The sets in which security groups record connections are full.
+    TooManyFlows,
     Other {
         message: String,
     },
@@ -99,7 +101,7 @@ impl Problem {
             Self::Firewall { .. } => "NetworkBlocked",
             Self::Overlap { .. } | Self::AddressTaken { .. } => "NetworkOverlap",
             Self::TunnelPortTaken | Self::PortTaken { .. } => "PortTaken",
-            Self::GroupsRefused { .. } | Self::Other { .. } => "NetworkFailing",
+            Self::GroupsRefused { .. } | Self::TooManyFlows | Self::Other { .. } => "NetworkFailing",
         }
     }
 }
@@ -172,7 +174,12 @@ impl fmt::Display for Problem {
                 f,
                 "the kernel refused the rules of the security groups ({cause}), so interfaces with groups \
                  pass no traffic on this node, and their VMs do not start here. Check that the modules \
-                 nf_tables and nft_ct are available, or move these VMs to another node"
+                 nf_tables, nft_ct and nft_limit are available, or move these VMs to another node"
+            ),
+            Self::TooManyFlows => f.write_str(
+                "new connections of VMs with security groups fail on this node, because it has recorded the \
+                 greatest possible number of connections. Stop the VMs that open unusually many, or move \
+                 VMs to other nodes",
             ),
             Self::Other { message } => f.write_str(message),
         }

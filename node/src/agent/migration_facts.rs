@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use holm_model::migration_facts::MigrationFacts;
 use holm_model::network::{Network, NetworkKind};
 use holm_model::{NetworkId, NodeId, State};
 use holm_net::Problem;
-use tokio::sync::OnceCell;
 
 use super::peer_addresses;
 use crate::app::Shared;
@@ -22,8 +22,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct MigrationProbe {
     cpu_features: Vec<u32>,
     can_reflink: bool,
-    /// Whether the kernel accepted sample rules of security groups. Only a host with networks is probed.
-    can_filter: OnceCell<bool>,
+    /// Whether the kernel has accepted sample rules of security groups. Only a host with networks is probed.
+    can_filter: AtomicBool,
+    has_warned: AtomicBool,
 }
 
 impl MigrationProbe {
@@ -31,18 +32,28 @@ impl MigrationProbe {
         let storage = app.hypervisor.storage();
         let probe = tokio::task::spawn_blocking(move || storage.can_reflink());
         let can_reflink = matches!(tokio::time::timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(true)));
-        Self { cpu_features: holm_vmm::host::guest_cpu_features(), can_reflink, can_filter: OnceCell::new() }
+        Self {
+            cpu_features: holm_vmm::host::guest_cpu_features(),
+            can_reflink,
+            can_filter: false.into(),
+            has_warned: false.into(),
+        }
     }
 
-    /// A probe that does not finish in time counts as passed, and is repeated for the next report.
+    /// Probes the kernel for every report until it passes. A probe that does not finish in time proves no lack.
     async fn can_filter(&self) -> bool {
-        let probe = || async {
-            let result = tokio::task::spawn_blocking(holm_net::groups::probe).await;
-            let Ok(Err(error)) = result else { return true };
-            tracing::warn!(%error, "this host cannot enforce security groups, so VMs with groups do not run on this node");
-            false
-        };
-        tokio::time::timeout(PROBE_TIMEOUT, self.can_filter.get_or_init(probe)).await.map_or(true, |can| *can)
+        if self.can_filter.load(Ordering::Relaxed) {
+            return true;
+        }
+        let probe = tokio::task::spawn_blocking(holm_net::groups::probe);
+        let Ok(Ok(result)) = tokio::time::timeout(PROBE_TIMEOUT, probe).await else { return true };
+        if let Err(error) = &result
+            && !self.has_warned.swap(true, Ordering::Relaxed)
+        {
+            tracing::warn!(%error, "this host cannot enforce security groups, so VMs with groups do not run here");
+        }
+        self.can_filter.store(result.is_ok(), Ordering::Relaxed);
+        result.is_ok()
     }
 
     /// The facts for the next report. None while a member of the cluster may be unable to store them.

@@ -7,9 +7,11 @@ mod tests;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use holm_model::firewall::Policy;
+use holm_model::firewall::{self, Policy};
+use holm_model::migration_facts::MigrationFacts;
 use holm_model::names::host_name;
 use holm_model::network::{Network, NetworkKind};
+use holm_model::node::Node;
 use holm_model::port::{Port, Protocol, Publish, ipv6_address};
 use holm_model::vm::Vm;
 use holm_model::{NetworkId, NodeId, State, VmId};
@@ -41,6 +43,9 @@ pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<
     }
     let others = known.iter().filter(|(id, _)| **id != me);
     let members = others.clone().flat_map(|(_, node)| node.senders()).collect();
+    let unfiltered =
+        others.clone().filter(|(id, _)| state.nodes.get(id).is_some_and(|node| !filters(state, node)));
+    let unfiltered_members = unfiltered.flat_map(|(_, node)| node.senders()).collect();
     let nodes: BTreeMap<NodeId, IpAddr> =
         others.filter_map(|(id, node)| Some((*id, node.preferred()?))).collect();
     add_relays(state, me, &nodes, trails, &mut networks);
@@ -64,11 +69,19 @@ pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<
         published_elsewhere: published_elsewhere(state, me, &known),
         services,
         members,
+        unfiltered_members,
         ipv6_address: known.get(&me).and_then(NodeAddresses::ipv6),
         node: me.0,
         replication: replication_link::inbound(state, me, &mut address),
         policy: Policy::of(state, me),
     }
+}
+
+/// Whether the node enforces security groups. One whose networks are disabled reports all of them as missing.
+fn filters(state: &State, node: &Node) -> bool {
+    let has_networks =
+        |facts: &MigrationFacts| state.networks.keys().any(|id| !facts.missing_networks.contains(id));
+    firewall::can_filter(node) && node.migration_facts().is_none_or(has_networks)
 }
 
 fn holder(state: &State, vm: &VmId) -> Option<NodeId> {

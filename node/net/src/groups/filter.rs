@@ -6,15 +6,15 @@
 //! ```
 //! A frame that no chain accepts returns to the first one, which drops it.
 
-use holm_model::security_group::{ICMPV6, UDP};
-
-use super::flows::{self, ACK, Flows, Headers, Kind, SYN, has_only, is_echo, tcp_flags};
+use super::essentials;
+use super::flows::{ACK, Flows, Headers, Kind, SYN, has_only, is_echo, tcp_flags};
 use super::packet::{
     Mark, Role, Side, VERSIONS, byte, destination, destination_port, ether_type, goto, is_in, is_version,
-    jump, payload, protocol, source, source_port,
+    jump, payload, protocol,
 };
 use super::permits;
 use super::published::Forwarded;
+use super::recording;
 use super::taps::Taps;
 use crate::nft::expression::Header;
 use crate::nft::ruleset::Ruleset;
@@ -48,7 +48,7 @@ pub fn add(table: &mut Ruleset, taps: &Taps, forwarded: &Forwarded) {
         let enter = rule([&is_in(&[side.tap()], &taps.all), &goto(&check)]);
         table.add_chain(side.name().to_owned(), hook(side, PRIORITY), vec![enter]);
         // Only accepted packets reach the second hook.
-        let record = rule([&Mark::is_any_set(), &goto(&flows::add_recording(table, side, edition))]);
+        let record = rule([&Mark::is_any_set(), &goto(&recording::add(table, side, edition))]);
         table.add_chain(format!("{}_accepted", side.name()), hook(side, PRIORITY + 1), vec![record]);
     }
 }
@@ -68,8 +68,7 @@ fn add_version(table: &mut Ruleset, flows: Flows, taps: &Taps, forwarded: &Forwa
         rule([&is(Kind::Udp), &flows.is_cached(Kind::Udp), &ACCEPT]),
         rule([&forwarded.is_through_gateway(side, version), &taps.is_gateway(side, version), &ACCEPT]),
     ];
-    let essentials = version.pick(dhcp(side, taps), ipv6_essentials(side));
-    rules.extend(essentials.iter().map(|essential| rule([essential, &ACCEPT])));
+    rules.extend(essentials::rules(table, side, version, taps));
     for kind in Kind::ALL {
         let of_kind = match kind {
             Kind::Tcp => tcp(flows, taps),
@@ -97,7 +96,8 @@ fn tcp(flows: Flows, taps: &Taps) -> Vec<Rule> {
     let attempt = |role| jump(&permits::chain(side, role));
     let is_midstream = tcp_flags().masked(&[SYN], &[0]);
     let to_server_port = destination_port().is_between(&[0, 0], &LAST_SERVER_PORT.to_be_bytes());
-    let has_migrated = is_in(&[side.tap()], &taps.migrated);
+    let is_arriving = is_in(&[side.tap()], &taps.arriving);
+    let may_be_server = is_in(&[side.tap()], side.pick(&taps.migrated, &taps.arriving));
     vec![
         rule([&has_only(SYN), &check_as(side, Role::Client)]),
         // Some systems open a connection for a SYN with other flags, so it must never pass as a reply.
@@ -106,9 +106,10 @@ fn tcp(flows: Flows, taps: &Taps) -> Vec<Rule> {
         known(flows, Kind::Tcp, Role::Server),
         // A connection that is older than the interface's groups continues with its client's next segment.
         rule([&is_midstream, &to_server_port, &attempt(Role::Client)]),
-        // After a migration either end may send first. A segment without SYN cannot open a connection.
-        rule([&is_midstream, &has_migrated, &attempt(Role::Server)]),
-        rule([&is_midstream, &has_migrated, &attempt(Role::Client)]),
+        // Right after a migration either end may send first. A segment without SYN cannot open a connection. Later
+        // only the guest may continue as a server, so that stray segments do not reach it.
+        rule([&is_midstream, &may_be_server, &attempt(Role::Server)]),
+        rule([&is_midstream, &is_arriving, &attempt(Role::Client)]),
     ]
 }
 
@@ -144,47 +145,4 @@ fn icmp(flows: Flows) -> Vec<Rule> {
     }
     rules.push(check_as(side, Role::Client));
     rules
-}
-
-/// Whether a datagram goes between the guest's DHCP client and a server.
-fn is_dhcp(side: Side, client: u16, server: u16) -> Rule {
-    let (from, to) = side.pick((client, server), (server, client));
-    rule([
-        &protocol().is(&[UDP]),
-        &source_port().is(&from.to_be_bytes()),
-        &destination_port().is(&to.to_be_bytes()),
-    ])
-}
-
-fn dhcp(side: Side, taps: &Taps) -> Vec<Rule> {
-    // A client renews its lease with the server's own address, which Holm does not know on a LAN.
-    let servers = vec![
-        destination(Version::V4).is(&[0xff; 4]).to_vec(),
-        taps.is_gateway(side, Version::V4),
-        is_in(&[side.tap()], &taps.on_lan),
-    ];
-    let servers = side.pick(servers, vec![Rule::new()]);
-    servers.iter().map(|server| rule([&is_dhcp(side, 68, 67), server])).collect()
-}
-
-/// Neighbour discovery, multicast listener discovery and DHCPv6, as long as they cannot leave the link.
-fn ipv6_essentials(side: Side) -> Vec<Rule> {
-    let message = |first: u8, last: u8, hop_limit: u8| {
-        let hop_limit = byte(Header::Network, Version::V6.hop_limit()).is(&[hop_limit]);
-        rule([
-            &protocol().is(&[ICMPV6]),
-            &byte(Header::Transport, 0).is_between(&[first], &[last]),
-            &hop_limit,
-        ])
-    };
-    let prefix = |bits: u16| (u128::from(bits) << 112).to_be_bytes();
-    let to_link = destination(Version::V6).masked(&prefix(0xffff), &prefix(0xff02));
-    let from_link = source(Version::V6).masked(&prefix(0xffc0), &prefix(0xfe80));
-    vec![
-        // Only routers send redirects, which are type 137.
-        message(133, side.pick(136, 137), 255),
-        message(130, 132, 1),
-        message(143, 143, 1),
-        rule([&is_dhcp(side, 546, 547), &side.pick(to_link, from_link)]),
-    ]
 }

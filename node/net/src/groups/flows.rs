@@ -3,33 +3,13 @@
 //! The kernel's connection tracking is not used. Many kernels lack it for bridges, and one entry would have to serve
 //! both guests of a node, all networks with the same addresses, and address translation.
 
-use std::time::Duration;
-
 use holm_model::security_group::{ICMP, ICMPV6, SCTP, TCP, UDP};
 
-use super::packet::{
-    Field, Mark, Role, Side, VERSIONS, byte, destination, is_in, is_version, jump, load_key, payload,
-    protocol, source, types, version_name,
-};
-use crate::nft::expression::{Expression, Header, SetChange};
-use crate::nft::ruleset::Ruleset;
+use super::packet::{Field, Role, Side, byte, destination, is_in, payload, protocol, source, version_name};
+use crate::nft::expression::{Expression, Header};
 use crate::nft::table::Type;
 use crate::rules::addresses::Version;
-use crate::rules::matching::{REGISTER, Rule, rule};
-
-/// The idle time after which a flow is forgotten, unless it is an established TCP connection.
-const BRIEF: SetChange = SetChange::Update(Duration::from_secs(120));
-const ESTABLISHED: SetChange = SetChange::Update(Duration::from_secs(5 * 24 * 3600));
-/// Records a connection that was not seen from its start, without shortening the life of a known one.
-const ADOPTED: SetChange = SetChange::Add(Duration::from_secs(120));
-/// The time after FIN or RST in which acknowledgements do not make a connection established again.
-const CLOSING: SetChange = SetChange::Update(Duration::from_secs(10));
-/// The time for which packets of a flow pass without being checked against unchanged rules.
-const CACHED: SetChange = SetChange::Add(Duration::from_secs(2));
-const FRAGMENTED: SetChange = SetChange::Update(Duration::from_secs(2));
-
-const MANY: u32 = 1 << 19;
-const FEW: u32 = 1 << 16;
+use crate::rules::matching::{REGISTER, Rule};
 
 pub const FIN: u8 = 0x01;
 pub const SYN: u8 = 0x02;
@@ -107,30 +87,26 @@ pub fn is_echo(version: Version, role: Role) -> [Expression; 2] {
     byte(Header::Transport, 0).is(&[role.pick(version.pick(8, 128), version.pick(0, 129))])
 }
 
-fn change(key: &[Field], set: &str, change: SetChange) -> Rule {
-    rule([&load_key(key), &[Expression::Change { set: set.to_owned(), change }]])
-}
-
 impl Flows {
     pub fn chain(self, purpose: &str) -> String {
         format!("{}_{}_{purpose}", self.side.name(), version_name(self.version))
     }
 
-    fn set(self, label: &str) -> String {
+    pub fn set(self, label: &str) -> String {
         format!("{}_{label}", version_name(self.version))
     }
 
-    fn cache(self, kind: Kind) -> String {
+    pub fn cache(self, kind: Kind) -> String {
         self.chain(&format!("{}_{:016x}", kind.name(), self.edition))
     }
 
-    fn headers(self) -> Headers {
+    pub fn headers(self) -> Headers {
         let (source, destination) = (source(self.version), destination(self.version));
         Headers { source, destination, protocol: protocol(), transport: 0 }
     }
 
     /// The key of the flow if `role` sent the packet: tap, client, server, and the client's and the server's port.
-    fn key(self, kind: Kind, role: Role, headers: &Headers) -> Vec<Field> {
+    pub fn key(self, kind: Kind, role: Role, headers: &Headers) -> Vec<Field> {
         let Headers { source, destination, protocol, transport } = headers;
         let port = |offset: u8| payload(Header::Transport, transport + offset, Type::Port);
         let mut key = vec![self.side.tap_index()];
@@ -145,12 +121,12 @@ impl Flows {
 
     /// Rules can depend on the peer's MAC, so it is part of the key. Both ports are one field, because `nft` cannot
     /// show a key with more than five.
-    fn cache_key(self) -> [Field; 5] {
+    pub fn cache_key(self) -> [Field; 5] {
         let ports = payload(Header::Transport, 0, Type::Mark);
         [self.side.tap_index(), self.side.peer_mac(), source(self.version), destination(self.version), ports]
     }
 
-    fn fragment_key(self) -> [Field; 4] {
+    pub fn fragment_key(self) -> [Field; 4] {
         let id = match self.version {
             Version::V4 => payload(Header::Network, 4, Type::Port),
             Version::V6 => {
@@ -196,72 +172,4 @@ impl Flows {
     pub fn is_known(self, kind: Kind, role: Role, headers: &Headers) -> Rule {
         is_in(&self.key(kind, role, headers), &self.set(kind.name()))
     }
-
-    fn add_sets(self, table: &mut Ruleset) {
-        let key = |kind| types(&self.key(kind, Role::Client, &self.headers()));
-        for kind in Kind::ALL {
-            let is_common = matches!(kind, Kind::Tcp | Kind::Udp);
-            table.add_dynamic_set(self.set(kind.name()), key(kind), if is_common { MANY } else { FEW });
-            if is_common {
-                table.add_dynamic_set(self.cache(kind), types(&self.cache_key()), FEW);
-            }
-        }
-        table.add_dynamic_set(self.set("closing"), key(Kind::Tcp), MANY);
-        table.add_dynamic_set(self.chain("fragments"), types(&self.fragment_key()), FEW);
-    }
-
-    /// Records a packet that the rules have allowed.
-    fn record(self, role: Role) -> Vec<Rule> {
-        let key = |kind, role| self.key(kind, role, &self.headers());
-        let is = |kind: Kind| kind.matches(self.version, &protocol());
-        let flow = |kind: Kind, how| change(&key(kind, role), &self.set(kind.name()), how);
-        let cache = |kind| change(&self.cache_key(), &self.cache(kind), CACHED);
-        let (tcp, closing) = (is(Kind::Tcp), self.set("closing"));
-        let close = |how| change(&key(Kind::Tcp, role), &closing, how);
-        let ends = tcp_flags().has_any(&[FIN | RST]);
-        let mut rules = vec![
-            rule([&tcp, &ends, &flow(Kind::Tcp, BRIEF), &close(CLOSING)]),
-            rule([&tcp, &has_only(ACK), &flow(Kind::Tcp, ADOPTED), &cache(Kind::Tcp)]),
-            rule([&is(Kind::Udp), &flow(Kind::Udp, BRIEF), &cache(Kind::Udp)]),
-            rule([&is(Kind::Sctp), &flow(Kind::Sctp, BRIEF)]),
-            rule([&is(Kind::Echo), &is_echo(self.version, role), &flow(Kind::Echo, BRIEF)]),
-            rule([&is(Kind::Other), &flow(Kind::Other, BRIEF)]),
-        ];
-        if role == Role::Client {
-            let opposite = change(&key(Kind::Tcp, Role::Server), &self.set("tcp"), SetChange::Delete);
-            rules.push(rule([
-                &tcp,
-                &has_only(SYN),
-                &opposite,
-                &close(SetChange::Delete),
-                &flow(Kind::Tcp, BRIEF),
-            ]));
-        } else {
-            // Only the server makes a connection established. The SYN-ACK of a guest does not, because a flood of SYNs
-            // from forged addresses would then fill the set for days.
-            let confirms = tcp_flags().masked(&[FIN | RST | ACK | self.side.pick(SYN, 0)], &[ACK]);
-            let is_open = [Expression::Find { set: closing.clone(), is_inverted: true }];
-            let key = load_key(&key(Kind::Tcp, role));
-            rules.push(rule([&tcp, &confirms, &key, &is_open, &flow(Kind::Tcp, ESTABLISHED)]));
-        }
-        rules
-    }
-}
-
-/// Adds the sets of one side, and returns the chain that records marked packets in them.
-pub fn add_recording(table: &mut Ruleset, side: Side, edition: u64) -> String {
-    let mut rules = Vec::new();
-    for version in VERSIONS {
-        let (flows, matches) = (Flows { side, version, edition }, is_version(version));
-        flows.add_sets(table);
-        let fragment = change(&flows.fragment_key(), &flows.chain("fragments"), FRAGMENTED);
-        rules.push(rule([&matches, &flows.is_first_fragment(), &fragment]));
-        for role in Role::BOTH {
-            let chain =
-                table.add_chain(flows.chain(&format!("record_{}", role.name())), None, flows.record(role));
-            rules.push(rule([&role.mark().is_set(), &matches, &jump(&chain)]));
-        }
-    }
-    rules.push(Mark::clear().to_vec());
-    table.add_chain(format!("{}_record", side.name()), None, rules)
 }

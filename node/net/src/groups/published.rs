@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use holm_model::SecurityGroupId;
-use holm_model::firewall::Policy;
+use holm_model::firewall::{GuardedPort, Policy};
 use holm_model::port::Protocol;
 use holm_model::security_group::{Direction, Remote, TCP, UDP};
 use ipnet::IpNet;
@@ -63,6 +63,11 @@ impl Node<'_> {
         self.wanted.members.iter().copied().filter(move |ip| !own.contains(ip) && !ip.is_loopback())
     }
 
+    /// The other nodes that check their connections to published ports.
+    fn trusted(&self) -> impl Iterator<Item = IpAddr> {
+        self.others().filter(|ip| !self.wanted.unfiltered_members.contains(ip))
+    }
+
     fn local(&self) -> impl Iterator<Item = (&Filtered<'_>, &Publish)> {
         self.filtered.iter().flat_map(|it| it.port.publish.iter().map(move |publish| (it, publish)))
     }
@@ -74,8 +79,8 @@ impl Node<'_> {
             (publish.protocol.number(), publish.node_port, publish.guest_port, &it.port.options.groups)
         });
         let elsewhere = policy.published.iter().map(|it| {
-            let protocol = if it.publish.protocol == Protocol::Tcp { TCP } else { UDP };
-            (protocol, it.publish.node_port, it.publish.guest_port, &it.groups)
+            let (protocol, node_port) = key(it);
+            (protocol, node_port, it.publish.guest_port, &it.groups)
         });
         let ports = here.chain(elsewhere);
         ports
@@ -88,6 +93,11 @@ impl Node<'_> {
         let services = self.wanted.services.iter().map(|it| (it.protocol.number(), it.port));
         services.chain(self.wanted.replication.iter().map(|it| (it.protocol.number(), it.port))).collect()
     }
+}
+
+/// The protocol number and the port on the nodes.
+pub fn key(port: &GuardedPort) -> (u8, u16) {
+    (if port.publish.protocol == Protocol::Tcp { TCP } else { UDP }, port.publish.node_port)
 }
 
 /// The subnets from which `groups` allow connections to a port of the guest.
@@ -130,7 +140,7 @@ impl Forwarded {
             this_node: Subnets::add(table, node.own().into_iter().map(IpNet::from)),
             ports: table.add_set("published", &[Type::Interface, Type::Protocol, Type::Port], ports),
             addressed_ports,
-            nodes: Subnets::add(table, node.others().map(IpNet::from)),
+            nodes: Subnets::add(table, node.trusted().map(IpNet::from)),
         }
     }
 
@@ -226,7 +236,7 @@ pub fn add(table: &mut Ruleset, node: &Node<'_>) {
 /// Adds the chain that drops the packets of connections from clients that their port does not allow.
 fn add_ports(table: &mut Ruleset, node: &Node<'_>, guarded: &BTreeMap<(u8, u16), BTreeSet<IpNet>>) -> String {
     // Other nodes have checked the connections that they make to this node's address in the cluster, and no others.
-    let nodes = Subnets::add(table, node.others().map(IpNet::from));
+    let nodes = Subnets::add(table, node.trusted().map(IpNet::from));
     let mut rules = Vec::new();
     for own in node.own() {
         let version = Version::of(own);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use super::arrivals::Arrivals;
 use super::packet::{Side, VERSIONS, is_in, version_name};
 use crate::desired::{DesiredState, Kind, Network, Port};
 use crate::names::{Scope, tap_name};
@@ -23,6 +24,7 @@ pub struct Taps {
     pub all: String,
     pub on_lan: String,
     pub migrated: String,
+    pub arriving: String,
     gateways: [String; 2],
 }
 
@@ -53,7 +55,12 @@ impl Filtered<'_> {
 }
 
 impl Taps {
-    pub fn add(table: &mut Ruleset, filtered: &[Filtered<'_>], leaving: &BTreeSet<String>) -> Self {
+    pub fn add(
+        table: &mut Ruleset,
+        filtered: &[Filtered<'_>],
+        leaving: &BTreeSet<String>,
+        arrivals: &Arrivals,
+    ) -> Self {
         let all = filtered.iter().map(|it| &it.tap).chain(leaving).map(|tap| interface(tap).to_vec());
         let gateways = VERSIONS.map(|version| {
             let elements = filtered.iter().filter_map(|it| {
@@ -70,6 +77,7 @@ impl Taps {
             all: table.add_set("filtered", &[Type::Interface], all),
             on_lan: add_set(table, "on_lan", filtered.iter().filter(|it| !it.is_nat())),
             migrated: add_set(table, "migrated", filtered.iter().filter(|it| it.port.has_migrated)),
+            arriving: add_set(table, "arriving", filtered.iter().filter(|it| arrivals.contains(&it.tap))),
             gateways,
         }
     }

@@ -111,6 +111,11 @@ pub enum SetChange {
     Add(Duration),
     Update(Duration),
     Delete,
+    /// Counts the packet for the element, and ends the rule unless the element's packets exceed this rate.
+    Throttle {
+        per_second: u32,
+        burst: u32,
+    },
 }
 
 /// The fields that identify a tracked connection.
@@ -285,6 +290,16 @@ impl SetChange {
         let (operation, life) = match self {
             Self::Add(life) => (0, life),
             Self::Update(life) => (1, life),
+            Self::Throttle { per_second, burst } => {
+                const IF_EXCEEDED: u32 = 1;
+                let rate = Attributes::default()
+                    .bytes(1, &u64::from(per_second).to_be_bytes())
+                    .bytes(2, &1_u64.to_be_bytes());
+                let limit = Attributes::default()
+                    .text(1, "limit")
+                    .nested(2, &rate.number(3, burst).number(5, IF_EXCEEDED));
+                return Self::Update(Duration::from_secs(60)).attributes(element.nested(7, &limit));
+            }
             Self::Delete => return element.number(3, 2),
         };
         element.number(3, operation).bytes(6, &(life.as_millis() as u64).to_be_bytes())

@@ -19,6 +19,7 @@ const DELETE_CHAIN: u8 = 5;
 const DELETE_RULES: u8 = 8;
 const GET_SET: u8 = 10;
 const DELETE_SET: u8 = 11;
+const GET_ELEMENTS: u8 = 13;
 
 /// Sets with the same name are taken to be equal, so a set whose definition changes needs a new name.
 #[derive(Clone, Debug)]
@@ -193,6 +194,18 @@ impl Ruleset {
             add(DELETE_SET, 0, table().text(2, name));
         }
         messages
+    }
+
+    /// Whether the kernel has any element in this set of the table. Lists them all, so the set should be small.
+    ///
+    /// # Errors
+    /// When the kernel does not have the set.
+    pub fn has_elements(&self, set: &str) -> io::Result<bool> {
+        let (mut has_any, of_set) = (false, Attributes::default().text(1, &self.name).text(2, set));
+        dump(GET_ELEMENTS, self.family as u8, &of_set, |_, _, body| {
+            has_any |= find(body, 3).is_some_and(|list| !list.is_empty())
+        })?;
+        Ok(has_any)
     }
 
     pub fn removal(&self) -> Vec<Message> {

@@ -216,9 +216,13 @@ fn open() -> io::Result<Connection> {
 
 /// A batch is one datagram, whatever its size.
 fn send(socket: &Socket, bytes: &[u8]) -> io::Result<()> {
-    use nix::sys::socket::{setsockopt, sockopt::SndBufForce};
+    use nix::sys::socket::{
+        setsockopt,
+        sockopt::{SndBuf, SndBufForce},
+    };
     let room = (bytes.len() + 4096).max(1 << 17);
-    let _ = setsockopt(socket, SndBufForce, &room);
+    // Without the privilege, the kernel grants as much as `net.core.wmem_max` allows.
+    let _ = setsockopt(socket, SndBufForce, &room).or_else(|_| setsockopt(socket, SndBuf, &room));
     let sent = socket.send_to(bytes, &SocketAddr::new(0, 0), 0)?;
     if sent == bytes.len() {
         Ok(())

@@ -5,6 +5,7 @@ mod connections;
 mod essentials;
 mod explained;
 mod failures;
+mod limits;
 mod records;
 mod site;
 mod table;

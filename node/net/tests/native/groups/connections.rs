@@ -197,6 +197,24 @@ fn connections_survive_a_migration_that_opens_no_port() {
 }
 
 #[test]
+fn removing_a_rule_ends_connections_that_were_idle_since_a_migration() {
+    if !is_possible("removing_a_rule_ends_connections_that_were_idle_since_a_migration") {
+        return;
+    }
+    let mut site = Site::new(records(), 0);
+    let [continued, idle] = ["till1", "till2"].map(|till| direct(&site, till, "db", 6000));
+    site.migrate("db", 2);
+    site.restart_daemon(2);
+    site.follow();
+    continued.iter().for_each(Connection::carries_data);
+    site.migrate("db", 0);
+    site.migrate("db", 2);
+    site.records.set_rules(DATABASE, vec![all_egress()]);
+    site.follow();
+    are_cut(&idle);
+}
+
+#[test]
 fn only_established_connections_are_remembered_for_days() {
     if !is_possible("only_established_connections_are_remembered_for_days") {
         return;

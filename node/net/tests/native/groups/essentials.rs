@@ -2,6 +2,7 @@
 
 use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
+use std::os::fd::AsRawFd;
 use std::time::Duration;
 
 use holm_model::security_group::{Remote, UDP};
@@ -105,6 +106,36 @@ fn fragments_and_icmp_errors_follow_their_flow() {
         }
         assert_eq!(received(), before, "no fragment of a refused datagram arrives");
     }
+}
+
+#[test]
+fn neighbour_discovery_cannot_carry_data_through_a_router() {
+    if !is_possible("neighbour_discovery_cannot_carry_data_through_a_router") {
+        return;
+    }
+    let site = Site::new(datagrams(), 0);
+    site.host("nas").sh("ip route add default via 2001:db8::100");
+    site.host("client").sh("ip address add 2001:db8:9::9/128 dev lo
+         nft 'add table ip6 t; add chain ip6 t c { type filter hook prerouting priority 0; }
+              add rule ip6 t c ip6 daddr 2001:db8:9::9 counter'");
+    site.host("nas").run(|| {
+        use nix::sys::socket::{
+            self, AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrStorage,
+        };
+        let raw =
+            socket::socket(AddressFamily::Inet6, SockType::Raw, SockFlag::SOCK_CLOEXEC, SockProtocol::IcmpV6)
+                .unwrap();
+        socket::setsockopt(&raw, socket::sockopt::Ipv6Ttl, &255).unwrap();
+        let to = SockaddrStorage::from("[2001:db8:9::9]:0".parse::<SocketAddr>().unwrap());
+        for kind in [133, 135, 136] {
+            socket::sendto(raw.as_raw_fd(), &[kind; 64], &to, MsgFlags::empty()).expect("it is sent");
+        }
+    });
+    // The guest still finds its router and answers it. This datagram takes the same way as the messages.
+    let socket = socket_to(&site, "client", "nas", 514, true);
+    socket.send(&[1]).expect("it is sent");
+    assert_eq!(dual_stack::next(&socket), 1);
+    assert!(site.host("client").sh("nft list table ip6 t").contains("packets 0 "));
 }
 
 #[test]

@@ -112,7 +112,7 @@ fn explained(records: &Records, call: Call) -> Option<Result> {
 }
 
 /// Whether a node translates the call, and its packets then return to that node through the second cable. With
-/// `br_netfilter` the node tracks them twice, which breaks such calls with or without groups.
+/// `br_netfilter` the node tracks them twice and may change their ports after the tap's rules, so replies can be lost.
 fn crosses_a_node_twice(records: &Records, call: &Call) -> bool {
     let guest = |name: &str| {
         VMS.iter().find(|(vm, ..)| *vm == name).map(|(_, n, _)| (is_on_lan(*n), records.node_of(*n)))

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use holm_model::security_group::{Remote, TCP};
@@ -17,7 +17,7 @@ use super::site::Site;
 use super::table::{DATABASE, STORAGE, TABLE, TILLS, calls, database_rules, shop};
 use crate::dual_stack::until;
 use crate::namespace::{Namespace, is_possible};
-use crate::node::port;
+use crate::node::{Node, port};
 
 /// Makes a run of this test program act as the daemon with this run directory.
 const AS_DAEMON: &str = "HOLM_TEST_DAEMON_RUN_DIR";
@@ -126,6 +126,42 @@ fn rules_that_another_program_removes_are_restored() {
     assert_eq!(generation(&site), before, "correct rules are left alone");
 }
 
+/// The kernel refuses changes of a table that belongs to another process.
+fn occupy_table(site: &Site, node: usize, family: &str) -> Child {
+    let Node { namespace, host } = &site.nodes[node];
+    let owner =
+        namespace.command("nft").arg("-i").stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    writeln!(
+        owner.stdin.as_ref().unwrap(),
+        "add table {family} {}_groups {{ flags owner; }}",
+        host.scope.table()
+    )
+    .unwrap();
+    until("the table exists", || namespace.sh("nft list tables").contains("_groups"));
+    owner
+}
+
+#[test]
+fn node_without_a_guard_neither_forwards_nor_is_trusted() {
+    if !is_possible("node_without_a_guard_neither_forwards_nor_is_trusted") {
+        return;
+    }
+    let mut site = Site::new(Records::new(), 0);
+    let mut owner = occupy_table(&site, 2, "inet");
+    site.records = shop();
+    let problems = [0, 1, 2].map(|node| site.look(node).problems.len());
+    assert_eq!(problems, [0, 0, 1]);
+    let through =
+        [("client", "node2", TCP, 8080, Allowed, Allowed), ("pc2", "node3", TCP, 8080, Refused, Refused)];
+    check(&site, &calls(&through), "while node 3 has no guard");
+    site.records.unfiltered = Some(2);
+    site.look(0);
+    let from =
+        [("kiosk", "node1", TCP, 8080, Refused, Refused), ("node3", "node1", TCP, 8080, Refused, Refused)];
+    check(&site, &calls(&[from, through].concat()), "after node 3 has reported that it cannot filter");
+    owner.kill().and_then(|()| owner.wait()).expect("the owner ends");
+}
+
 #[test]
 fn refused_rules_block_only_the_interfaces_with_groups() {
     if !is_possible("refused_rules_block_only_the_interfaces_with_groups") {
@@ -133,18 +169,7 @@ fn refused_rules_block_only_the_interfaces_with_groups() {
     }
     let mut site = Site::new(Records::new(), 0);
     let scope = site.nodes[0].host.scope;
-    // The kernel refuses changes of a table that belongs to another process.
-    let mut owner = site
-        .host("node1")
-        .command("nft")
-        .arg("-i")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
-    writeln!(owner.stdin.as_ref().unwrap(), "add table bridge {}_groups {{ flags owner; }}", scope.table())
-        .unwrap();
-    until("the table exists", || site.host("node1").sh("nft list tables").contains("_groups"));
+    let mut owner = occupy_table(&site, 0, "bridge");
     site.records.set_rules(DATABASE, database_rules());
     site.records.set_rules(TILLS, Vec::new());
     site.records.set_groups("db", &[DATABASE]);

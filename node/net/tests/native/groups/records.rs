@@ -40,6 +40,10 @@ pub struct Records {
     pub state: State,
     /// The VM that has migrated, and its previous node.
     pub migrated: Option<(u8, usize)>,
+    /// The VM that is migrating, and its destination.
+    pub incoming: Option<(u8, usize)>,
+    /// A node that has reported that it cannot filter.
+    pub unfiltered: Option<usize>,
 }
 
 pub fn number(vm: &str) -> u8 {
@@ -105,7 +109,7 @@ impl Records {
             });
             state.nodes.insert(NodeId(n), serde_json::from_value(node).expect("a node"));
         }
-        let mut records = Self { state, migrated: None };
+        let mut records = Self { state, migrated: None, incoming: None, unfiltered: None };
         for (name, n, node) in VMS {
             let (network, ip) = if is_on_lan(n) { (LAN, [192, 0, 2, n]) } else { (NAT, [10, 86, 0, n]) };
             let publish = if name == "db" { PUBLISHED.to_vec() } else { Vec::new() };
@@ -176,6 +180,10 @@ impl Records {
                 node_port: it.node_port,
                 guest_port: it.guest_port,
             });
+            if self.incoming == Some((n, me)) {
+                let options = record.options.clone();
+                nat.ports.push(desired::Port { options, is_incoming: true, has_migrated: true, ..port(n) });
+            }
             if node == me {
                 let (options, has_migrated) =
                     (record.options.clone(), self.migrated.is_some_and(|it| it.0 == n));
@@ -212,13 +220,20 @@ impl Records {
                 address,
             }));
         }
+        let mut policy = Policy::of(&self.state, NodeId(me as u64 + 1));
+        if let Some((n, _)) = self.incoming.filter(|(_, to)| *to == me) {
+            let of_source = Policy::of(&self.state, NodeId(self.node_of(n) as u64 + 1));
+            policy.rules.extend(of_source.rules);
+            policy.members.extend(of_source.members);
+        }
         DesiredState {
             networks: vec![nat, lan],
             published_elsewhere,
             ipv6_address: node_addresses(me)[1].to_string().parse().ok(),
             members: (0..3).filter(|node| *node != me).flat_map(node_addresses).collect(),
+            unfiltered_members: self.unfiltered.into_iter().flat_map(node_addresses).collect(),
             node: me as u64 + 1,
-            policy: Policy::of(&self.state, NodeId(me as u64 + 1)),
+            policy,
             ..DesiredState::default()
         }
     }

@@ -79,9 +79,12 @@ impl Site {
         self.guests.insert(n, guest);
     }
 
-    /// Moves a running guest to another node.
+    /// Moves a running guest of the `nat` network to another node.
     pub fn migrate(&mut self, name: &str, to: usize) {
         let n = number(name);
+        self.records.incoming = Some((n, to));
+        self.follow();
+        self.records.incoming = None;
         self.records.migrated = Some((n, self.records.node_of(n)));
         self.records.place(name, to);
         self.follow();
