@@ -129,5 +129,5 @@ pub fn port_and_protocol<'a>(
 /// Also true for a mistyped address, so that the error is about the address and not about a missing group.
 fn looks_like_address(text: &str) -> bool {
     text.contains([':', '/'])
-        || text.contains('.') && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')
+        || text.contains('.') && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'.' | b'-'))
 }

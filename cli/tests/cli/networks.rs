@@ -48,6 +48,8 @@ fn explain_follows_the_rules_and_names_the_one_that_decides() {
     ] {
         assert_eq!(verdict(question), "blocked", "{question}");
     }
+    good(&dev, "security-group allow dbs --from 10.86.0.1 --port 2222");
+    assert_eq!([verdict("n1 db:2222"), verdict("n1 db:5432")], ["allowed", "blocked"]);
     good(&dev, "network set default --ipv6 on");
     for question in ["till db:5432", "till db:5432 --family ipv6", "till 198.51.100.7:443"] {
         assert_eq!(verdict(question), "allowed", "{question}");
@@ -85,6 +87,9 @@ fn refusals_name_their_cause_and_change_nothing() {
         ("security-group allow dbs --from nobody", "holm security-group list"),
         ("security-group allow dbs --from tills --port 5432", "already has this rule"),
         ("security-group revoke dbs 2 9", "9 is not a rule"),
+        ("security-group create any", "every address"),
+        ("security-group allow dbs --from 10.0.0.7-10.0.0.9", "is not an address or a subnet"),
+        ("network explain db 224.0.0.18 --protocol vrrp", "name one of the receivers"),
         ("security-group create dbs", "already"),
         ("security-group delete dbs", "VM db"),
         ("security-group delete tills", "a rule of security group dbs"),

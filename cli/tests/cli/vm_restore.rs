@@ -226,7 +226,11 @@ fn restored_vm_never_loses_its_security_groups_or_limits() {
     assert!(messages.contains("is restored without extra address 10.71.0.201"), "{messages}");
     assert_eq!(options("till"), json!(["front", ["tills"], 2_000_000, ["10.71.0.200"]]));
 
-    run("vm delete till rival");
+    let messages = site.restore(&[&folder, "--name", "copy"]);
+    assert!(messages.contains("the original VM may still use it"), "{messages}");
+    assert_eq!(options("copy"), json!(["front", ["tills"], 2_000_000, null]));
+
+    run("vm delete till rival copy");
     run("network delete front");
     site.restore(&[&folder]);
     assert_eq!(options("till"), json!(["default", ["tills"], 2_000_000, null]));

@@ -144,6 +144,12 @@ impl From<Reason> for Failure {
                 "first detach the volume with `holm vm detach VM {name}`, or delete the VM. If the volume is already being \
                  detached, `holm vm show VM` shows the progress"
             )),
+            Reason::InUse { kind: Kind::SecurityGroup, .. } => new(Code::InUse).hint(
+                "give its VMs other groups with `holm vm set VM --security-group GROUP`, and remove the rules that name it with \
+                 `holm security-group revoke`",
+            ),
+            Reason::InUse { kind: Kind::Network, name, .. } => new(Code::InUse)
+                .hint(format!("first disconnect its VMs with `holm vm interface detach VM {name}`")),
             Reason::InUse { .. } => new(Code::InUse).hint("first delete the records that use it"),
             Reason::WrongState { .. } | Reason::Infeasible { .. } => new(Code::WrongState),
             Reason::KeyReused => {

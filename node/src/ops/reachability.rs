@@ -1,12 +1,14 @@
 //! Answers whether a connection would pass. The model decides that; this module resolves the names and words the result.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use holm_api::{Reachability, ReachabilityQuery, ReachabilityStep, ReachabilityVerdict};
+use holm_model::network::NetworkKind;
 use holm_model::reachability::{self, Endpoint, Question, Stage, Step, Verdict};
 use holm_model::security_group::{Family, TCP, has_ports, protocol_name};
 use holm_model::{NetworkId, State as Model};
 use holm_wording::Worded;
+use ipnet::IpNet;
 
 use super::security_groups::request::read_protocol;
 use super::{Failure, Project, Result, networks};
@@ -22,8 +24,10 @@ pub fn explain(state: &Model, project: &Project, query: &ReachabilityQuery) -> R
     }
     let literal = [&query.from, &query.to].into_iter().find_map(|text| text.parse::<IpAddr>().ok());
     let preferred = query.family.or(literal.map(Family::of));
-    let from = endpoint(state, project, "from", &query.from, preferred)?;
     let to = endpoint(state, project, "to", &query.to, preferred)?;
+    let gateway = own_gateway(state, &query.from, to, preferred)
+        .filter(|_| project.find_vm(state, &query.from).is_err());
+    let from = gateway.map_or_else(|| endpoint(state, project, "from", &query.from, preferred), Ok)?;
     let question = Question {
         from,
         to,
@@ -55,23 +59,46 @@ fn endpoint(
     text: &str,
     family: Option<Family>,
 ) -> Result<Endpoint> {
-    if let Ok(address) = text.parse::<IpAddr>() {
-        return Ok(Endpoint::Address(address.to_canonical()));
+    if let Ok(address) = text.parse::<IpAddr>().map(|address| address.to_canonical()) {
+        if address.is_multicast() || address == Ipv4Addr::BROADCAST {
+            let message =
+                "must be the address of one machine. For multicast or broadcast, name one of the receivers";
+            return Err(Failure::invalid_query(field, message));
+        }
+        return Ok(Endpoint::Address(address));
+    }
+    if text.parse::<IpNet>().is_ok() {
+        return Err(Failure::invalid_query(field, "must be one address, not a subnet"));
     }
     let no_vm = match project.find_vm(state, text) {
         Ok(vm) => return Ok(Endpoint::Vm(vm.id)),
         Err(failure) => failure,
     };
     let Some(node) = state.find_node(text) else { return Err(no_vm) };
-    let addresses = reachability::addresses_of(node);
-    let address = addresses.min_by_key(|address| family.is_some_and(|family| family != Family::of(*address)));
+    let mut addresses = reachability::addresses_of(node);
+    let address = addresses.find(|address| family.is_none_or(|family| family == Family::of(*address)));
     address.map(Endpoint::Address).ok_or_else(|| {
+        let (name, family) =
+            (&node.name, family.map_or_else(|| "IP".to_owned(), |family| family.to_string()));
         Failure::invalid_query(
             field,
-            format!("names node `{}`, whose IP address the cluster does not record", node.name),
+            format!("names node `{name}`, for which the cluster knows no {family} address"),
         )
-        .hint("ask about the connection between the VMs themselves")
+        .hint("name the client's address and the VM instead, or check the node's network configuration")
     })
+}
+
+/// The gateway from which the node `name` calls the VM `to`, if it runs that VM on a `nat` network.
+fn own_gateway(state: &Model, name: &str, to: Endpoint, family: Option<Family>) -> Option<Endpoint> {
+    let Endpoint::Vm(vm) = to else { return None };
+    let (node, holder) = (state.find_node(name)?, state.vms.get(&vm)?.claim.as_ref()?.node);
+    let network = state.networks.get(&state.ports_of(vm).first()?.network)?;
+    let gateway = match family {
+        Some(Family::Ipv6) => IpAddr::V6(network.gateway6()?),
+        _ => IpAddr::V4(network.gateway()?),
+    };
+    (node.id == holder && matches!(network.kind, NetworkKind::Nat { .. }))
+        .then_some(Endpoint::Address(gateway))
 }
 
 fn family(mut chosen: Option<Family>, ends: [(&str, Endpoint); 2]) -> Result<Family> {

@@ -16,6 +16,12 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateSecurityGroup) -> R
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
     checked_name(&body.name)?;
+    if body.name == "any" {
+        return Err(Failure::invalid(
+            "name",
+            "cannot be `any`, which means every address in a rule. Choose another name",
+        ));
+    }
     let id = SecurityGroupId(Uuid::now_v7());
     perform(&app.raft, intent, Basis::Fresh, |state| {
         let project = intent.project.known(state)?;

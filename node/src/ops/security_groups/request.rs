@@ -34,7 +34,11 @@ pub fn rule(wanted: &NewSecurityRule, group: &FindGroup<'_>) -> Result<Rule> {
 /// A subnet or a single address, of either family.
 pub fn read_subnet(field: &str, text: &str) -> Result<IpNet> {
     let subnet = text.trim().parse().or_else(|_| text.trim().parse::<IpAddr>().map(IpNet::from));
-    let message = || format!("{text:?} is not an address or a subnet. Write it as 10.0.0.7 or 10.0.0.0/24");
+    let message = || {
+        format!(
+            "{text:?} is not an address or a subnet. Write one address, such as 10.0.0.7, or a subnet, such as 10.0.0.0/24"
+        )
+    };
     subnet.map_err(|_| Failure::invalid(field, message()))
 }
 

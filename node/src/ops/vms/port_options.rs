@@ -53,10 +53,20 @@ pub fn require_administrator(caller: &Caller) -> Result<()> {
 fn read_extra_address(text: &str) -> Result<ExtraAddress> {
     let (subnet, mac) = text.split_once('@').map_or((text, None), |(subnet, mac)| (subnet, Some(mac)));
     let mac = mac.map(|mac| mac.trim().parse()).transpose();
-    Ok(ExtraAddress {
-        subnet: read_subnet("extra_addresses", subnet)?,
-        mac: mac.map_err(|error| Failure::invalid("extra_addresses", error))?,
-    })
+    let subnet = read_subnet("extra_addresses", subnet)?;
+    let (address, whole) = (subnet.addr(), subnet.trunc());
+    if address.is_multicast() {
+        let message = format!("{address} is a multicast address. Guests can send to it, but never from it");
+        return Err(Failure::invalid("extra_addresses", message));
+    }
+    if subnet != whole {
+        let message = format!(
+            "{subnet} is an address with a prefix. Write {address} for this one address, or {whole} to let the guest \
+             use every address of that subnet"
+        );
+        return Err(Failure::invalid("extra_addresses", message));
+    }
+    Ok(ExtraAddress { subnet, mac: mac.map_err(|error| Failure::invalid("extra_addresses", error))? })
 }
 
 #[cfg(test)]
@@ -68,7 +78,7 @@ mod tests {
         for text in ["10.0.0.9", "10.1.0.0/16", "fd00::9@00:00:5e:00:02:01"] {
             assert_eq!(read_extra_address(text).unwrap().to_string(), text);
         }
-        for text in ["", "10.0.0.9@", "@00:00:5e:00:02:01", "router"] {
+        for text in ["", "10.0.0.9@", "@00:00:5e:00:02:01", "router", "224.0.0.18", "10.0.0.9/24"] {
             assert_eq!(read_extra_address(text).unwrap_err().field.as_deref(), Some("extra_addresses"));
         }
     }

@@ -41,13 +41,12 @@ export function AllowPanel({ group, groups }: { group: SecurityGroup; groups: Se
     notify(`Changed the rules of ${name}.`);
   }
 
-  // In a command, `any` means every address, so a group with that name needs its id.
-  const groupOperand = remoteGroup?.name === 'any' ? remote : (remoteGroup?.name ?? remote);
   return (
     <FormPanel
       title={`Add a rule to ${name}`}
       command={holm('security-group allow', [name], {
-        [direction === 'ingress' ? 'from' : 'to']: remote === 'subnet' ? subnet || 'SUBNET' : groupOperand,
+        [direction === 'ingress' ? 'from' : 'to']:
+          remote === 'subnet' ? subnet || 'SUBNET' : (remoteGroup?.name ?? remote),
         protocol,
         port: ports,
         description,

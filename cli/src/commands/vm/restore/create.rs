@@ -84,6 +84,11 @@ pub async fn run(
             is_on_default = true;
         }
         is_copy |= setting == Setting::Mac;
+        // Extra addresses can be shared, so the cluster would let a copy take over the address of its original.
+        while is_copy && let Some(item) = Setting::ExtraAddress.items(&body).first() {
+            warn(&format!("VM {name} is restored without {item}, because the original VM may still use it"));
+            Setting::ExtraAddress.remove(&mut body, 0);
+        }
     };
     output::warn(&vm.warnings);
     if is_tracked {
