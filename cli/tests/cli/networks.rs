@@ -90,7 +90,7 @@ fn refusals_name_their_cause_and_change_nothing() {
         ("security-group create any", "every address"),
         ("security-group allow dbs --from 10.0.0.7-10.0.0.9", "is not an address or a subnet"),
         ("network explain db 224.0.0.18 --protocol vrrp", "name one of the receivers"),
-        ("security-group create dbs", "already"),
+        ("security-group create dbs", "is taken"),
         ("security-group delete dbs", "VM db"),
         ("security-group delete tills", "a rule of security group dbs"),
         ("network create other --subnet 10.90.0.128/25", "overlaps"),

@@ -90,7 +90,7 @@ impl CellClient {
         if record.ports != prepared_ports {
             return Err(MoveError::abandon(codes::move_networks_changed()));
         }
-        self.copy_disk(there, &path, restore)
+        self.copy_disk(there, &path, &record.ports, restore)
             .await
             .map_err(|error| error.about(|why| codes::move_disk_failed(why)))?;
         there.copy_metadata(&path, &record).await?;

@@ -61,15 +61,27 @@ impl Source {
     }
 }
 
+fn has_options(port: &holm_api::Port) -> bool {
+    !port.security_groups.is_empty()
+        || !port.extra_addresses.is_empty()
+        || port.ingress_bits_per_s.or(port.egress_bits_per_s).is_some()
+}
+
 impl CellClient {
     /// Copies the disk of the VM at `path`, if it has one, from this cell to `there`.
     pub(super) async fn copy_disk(
         &self,
         there: &CellClient,
         path: &str,
+        ports: &[holm_api::Port],
         restore: Option<BeginRestore>,
     ) -> Result<(), MoveError> {
-        let body = self.open(Method::GET, &format!("{path}/backup"), &[], Body::empty()).await?.into_body();
+        // A cell of an earlier release has no options, and does not know the parameter.
+        let target = match ports.iter().any(has_options) {
+            true => format!("{path}/backup?format={}", holm_api::backup::FORMAT_WITH_INTERFACE_OPTIONS),
+            false => format!("{path}/backup"),
+        };
+        let body = self.open(Method::GET, &target, &[], Body::empty()).await?.into_body();
         let failure = Arc::new(OnceLock::new());
         let source = Source { body, parts: BackupParts::default(), failure: failure.clone() };
         self.send_disk(there, path, source, restore).await.map_err(|error| match failure.get() {
@@ -87,6 +99,10 @@ impl CellClient {
         restore: Option<BeginRestore>,
     ) -> Result<(), RequestError> {
         let backup = source.record().await.map_err(|error| RequestError::Unreachable(error.to_string()))?;
+        if !backup.volumes.is_empty() {
+            let error = source.fail("the VM has local volumes, which cannot move to another cell".to_owned());
+            return Err(RequestError::Unreachable(error.to_string()));
+        }
         if let Some(mut restore) = restore {
             // Only now is it known whether there is a disk. A restore without one releases the copy at once.
             restore.disk_sha256.take_if(|_| backup.disk_bytes.is_none());

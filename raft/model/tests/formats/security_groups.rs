@@ -3,9 +3,12 @@
 
 use holm_model::command::*;
 use holm_model::flavor::Size;
+use holm_model::migration_facts::MigrationFacts;
 use holm_model::network::{NetworkKind, NetworkSettings};
+use holm_model::node::NodeReport;
 use holm_model::port::{ExtraAddress, Mac, PortOptions};
 use holm_model::security_group::{Direction, Family, Remote, Rule, TCP};
+use holm_model::vm::Hardware;
 use holm_model::*;
 
 use super::{committed, entry, steered, uuid};
@@ -98,7 +101,30 @@ pub fn commands() -> Vec<Command> {
 fn new_fields_of_older_commands_need_version_6_and_are_written_unchanged() {
     let live = SetVmPorts { vm: VmId(uuid(61)), ports: Vec::new(), is_live: true, expected: None };
     let with_options = SetVmPorts { ports: ports(), is_live: false, ..live.clone() };
+    let ipv6_address = "2001:db8::1".parse().ok();
+    let migration = Some(MigrationFacts { lacks_filtering: true, ipv6_address, ..MigrationFacts::default() });
+    let (node, peer_addr, api_addr) = (NodeId(1), "10.0.0.1:7461".into(), "10.0.0.1:7460".into());
+    let facts = ReportNode {
+        node,
+        sequence: 1,
+        peer_addr,
+        api_addr,
+        report: NodeReport { migration, ..super::report() },
+    };
+    let interfaces = vec![Mac([0x52, 0x54, 0, 1, 2, 3])];
+    let has = Some(Hardware { vcpus: 1, memory_mib: 64, disk_gib: 1, volumes: Vec::new(), interfaces });
+    let hardware = ReportHardware {
+        node,
+        vm: super::vm(),
+        epoch: super::epoch(),
+        run: 2,
+        revision: Revision(42),
+        obstacle: None,
+        has,
+    };
     for (name, command) in [
+        ("ReportNode-networks", Command::ReportNode(facts)),
+        ("ReportHardware-interfaces", Command::ReportHardware(hardware)),
         ("CreateNetwork-settings", network()),
         ("CreateVm-port-options", vm()),
         ("SetVmPorts-live", Command::SetVmPorts(live)),
@@ -125,6 +151,8 @@ fn a_snapshot_with_security_groups_is_read_and_written_unchanged() {
         assert!(matches!(applied.reply, Reply::Done(_)), "{:?}: {:?}", entry.proposal.command, applied.reply);
         invariant::check(&state).unwrap();
     }
+    // Only a running VM gets an interface on a spare tap.
+    state.ports.get_mut(&VmId(uuid(61))).unwrap()[0].slot = Some(9);
     let bytes = snapshot::encode(&state);
     let committed = committed("snapshot-security-groups.mp", &bytes);
     assert_eq!(snapshot::decode(&committed).unwrap(), state);

@@ -85,6 +85,8 @@ fn an_encrypted_network_keeps_the_cluster_closed_and_its_vms_on_nodes_with_wireg
         change_report(state, sequence, |report| report.replication = Some(Box::new(facts)));
     };
     report_mesh(&mut state, 2, None);
+    let key = SetNodeKey { node: NodeId(1), key: secret::Digest([1; 32]) };
+    tell(&mut state, Command::SetNodeKey(key)).unwrap();
     state.access.mode = access::AccessMode::Closed;
     let encrypt = |is_encrypted| {
         let settings = NetworkSettings { is_encrypted, ..NetworkSettings::default() };
