@@ -18,7 +18,7 @@ codes! {
     route_to_gateway();
     route_extra_address(address);
     route_unused_address(address, network);
-    route_not_published(port, node);
+    route_not_published(node, port);
     route_translated();
     filter_of_other_project();
     filter_no_groups(vm);
