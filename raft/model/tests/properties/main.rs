@@ -168,7 +168,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_history_keeps_the_invariants(steps in proptest::collection::vec(step(), 1..200)) {
+    fn any_history_keeps_the_invariants(
+        steps in proptest::collection::vec(prop_oneof![12 => step(), 1 => steps::security()], 1..200)
+    ) {
         let mut state = begin();
         let mut other = state.clone();
         for (n, step) in steps.iter().enumerate() {

@@ -312,19 +312,9 @@ pub fn trouble(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strategy
             kind: NetworkKind::Nat { subnet: format!("10.9{n}.0.0/29").parse().expect("a subnet") },
         }))),
         1 => (0..2u8).prop_map(move |n| command(Command::DeleteNetwork(DeleteNetwork { id: network_id(n), expected: None }))),
-        2 => (vm.clone(), 0..12u8, any::<bool>()).prop_map(move |(v, ports, is_live)| command(Command::SetVmPorts(SetVmPorts {
-            vm: vm_id(v), is_live, ports: guest(ports).ports, expected: None,
+        2 => (vm.clone(), 0..12u8).prop_map(move |(v, ports)| command(Command::SetVmPorts(SetVmPorts {
+            vm: vm_id(v), is_live: false, ports: guest(ports).ports, expected: None,
         }))),
-        1 => (0..2u8, 0..2u8).prop_map(move |(n, remote)| command(Command::CreateSecurityGroup(CreateSecurityGroup {
-            id: security_group_id(n), name: format!("sg{n}"), description: String::new(),
-            rules: vec![Rule { remote: Remote::Group(security_group_id(remote)), ..Rule::default() }],
-        }))),
-        1 => (0..2u8).prop_map(move |n| command(Command::DeleteSecurityGroup(DeleteSecurityGroup { id: security_group_id(n), expected: None }))),
-        1 => (vm.clone(), 0..2u8).prop_map(move |(v, n)| {
-            let options = Some(PortOptions { groups: [security_group_id(n)].into(), ..PortOptions::default() });
-            let ports = vec![NewPort { options, ..NewPort::on(NetworkId::default()) }];
-            command(Command::SetVmPorts(SetVmPorts { vm: vm_id(v), ports, is_live: true, expected: None }))
-        }),
         2 => vm.clone().prop_map(|vm| Step::Vacated { vm }),
         1 => (vm.clone(), any::<bool>()).prop_map(move |(vm, confirm_node_off)| {
             command(Command::EvacuateVm(EvacuateVm { vm: vm_id(vm), confirm_node_off, admitted: judged(vm), expected: None }))
@@ -412,6 +402,34 @@ pub fn steering(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strateg
 
 pub fn group_id(n: u8) -> GroupId {
     GroupId(Uuid::from_u128(u128::from(n) + 5000))
+}
+/// Steps about security groups, and about the interfaces of running VMs.
+pub fn security() -> impl Strategy<Value = Step> {
+    let create = |(n, remote): (u8, u8)| {
+        let rules = vec![Rule { remote: Remote::Group(security_group_id(remote)), ..Rule::default() }];
+        let (id, name, description) = (security_group_id(n), format!("sg{n}"), String::new());
+        Command::CreateSecurityGroup(CreateSecurityGroup { id, name, description, rules })
+    };
+    let delete = |n: u8| {
+        Command::DeleteSecurityGroup(DeleteSecurityGroup { id: security_group_id(n), expected: None })
+    };
+    let change = |(vm, ports, group): (u8, u8, Option<u8>)| {
+        let options =
+            group.map(|n| PortOptions { groups: [security_group_id(n)].into(), ..PortOptions::default() });
+        let ports = guest(ports).ports.into_iter().map(|port| NewPort { options: options.clone(), ..port });
+        Command::SetVmPorts(SetVmPorts {
+            vm: vm_id(vm),
+            ports: ports.collect(),
+            is_live: true,
+            expected: None,
+        })
+    };
+    let commands = prop_oneof![
+        2 => (0..2u8, 0..2u8).prop_map(create),
+        1 => (0..2u8).prop_map(delete),
+        4 => (0..8u8, 0..12u8, proptest::option::of(0..2u8)).prop_map(change),
+    ];
+    commands.prop_map(Step::Command)
 }
 fn security_group_id(n: u8) -> SecurityGroupId {
     SecurityGroupId(Uuid::from_u128(u128::from(n) + 8500))
