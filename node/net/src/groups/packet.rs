@@ -22,7 +22,7 @@ pub enum Role {
     Server,
 }
 
-/// Packet marks, by which one chain passes its decision to a later one. They are cleared before the frame goes on.
+/// Packet marks that pass a decision from one chain to the next. They are cleared before the frame leaves the bridge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// The packet belongs to a published port and was checked before its addresses were translated.
