@@ -2,7 +2,7 @@
 //! addresses 192.0.2.`n + 1` and 2001:db8::`n + 1`, and the site has 192.0.2.100 and 2001:db8::100.
 
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use holm_net::desired::{DesiredState, Port};
 
@@ -69,15 +69,6 @@ pub fn configure(guest: &Guest, address: &str, router: &str) {
          ip address add {address}/64 dev eth0 nodad
          ip route add default via {router} dev eth0"
     ));
-}
-
-#[track_caller]
-pub fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !condition() {
-        assert!(begun.elapsed() < PATIENCE, "waited in vain until {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
 }
 
 /// A TCP server for both IP versions.

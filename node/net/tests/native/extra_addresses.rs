@@ -6,11 +6,11 @@ use holm_model::port::{ExtraAddress, PortOptions};
 use holm_net::desired::Port;
 
 use crate::dual_stack::{
-    GATEWAY, address, guest, listen, next, nodes, receiver, seen_as, send, settle, until, wanted,
+    GATEWAY, address, guest, listen, next, nodes, receiver, seen_as, send, settle, wanted,
 };
 use crate::guest::Guest;
 use crate::icmpv6::{Icmpv6, neighbour_message};
-use crate::namespace::{Namespace, is_possible};
+use crate::namespace::{Namespace, is_possible, until};
 use crate::node::port;
 
 const SHARED: [&str; 2] = ["10.86.0.100", "fd00:86::100"];

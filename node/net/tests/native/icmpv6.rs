@@ -7,8 +7,7 @@ use nix::sys::socket::{
     self, AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrIn6, sockopt,
 };
 
-use crate::dual_stack::until;
-use crate::namespace::Namespace;
+use crate::namespace::{Namespace, until};
 
 /// A type for experiments (RFC 4443), which marks the end of a series of messages.
 const MARK: u8 = 200;

@@ -4,9 +4,9 @@ use holm_net::desired::{Kind, Network, Port, Protocol, Publish, PublishedElsewhe
 
 use crate::dual_stack::{
     GATEWAY, ROUTER, address, configure, guest, is_closed, link_local, listen, nodes, receiver, seen_as,
-    settle, until, wanted,
+    settle, wanted,
 };
-use crate::namespace::is_possible;
+use crate::namespace::{is_possible, until};
 use crate::node::port;
 
 #[test]

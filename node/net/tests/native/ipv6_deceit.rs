@@ -2,11 +2,9 @@
 
 use std::net::UdpSocket;
 
-use crate::dual_stack::{
-    GATEWAY, address, guest, link_local, next, nodes, receiver, send, settle, until, wanted,
-};
+use crate::dual_stack::{GATEWAY, address, guest, link_local, next, nodes, receiver, send, settle, wanted};
 use crate::icmpv6::{Icmpv6, neighbour_message};
-use crate::namespace::is_possible;
+use crate::namespace::{is_possible, until};
 use crate::node::port;
 
 #[test]

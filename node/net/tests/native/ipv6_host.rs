@@ -2,9 +2,9 @@
 
 use holm_net::desired::DesiredState;
 
-use crate::dual_stack::{guest, nodes, settle, until, wanted};
+use crate::dual_stack::{guest, nodes, settle, wanted};
 use crate::icmpv6::Icmpv6;
-use crate::namespace::{Namespace, is_possible};
+use crate::namespace::{Namespace, is_possible, until};
 use crate::node::{Node, nat, port};
 
 const SETTINGS: &str =

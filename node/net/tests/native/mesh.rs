@@ -4,9 +4,9 @@ use std::net::TcpListener;
 
 use holm_net::mesh::Mesh;
 
-use crate::namespace::{Namespace, is_possible};
+use crate::namespace::{Namespace, is_possible, until};
 use crate::node::{Node, nat, port};
-use crate::wireguard::{MeshedNodes, config, until};
+use crate::wireguard::{MeshedNodes, config};
 
 /// A node whose site answers for 240.0.0.2 in plain text, and whose WireGuard interface is missing.
 fn guarded_node() -> (Node, Namespace) {

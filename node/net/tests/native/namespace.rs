@@ -12,6 +12,16 @@ use nix::sched::{CloneFlags, setns, unshare};
 /// Longest wait for something that has to happen: long enough for a busy machine, and hardly ever reached.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
+/// Waits until the condition holds, and fails the test if that takes too long.
+#[track_caller]
+pub fn until(what: &str, mut condition: impl FnMut() -> bool) {
+    let begun = Instant::now();
+    while !condition() {
+        assert!(begun.elapsed() < PATIENCE, "waited in vain until {what}");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
 /// A host of the test, in a network namespace of its own.
 #[derive(Clone)]
 pub struct Namespace(Arc<File>);

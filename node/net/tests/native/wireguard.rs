@@ -4,12 +4,11 @@ use std::io::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
 
 use holm_net::Scope;
 use holm_net::mesh::{Config, Mesh, Peer, PrivateKey};
 
-use crate::namespace::{Namespace, PATIENCE, is_possible};
+use crate::namespace::{Namespace, is_possible, until};
 use crate::node::Node;
 
 /// The nodes 192.0.2.1 and 192.0.2.2 on one switch.
@@ -64,15 +63,6 @@ pub fn config(own: u8, identities: [&str; 2]) -> Config {
     let endpoint = Some(SocketAddr::from(([192, 0, 2, other], 7461)));
     let peer = Peer { key: key(other).public(), address: [240, 0, 0, other].into(), endpoint };
     Config { key: key(own), port: 7461, address: [240, 0, 0, own].into(), peers: vec![peer] }
-}
-
-#[track_caller]
-pub fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !condition() {
-        assert!(begun.elapsed() < PATIENCE, "waited in vain until {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
 }
 
 /// A process of `wireguard-go`, and the name of its interface.

@@ -11,8 +11,8 @@ use super::calls::check;
 use super::records::{Records, all_egress, group, ingress, subnet};
 use super::site::{Site, address};
 use super::table::{DATABASE, TILLS, calls};
-use crate::dual_stack::{self, until};
-use crate::namespace::{PATIENCE, is_possible};
+use crate::dual_stack;
+use crate::namespace::{PATIENCE, is_possible, until};
 
 /// The time in which data that must not arrive would have arrived.
 const SILENCE: Duration = Duration::from_millis(200);

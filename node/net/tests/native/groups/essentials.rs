@@ -14,7 +14,7 @@ use super::records::{Records, egress, group, ingress};
 use super::site::{Site, address};
 use crate::dual_stack;
 use crate::lan::{lan, lan_port};
-use crate::namespace::{Namespace, PATIENCE, is_possible};
+use crate::namespace::{Namespace, PATIENCE, is_possible, until};
 use crate::node::{Node, nat, port};
 
 fn socket_to(site: &Site, from: &str, to: &str, port: u16, is_ipv6: bool) -> UdpSocket {
@@ -85,7 +85,7 @@ fn fragments_and_icmp_errors_follow_their_flow() {
             let socket = socket_to(&site, from, to, 514, is_ipv6);
             // The first answer is lost if the server has to learn the MTU of the path.
             socket.set_read_timeout(Some(Duration::from_millis(300))).expect("a time limit");
-            dual_stack::until(&what, || {
+            until(&what, || {
                 socket.send(&[0xff; 5000]).expect(&what);
                 socket.recv(&mut [0; 9000]).is_ok_and(|length| length == 5000)
             });

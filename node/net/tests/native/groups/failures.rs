@@ -15,8 +15,7 @@ use super::calls::{Call, check, observe};
 use super::records::{Records, group, ingress, number};
 use super::site::Site;
 use super::table::{DATABASE, STORAGE, TABLE, TILLS, calls, database_rules, shop};
-use crate::dual_stack::until;
-use crate::namespace::{Namespace, is_possible};
+use crate::namespace::{Namespace, is_possible, until};
 use crate::node::{Node, port};
 
 /// Makes a run of this test program act as the daemon with this run directory.

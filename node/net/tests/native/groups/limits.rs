@@ -11,8 +11,7 @@ use super::calls::check;
 use super::records::Records;
 use super::site::Site;
 use super::table::{calls, shop};
-use crate::dual_stack::until;
-use crate::namespace::is_possible;
+use crate::namespace::{is_possible, until};
 
 /// Sends one datagram to each of so many ports of the test's client.
 fn open_flows(site: &Site, from: &str, count: u16) {

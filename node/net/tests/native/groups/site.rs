@@ -8,9 +8,9 @@ use tempfile::TempDir;
 
 use super::calls::Servers;
 use super::records::{Records, VMS, is_on_lan, node_addresses, number};
-use crate::dual_stack::{self, until};
+use crate::dual_stack;
 use crate::guest::Guest;
-use crate::namespace::Namespace;
+use crate::namespace::{Namespace, until};
 use crate::node::{Node, port};
 
 pub struct Site {
