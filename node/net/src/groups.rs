@@ -10,6 +10,7 @@ mod permits;
 mod published;
 mod recording;
 mod taps;
+mod watch;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -23,6 +24,7 @@ use self::arrivals::Arrivals;
 use self::packet::Side;
 use self::published::{Forwarded, Node};
 use self::taps::Taps;
+pub use self::watch::Watch;
 use crate::desired::{DesiredState, Kind, Network, Port, Protocol, Publish};
 use crate::host::replace_named;
 use crate::names::{Scope, tap_name};
@@ -110,6 +112,11 @@ impl Groups {
     pub fn has_overflowed(&self) -> bool {
         let table = self.loaded(Family::Bridge).filter(|table| !table.is_empty());
         table.is_some_and(|table| table.has_elements(recording::OVERFLOWS).unwrap_or(false))
+    }
+
+    pub fn watch(&self) -> Watch {
+        let tables = self.loaded.iter().filter(|table| !table.is_empty());
+        Watch(tables.map(|table| (table.family(), self.table())).collect())
     }
 
     /// Notes the filtered taps, and returns the earlier ones whose interfaces are gone. A guest may still have such a tap

@@ -10,7 +10,7 @@ use crate::bandwidth;
 use crate::desired::DesiredState;
 use crate::devices::{Device, Kind};
 use crate::firewall::Firewall;
-use crate::groups::Groups;
+use crate::groups::{Groups, Watch};
 use crate::host::{Error, Host, HostPlan};
 use crate::managers::Managers;
 use crate::names::Scope;
@@ -89,6 +89,11 @@ impl Networks {
     /// The scope of the names of its interfaces.
     pub fn scope(&self) -> Scope {
         self.host.scope
+    }
+
+    /// Watches the rules of the security groups that are now in force. Call `follow` when they are removed.
+    pub fn watch_groups(&self) -> Watch {
+        self.groups.watch()
     }
 
     /// Makes the host match the state of this revision; a state that is older than the last one changes nothing. Call

@@ -72,6 +72,7 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
             () = stop.cancelled() => {}
             () = app.networks.requested() => {}
             () = tokio::time::sleep(pause) => {}
+            () = reconciler.networks.watch_groups().removed() => {}
             Ok(()) = state.changed() => {
                 // A migrated guest is cut off until the networks have followed it, and a revoked rule must not linger.
                 let is_urgent = |now: &State| before_hand_over(now) != copying || changes_filtering(&checked, now);
@@ -129,7 +130,7 @@ impl Reconciler {
         }
     }
 
-    /// Compares the records, and checks the host if they changed or the last check is too old.
+    /// Compares the records, and checks the host if they changed, the last check is too old, or its rules are gone.
     fn check(&mut self, state: &State, me: NodeId, host: &HostNetworks, served_requests: u64) {
         let mut wanted = wanted(state, me, |peer| self.addresses.find(peer));
         host.add_queues(&mut wanted);
@@ -140,7 +141,8 @@ impl Reconciler {
         // Cleanup is never postponed twice, so a stream of starts cannot prevent it.
         let must_clean_up = std::mem::take(&mut self.has_postponed_work);
         let is_known = !must_clean_up
-            && self.latest.as_ref().is_some_and(|(latest, at)| *latest == wanted && at.elapsed() < age);
+            && self.latest.as_ref().is_some_and(|(latest, at)| *latest == wanted && at.elapsed() < age)
+            && !self.networks.watch_groups().is_removed();
         if is_known {
             let outcome = self.checked.outcome.clone();
             self.checked =

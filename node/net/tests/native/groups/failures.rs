@@ -15,7 +15,7 @@ use super::calls::{Call, check, observe};
 use super::records::{Records, group, ingress, number};
 use super::site::Site;
 use super::table::{DATABASE, STORAGE, TABLE, TILLS, calls, database_rules, shop};
-use crate::namespace::{Namespace, is_possible, until};
+use crate::namespace::{Namespace, PATIENCE, is_possible, until};
 use crate::node::{Node, port};
 
 /// Makes a run of this test program act as the daemon with this run directory.
@@ -123,6 +123,26 @@ fn rules_that_another_program_removes_are_restored() {
     let before = generation(&site);
     site.follow();
     assert_eq!(generation(&site), before, "correct rules are left alone");
+}
+
+#[test]
+fn flushed_rules_are_noticed_without_a_pass() {
+    if !is_possible("flushed_rules_are_noticed_without_a_pass") {
+        return;
+    }
+    let mut site = Site::new(shop(), 0);
+    let node = site.host("node1").clone();
+    let is_removed = |watch: groups::Watch| node.run(|| watch.is_removed());
+    node.sh("nft 'add table bridge other; delete table bridge other'");
+    assert!(!is_removed(site.watch(0)), "tables of other programs do not count");
+
+    node.sh("nft flush ruleset");
+    let watch = site.watch(0);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    node.run(|| runtime.block_on(async { tokio::time::timeout(PATIENCE, watch.removed()).await })).unwrap();
+
+    site.follow();
+    assert!(!is_removed(site.watch(0)));
 }
 
 /// The kernel refuses changes of a table that belongs to another process.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use holm_net::groups::Watch;
 use holm_net::{Networks, Outcome, tap_name};
 use tempfile::TempDir;
 
@@ -118,6 +119,10 @@ impl Site {
             let _runtime = self.runtime.enter();
             daemon.follow(1, wanted)
         })
+    }
+
+    pub fn watch(&self, node: usize) -> Watch {
+        self.daemons[node].watch_groups()
     }
 
     pub fn restart_daemon(&mut self, node: usize) {
