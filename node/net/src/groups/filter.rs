@@ -45,12 +45,21 @@ pub fn add(table: &mut Ruleset, taps: &Taps, forwarded: &Forwarded) {
         rules.extend([ARP, REVERSE_ARP].map(|kind| rule([&ether_type(kind), &ACCEPT])));
         rules.push(DROP.to_vec());
         let check = table.add_chain(format!("{}_check", side.name()), None, rules);
-        let enter = rule([&is_in(&[side.tap()], &taps.all), &goto(&check)]);
-        table.add_chain(side.name().to_owned(), hook(side, PRIORITY), vec![enter]);
+        let mut enter = VERSIONS.map(|version| shortcuts(Flows { side, version, edition })).concat();
+        enter.push(rule([&is_in(&[side.tap()], &taps.all), &goto(&check)]));
+        table.add_chain(side.name().to_owned(), hook(side, PRIORITY), enter);
         // Only accepted packets reach the second hook.
         let record = rule([&Mark::is_any_set(), &goto(&recording::add(table, side, edition))]);
         table.add_chain(format!("{}_accepted", side.name()), hook(side, PRIORITY + 1), vec![record]);
     }
+}
+
+/// Accepts the bulk of the traffic with one lookup and no jump. Only taps with groups have cached flows. First fragments
+/// and packets with extension headers reach the cache through the other chains.
+fn shortcuts(flows: Flows) -> [Rule; 2] {
+    [(Kind::Tcp, &has_only(ACK)[..]), (Kind::Udp, &[])].map(|(kind, flags)| {
+        rule([&flows.is_whole(kind), &is_version(flows.version), flags, &flows.is_cached(kind), &ACCEPT])
+    })
 }
 
 fn add_version(table: &mut Ruleset, flows: Flows, taps: &Taps, forwarded: &Forwarded) -> String {

@@ -146,6 +146,15 @@ impl Flows {
         self.fragment().has_any(&self.version.pick([0x3f, 0xff], [0xff, 0xf9]))
     }
 
+    /// Whether the packet is not a fragment, and a header of this kind directly follows its IP header.
+    pub fn is_whole(self, kind: Kind) -> Rule {
+        let mut conditions = kind.matches(self.version, &byte(Header::Network, self.version.pick(9, 6)));
+        if self.version == Version::V4 {
+            conditions.extend(self.fragment().masked(&[0x3f, 0xff], &[0, 0]));
+        }
+        conditions
+    }
+
     pub fn is_later_fragment(self) -> [Expression; 3] {
         self.fragment().has_any(&self.version.pick([0x1f, 0xff], [0xff, 0xf8]))
     }
