@@ -11,7 +11,7 @@ mod namespace;
 #[path = "../tests/native/node.rs"]
 mod node;
 
-use std::io::{self, BufWriter, Read};
+use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
@@ -20,6 +20,10 @@ use holm_model::security_group::{Direction, Remote, Rule, TCP};
 use holm_net::Networks;
 use holm_net::desired::DesiredState;
 use holm_net::nft::Nftables;
+use nix::sched::{CpuSet, sched_getaffinity, sched_setaffinity};
+use nix::sys::socket::setsockopt;
+use nix::sys::socket::sockopt::TcpCongestion;
+use nix::unistd::Pid;
 use serde_json::json;
 
 use crate::guest::Guest;
@@ -29,7 +33,8 @@ use crate::node::{Node, nat, port};
 const PORTS: u8 = 200;
 const RULES: u16 = 2_000;
 const SERVER_PORT: u16 = 5201;
-const TRANSFER_BYTES: u64 = 2 << 20;
+const BLOCK_BYTES: usize = 128 << 10;
+const PAIRS_PER_CONNECTION: usize = 10;
 
 struct Bench {
     node: Node,
@@ -73,12 +78,14 @@ impl Bench {
     fn new() -> Self {
         let run_dir = tempfile::tempdir().expect("a directory");
         let node = Node::new("192.0.2.1").beside(run_dir.path().to_str().expect("a plain path"));
+        // `br_netfilter` would slow both nodes down, and so make the rules look cheaper.
+        node.namespace.sh("cd /proc/sys/net; [ ! -d bridge ] || echo 0 > bridge/bridge-nf-call-iptables");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let (networks, site) = (node.networks(run_dir.path()), node.site());
         let mut bench = Self { node, networks, runtime, guests: Vec::new(), _site: site, _run_dir: run_dir };
         bench.follow(wanted(0, 0));
         for n in [2, 3] {
-            let guest = bench.node.guest(&port(n));
+            let guest = on_one_cpu(|| bench.node.guest(&port(n)));
             guest.configure(n);
             guest.namespace.sh("ip link set eth0 mtu 1450");
             bench.guests.push(guest);
@@ -93,6 +100,8 @@ impl Bench {
         let client =
             self.guests[0].namespace.run(|| TcpStream::connect(("10.86.0.3", SERVER_PORT))).expect("a call");
         client.set_nodelay(true).expect("a socket option");
+        // The default of most guests. BBR limits its rate by its own estimates, which differ between connections.
+        setsockopt(&client, TcpCongestion, &"cubic".into()).expect("a socket option");
         [client, server.accept().expect("the call").0]
     }
 
@@ -117,17 +126,72 @@ impl Bench {
     }
 }
 
-/// The megabits per second of a short transfer. The guests have no offloads, so the rules see every small frame.
-fn throughput([sender, receiver]: &[TcpStream; 2]) -> f64 {
+/// Runs `work`, and the threads that it starts, on one CPU and before other programs. The time that the rules take then
+/// always delays the transfer, and cannot hide on an idle CPU.
+fn on_one_cpu<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    let pinned = || {
+        let this_thread = Pid::from_raw(0);
+        let allowed = sched_getaffinity(this_thread).expect("the CPUs");
+        let mut one = CpuSet::new();
+        let last = (0..CpuSet::count()).rfind(|cpu| allowed.is_set(*cpu) == Ok(true)).expect("a CPU");
+        one.set(last).and_then(|()| sched_setaffinity(this_thread, &one)).expect("one CPU");
+        // SAFETY: the call takes plain numbers. If it is refused, the results only vary more.
+        unsafe { nix::libc::setpriority(nix::libc::PRIO_PROCESS, 0, -20) };
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(pinned).join().expect("the work ends"))
+}
+
+/// The seconds that a transfer takes.
+fn transfer([sender, receiver]: &[TcpStream; 2], blocks: usize) -> f64 {
+    let (mut sender, mut receiver) = (sender, receiver);
+    let (data, mut buffer) = (vec![1; BLOCK_BYTES], vec![1; BLOCK_BYTES]);
     let begun = Instant::now();
     std::thread::scope(|scope| {
-        scope.spawn(|| {
-            io::copy(&mut io::repeat(0).take(TRANSFER_BYTES), &mut BufWriter::with_capacity(1 << 16, sender))
-                .expect("the data is sent")
-        });
-        io::copy(&mut receiver.take(TRANSFER_BYTES), &mut io::sink()).expect("the data arrives");
+        scope.spawn(|| (0..blocks).for_each(|_| sender.write_all(&data).expect("the data is sent")));
+        (0..blocks).for_each(|_| receiver.read_exact(&mut buffer).expect("the data arrives"));
     });
-    TRANSFER_BYTES as f64 * 8e-6 / begun.elapsed().as_secs_f64()
+    begun.elapsed().as_secs_f64()
+}
+
+/// The seconds of many pairs of transfers, one on each node. The two of a pair meet the machine in the same state, and
+/// the nodes take turns to begin.
+fn pairs(nodes: [&Bench; 2], connections: u16, blocks: usize) -> Vec<[f64; 2]> {
+    let of_one_connection = |_| {
+        let connections = nodes.map(Bench::connect);
+        let pair = |number: usize| {
+            let mut seconds = [0.0; 2];
+            for node in [number % 2, 1 - number % 2] {
+                seconds[node] = transfer(&connections[node], blocks);
+            }
+            seconds
+        };
+        // TCP needs the first transfer to reach its speed.
+        pair(0);
+        (0..PAIRS_PER_CONNECTION).map(pair).collect::<Vec<_>>()
+    };
+    on_one_cpu(|| (0..connections).flat_map(of_one_connection).collect())
+}
+
+/// Prints the throughput on the second node as a share of that on the first, which has no rules.
+fn compare(nodes: [&Bench; 2], connections: u16, layout: &str, target: &str) {
+    // Both sizes take some tens of milliseconds.
+    for (has_offloads, blocks) in [(true, 256), (false, 32)] {
+        nodes.iter().flat_map(|node| &node.guests).for_each(|guest| guest.set_offloads(has_offloads));
+        let pairs = pairs(nodes, connections, blocks);
+        // Unlike the median, the sums include the rare packets that renew the cache.
+        let [without, with] = [0, 1].map(|node| pairs.iter().map(|seconds| seconds[node]).sum::<f64>());
+        let mbit_s = (pairs.len() * blocks * BLOCK_BYTES) as f64 * 8e-6 / without;
+        print(
+            &format!("TCP {} offloads, {layout}", if has_offloads { "with" } else { "without" }),
+            "%",
+            pairs.iter().map(|[without, with]| 100.0 * without / with).collect(),
+            &format!(
+                "of {mbit_s:.0} Mbit/s without rules; {:.1} % in total; {target}",
+                100.0 * without / with
+            ),
+        );
+    }
 }
 
 fn print(name: &str, unit: &str, mut values: Vec<f64>, note: &str) {
@@ -146,6 +210,7 @@ fn main() {
     }
     let rounds: u16 = if std::env::args().any(|argument| argument == "--quick") { 5 } else { 21 };
     let (plain, mut filtered) = (Bench::new(), Bench::new());
+    compare([&plain, &filtered], rounds, "no rules on either node", "shows the method's error");
     for groups in [PORTS.into(), 1] {
         let layout = format!(
             "{PORTS} ports, {RULES} rules in {}",
@@ -168,17 +233,6 @@ fn main() {
             column(1),
             "with the check of all devices",
         );
-        // Short transfers in turn, so that both nodes meet the machine in the same state.
-        let connections = [plain.connect(), filtered.connect()];
-        let rates: Vec<[f64; 2]> = (0..rounds * 5).map(|_| connections.each_ref().map(throughput)).collect();
-        let without = rates.iter().map(|[without, _]| *without).collect();
-        print(
-            &format!("TCP without rules, compared with {layout}"),
-            "Mbit/s",
-            without,
-            "two guests on one node, no offloads",
-        );
-        let ratios = rates.iter().map(|[without, with]| 100.0 * with / without).collect();
-        print(&format!("TCP with rules, {layout}"), "%", ratios, "of the rate without rules; target > 90");
+        compare([&plain, &filtered], rounds, &layout, "target > 90");
     }
 }

@@ -2,13 +2,14 @@
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Write};
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::net::UnixStream;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use holm_net::tap;
+use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use crate::namespace::{Namespace, PATIENCE};
@@ -17,6 +18,8 @@ pub struct Guest {
     pub namespace: Namespace,
     /// The guest's end of the cable.
     interface: Arc<File>,
+    /// The tap of the node, which the thread of the cable holds open.
+    tap: Weak<File>,
     /// The cable and the thread that carries the frames; closing the cable unplugs the guest.
     cable: Option<(UnixStream, JoinHandle<()>)>,
 }
@@ -42,7 +45,7 @@ impl Guest {
         let namespace = Namespace::new();
         let interface = Arc::new(namespace.run(|| tap::open("eth0")).expect("the guest has an interface"));
         namespace.sh(&format!("ip link set eth0 address {mac} up"));
-        let mut guest = Self { namespace, interface, cable: None };
+        let mut guest = Self { namespace, interface, tap: Weak::new(), cable: None };
         guest.move_to(node, name);
         guest
     }
@@ -57,13 +60,27 @@ impl Guest {
                 Err(error) if error.kind() == ErrorKind::ResourceBusy && begun.elapsed() < PATIENCE => {
                     std::thread::sleep(Duration::from_millis(10));
                 }
-                opened => break opened.expect("the VM opens its tap"),
+                opened => break Arc::new(opened.expect("the VM opens its tap")),
             }
         };
+        self.tap = Arc::downgrade(&host_end);
         let guest_end = Arc::clone(&self.interface);
         let (cable, far) = UnixStream::pair().expect("a pair of sockets");
         let carrier = std::thread::spawn(move || carry(&host_end, &guest_end, &far));
         self.cable = Some((cable, carrier));
+    }
+
+    /// With offloads, TCP passes the tap in frames of up to 64 KiB without checksums. Cloud Hypervisor switches them on for
+    /// every guest whose driver supports them, as that of Linux does.
+    #[allow(dead_code, reason = "only the benchmark calls it")]
+    pub fn set_offloads(&self, is_on: bool) {
+        let offloads = if is_on { libc::TUN_F_CSUM | libc::TUN_F_TSO4 | libc::TUN_F_TSO6 } else { 0 };
+        for end in [&self.interface, &self.tap.upgrade().expect("the guest is plugged in")] {
+            // SAFETY: the descriptor is open, and the call takes a plain number.
+            let result =
+                unsafe { libc::ioctl(end.as_raw_fd(), libc::TUNSETOFFLOAD, libc::c_ulong::from(offloads)) };
+            nix::errno::Errno::result(result).expect("the tap has offloads");
+        }
     }
 
     pub fn unplug(&mut self) {
@@ -101,7 +118,7 @@ impl Guest {
 
 /// Carries frames between both ends until the cable is cut.
 fn carry(one: &File, other: &File, cable: &UnixStream) {
-    let mut frame = vec![0; 1 << 16];
+    let mut frame = vec![0; 1 << 17];
     loop {
         let mut ready =
             [one.as_fd(), other.as_fd(), cable.as_fd()].map(|end| PollFd::new(end, PollFlags::POLLIN));
