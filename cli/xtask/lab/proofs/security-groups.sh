@@ -1,7 +1,8 @@
 #!/bin/bash
 # Two Linux guests on different hosts of a closed cluster, with an interface that is attached while they run:
 # - a security group blocks and allows ports as `holm network explain` predicts;
-# - a guest migrates with its rules, an open connection and the attached interface, and releases one on the other host.
+# - a guest migrates with its rules, an open connection and the attached interface, and releases one on the other host;
+# - the daemon soon restores rules that another program has flushed.
 # needs: two-hosts busybox
 source /lab/online.sh
 
@@ -13,7 +14,7 @@ fetches() {
 # passes PORT RESULT: the guests and `holm network explain` agree on this result.
 passes() {
     until_so 120 "port $1 is $2" fetches "$1" "$2"
-    same "explanation for port $1" "$(holm network explain right "left:$1" -o name)" "$2"
+    same "explanation for port $1" "$(holm network explain right "left:$1" --network second -o name)" "$2"
 }
 
 filter_ports() {
@@ -30,7 +31,7 @@ filter_ports() {
     run holm security-group allow database --port 80 --from tills
     passes 80 allowed
     passes 81 blocked
-    run holm network explain right left:81 || true
+    run holm network explain right left:81 --network second || true
 }
 
 has_echoes_beyond() {
@@ -59,6 +60,29 @@ detach() {
     same "run and pending change" "$(field left '"\(.run) \(.pending)"')" "1 null"
 }
 
+# Prints the milliseconds for which this host is without its security groups after a flush.
+flush_here() {
+    local begun
+    nft flush ruleset
+    begun=${EPOCHREALTIME/./}
+    until nft list tables bridge | grep '_groups$' >/dev/null || ((${EPOCHREALTIME/./} - begun > 30000000)); do
+        sleep 0.1
+    done
+    echo $(((${EPOCHREALTIME/./} - begun) / 1000))
+}
+
+# The second flush follows a pass, so the periodic pass would come about 10 seconds later.
+flush() {
+    local round unprotected_ms
+    for round in 1 2; do
+        unprotected_ms=$(on host2 flush_here)
+        echo "flush $round: the rules are back after $unprotected_ms ms"
+        [ "$unprotected_ms" -lt 3000 ] || fail "the flush was not noticed"
+    done
+    passes 80 allowed
+    passes 81 blocked
+}
+
 start_cluster
 run holm network create first
 run holm network create second
@@ -70,4 +94,5 @@ done
 filter_ports
 migrate
 detach
+flush
 no_differences
