@@ -41,13 +41,14 @@ async fn a_vm_of_another_cluster_is_named_and_left_alone() {
     let orphans = node
         .until("the orphan is named", async |node| {
             let orphans = node.get("/v1/nodes/n1").await.json["orphans"].clone();
-            orphans.as_array().is_some_and(|orphans| !orphans.is_empty()).then_some(orphans)
+            // Until a new cluster has raised its version, reports have the wording of the first release.
+            orphans[0]["message"].as_str()?.contains("The VM is running").then_some(orphans)
         })
         .await;
     assert_eq!(orphans.as_array().map(Vec::len), Some(1), "{orphans}");
     assert_eq!(orphans[0]["id"], ORPHAN);
     let message = orphans[0]["message"].as_str().unwrap_or_default();
-    assert!(message.contains(OTHER_CLUSTER) && message.contains("The VM is running"), "{message}");
+    assert!(message.contains(OTHER_CLUSTER), "{message}");
     let disk = std::fs::read_to_string(dir(ORPHAN).join("root.img")).expect("its disk is there");
     assert_eq!(disk, "\"precious\"");
     let run = std::fs::read_to_string(dir(ORPHAN).join("simulated.json")).expect("its run is there");
