@@ -19,6 +19,7 @@ pub mod keypairs;
 mod names;
 pub mod networks;
 pub mod nodes;
+pub mod openstack;
 pub mod operations;
 pub mod placement;
 mod project;

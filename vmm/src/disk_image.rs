@@ -40,7 +40,7 @@ mod zeros;
 
 pub use appliance::{Appliance, ApplianceDisk};
 pub use guest_os::{GuestOs, guest_os};
-pub use make::{Disk, PreparedDisk, make, make_checked, open_appliance};
+pub use make::{Disk, PreparedDisk, make, make_checked, make_declared_raw, open_appliance};
 pub use recognise::{Format, Packing};
 pub use refusal::Refusal;
 pub(crate) use sparse::{next_data, write_sparse};

@@ -250,9 +250,11 @@ fn is_zero(n: &i32) -> bool {
 }
 
 impl StartSpec {
-    /// Content of the seed disk; `None` for a guest that boots a kernel alone, which has no use for one.
+    /// Content of the seed disk; `None` for a guest that boots a kernel alone, unless it was given user data.
     pub fn seed_disk(&self) -> Option<&Seed> {
-        self.seed.as_ref().filter(|_| matches!(self.booted(), Boot::Disk { .. }))
+        self.seed
+            .as_ref()
+            .filter(|seed| seed.user_data.is_some() || matches!(self.booted(), Boot::Disk { .. }))
     }
 
     /// Whether the guest has a root disk.

@@ -165,6 +165,11 @@ fn a_plain_raw_file_is_itself_the_disk() {
     std::fs::write(&image, b"some bytes").expect("written");
     let odd = make(&image, &target).expect_err("no disk").to_string();
     assert!(odd.contains("its size of 10 bytes is not a multiple of 512"), "{odd}");
+    let declared =
+        |image| holm_vmm::disk_image::make_declared_raw(image, &target).map(|made| made.disk.size_bytes);
+    assert_eq!(declared(&image).expect("plain data"), 10);
+    std::fs::write(&image, [&[0; 510][..], &[0x55, 0xaa, 0]].concat()).expect("written");
+    assert!(declared(&image).is_err(), "a disk with a boot sector was truncated");
     std::fs::write(&image, [7; 512]).expect("written");
     let doubt = make(&image, &target).expect("a disk").disk.doubt.expect("a doubt");
     assert!(doubt.contains("neither a partition table nor a file system"), "{doubt}");

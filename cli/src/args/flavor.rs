@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 
 use super::delete::Delete;
-use super::value::{disk_gib, key_value, memory_mib};
+use super::value::{disk_gib, key_change, key_value, memory_mib};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -13,6 +13,8 @@ pub enum Verb {
     List,
     /// Show a flavor.
     Show(Target),
+    /// Change the extra specs of a flavor that no VM uses.
+    Set(Set),
     /// List the nodes that have capacity for a VM of this flavor.
     ///
     /// The output shows how many such VMs fit on each node, and why the other nodes are refused. `holm cluster
@@ -47,4 +49,13 @@ pub struct Create {
     /// An extra spec as in OpenStack Nova, for example `hw:cpu_policy=dedicated`. Can be repeated.
     #[arg(long = "extra-spec", visible_alias = "property", value_name = "KEY=VALUE", value_parser = key_value)]
     pub extra_specs: Vec<(String, String)>,
+}
+
+#[derive(Debug, Args)]
+pub struct Set {
+    /// The name or id of the flavor.
+    pub flavor: String,
+    /// `KEY=VALUE` sets an extra spec, and `KEY-` removes it. Can be repeated.
+    #[arg(long = "extra-spec", visible_alias = "property", value_name = "CHANGE", value_parser = key_change, required = true)]
+    pub extra_specs: Vec<(String, Option<String>)>,
 }

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use super::delete::Delete;
 use super::project::ListOfProject;
 
-use super::value::key_value;
+use super::value::{key_change, key_value};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -21,9 +21,15 @@ pub enum Verb {
     /// List the distributions' images that you can import by name, such as `debian:13`.
     Catalog(Mirror),
     /// List the images that the project can use, including those of the project `default`.
-    List(ListOfProject),
+    List(List),
     /// Show an image.
     Show(Target),
+    /// Rename an image, or change its properties. Existing VMs keep the properties that they were created with.
+    Set(Set),
+    /// Create an image whose file comes later.
+    ///
+    /// This reserves the name and the id. `holm image import FILE --name NAME` adds the file.
+    Queue(Queue),
     /// Delete an image that no VM uses.
     Delete(Delete),
 }
@@ -89,4 +95,35 @@ pub enum Kind {
     /// A qcow2 disk without a backing file.
     #[value(name = "qcow2-disk", alias = "qcow2")]
     Qcow2Disk,
+}
+
+#[derive(Debug, Args)]
+pub struct List {
+    #[command(flatten)]
+    pub projects: ListOfProject,
+    /// List the images that have no file yet instead.
+    #[arg(long)]
+    pub queued: bool,
+}
+
+#[derive(Debug, Args)]
+#[command(group(clap::ArgGroup::new("change").required(true).multiple(true)))]
+pub struct Set {
+    /// The name or id of the image.
+    pub image: String,
+    /// The new name.
+    #[arg(long, group = "change")]
+    pub name: Option<String>,
+    /// `KEY=VALUE` sets a property, and `KEY-` removes it. Can be repeated.
+    #[arg(long = "property", value_name = "CHANGE", value_parser = key_change, group = "change")]
+    pub properties: Vec<(String, Option<String>)>,
+}
+
+#[derive(Debug, Args)]
+pub struct Queue {
+    /// The name. Use 1 to 63 letters, digits, `-`, `_` and `.`.
+    pub name: String,
+    /// A property of the image, as for `holm image import`. Can be repeated.
+    #[arg(long = "property", value_name = "KEY=VALUE", value_parser = key_value)]
+    pub properties: Vec<(String, String)>,
 }

@@ -13,7 +13,7 @@ pub enum Verb {
     /// By default, the network spans all nodes, and its VMs reach other networks through NAT on their node.
     Create(Create),
     /// List the networks that the project can use.
-    List(ListOfProject),
+    List(List),
     /// Show a network.
     Show(Target),
     /// Change the IPv6, DNS or encryption settings of a network.
@@ -29,6 +29,15 @@ pub enum Verb {
     ///
     /// The configuration is for systemd-networkd, netplan or NetworkManager.
     BridgeConfig(BridgeConfig),
+}
+
+#[derive(Debug, Args)]
+pub struct List {
+    #[command(flatten)]
+    pub projects: ListOfProject,
+    /// List the networks that an OpenStack client has created without a subnet instead.
+    #[arg(long)]
+    pub empty: bool,
 }
 
 #[derive(Debug, Args)]

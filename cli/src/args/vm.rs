@@ -94,7 +94,7 @@ pub enum Verb {
     /// The command uses the cluster state and the policy from the time of the decision. It cannot repeat a decision
     /// that is older than the node's latest snapshot.
     Replay(Target),
-    /// Change a VM's tags, description, protection, availability, copies, restarts and networks.
+    /// Change a VM's tags, metadata, description, protection, availability, copies, restarts and networks.
     ///
     /// Settings that you do not specify keep their values.
     Set(Box<Set>),

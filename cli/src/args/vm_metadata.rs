@@ -1,6 +1,8 @@
-//! The options for the name, tags, description and protection of a VM.
+//! The options for the name, tags, metadata, description and protection of a VM.
 
 use clap::Args;
+
+use super::value::key_change;
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Tags, description and protection")]
@@ -8,6 +10,9 @@ pub struct Metadata {
     /// Add a tag, for example `backup` or `site=berlin`. Can be repeated.
     #[arg(long = "tag", value_name = "TAG", value_delimiter = ',')]
     pub tags: Vec<String>,
+    /// Set a key of the metadata, which is for your own use. With `holm vm set`, `KEY-` removes a key. Can be repeated.
+    #[arg(long = "metadata", value_name = "KEY=VALUE", value_parser = key_change)]
+    pub pairs: Vec<(String, Option<String>)>,
     /// One line of text about the VM. An empty text removes the description.
     #[arg(long, value_name = "TEXT")]
     pub description: Option<String>,

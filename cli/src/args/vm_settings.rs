@@ -64,7 +64,7 @@ pub struct Recovery {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
     .args(["availability", "copies", "disk_loss", "restart_policy", "start_order", "start_delay", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
-        "security_groups", "no_security_groups", "tags", "untag", "description", "protected", "unprotect"])))]
+        "security_groups", "no_security_groups", "tags", "untag", "pairs", "description", "protected", "unprotect"])))]
 pub struct Set {
     /// The name or id of the VM.
     pub vm: String,

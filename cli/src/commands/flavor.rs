@@ -3,6 +3,7 @@
 mod candidates;
 mod create;
 mod list;
+mod set;
 mod show;
 
 use super::{Context, named};
@@ -14,6 +15,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Create(typed) => create::run(cx, typed).await,
         Verb::List => list::run(cx).await,
         Verb::Show(typed) => show::run(cx, &typed).await,
+        Verb::Set(typed) => set::run(cx, typed).await,
         Verb::Candidates(typed) => candidates::run(cx, &typed).await,
         Verb::Delete(typed) => named::delete(cx, "flavors", "flavor", &typed).await,
     }

@@ -9,6 +9,8 @@ mod download;
 mod import;
 mod kind;
 mod list;
+mod queued;
+mod set;
 mod show;
 mod source;
 
@@ -26,6 +28,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Create(typed) => Box::pin(create::run(cx, &typed)).await,
         Verb::List(typed) => list::run(cx, &typed).await,
         Verb::Show(typed) => show::run(cx, &typed).await,
+        Verb::Set(typed) => set::run(cx, typed).await,
+        Verb::Queue(typed) => queued::create(cx, typed).await,
         Verb::Delete(typed) => named::delete(cx, "images", "image", &typed).await,
     }
 }

@@ -22,6 +22,9 @@ pub struct ResolvedName {
     /// The snapshots of a VM, which end with it.
     #[serde(default)]
     pub snapshots: Vec<String>,
+    /// The collection that has the record, if it is an image without a file or a network without a subnet.
+    #[serde(skip)]
+    pub incomplete_in: Option<&'static str>,
 }
 
 impl ResolvedName {
@@ -56,6 +59,25 @@ impl IfExists {
     }
 }
 
+/// Finds a record in `collection`, or among the incomplete records of its kind.
+async fn find(cx: &Context, collection: &str, name: &str) -> Result<ResolvedName, Error> {
+    let found = cx.client.get(&path::of(collection, name, "")?).await;
+    let other = match collection {
+        "images" => "queued-images",
+        "networks" => "empty-networks",
+        _ => return found,
+    };
+    if !matches!(&found, Err(Error::Problem(problem)) if problem.code == Code::NotFound) {
+        return found;
+    }
+    match cx.client.get(&path::of(other, name, "")?).await {
+        Ok(record) => Ok(ResolvedName { incomplete_in: Some(other), ..record }),
+        // Earlier releases refuse this path.
+        Err(Error::Problem(_)) => found,
+        Err(error) => Err(error),
+    }
+}
+
 /// The records of `collection` with these names or ids, each once.
 ///
 /// # Errors
@@ -70,7 +92,7 @@ pub async fn all(
     let mut found: Vec<ResolvedName> = Vec::with_capacity(names.len());
     let mut unknown: Vec<Problem> = Vec::new();
     for name in names {
-        match cx.client.get::<ResolvedName>(&path::of(collection, name, "")?).await {
+        match find(cx, collection, name).await {
             Ok(record) if !record.is_of(&cx.project, name) => {
                 unknown.push(record.of_another_project(&cx.project));
             }
@@ -105,7 +127,7 @@ pub async fn all(
 pub async fn delete(cx: &Context, collection: &str, noun: &str, typed: &Delete) -> Result<(), Error> {
     let mut refused: Option<Error> = None;
     for found in all(cx, collection, &typed.names, typed.missing, "no records were deleted").await? {
-        let target = path::of(collection, &found.id, "")?;
+        let target = path::of(found.incomplete_in.unwrap_or(collection), &found.id, "")?;
         let look = format!("holm {noun} show {}", found.name);
         match cx.client.write::<Deleted>(Method::DELETE, &target, &(), &look).await {
             Ok(deleted) => cx.output.done(&deleted, &format!("{noun} {} deleted", found.name))?,

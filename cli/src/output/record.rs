@@ -20,6 +20,7 @@ pub mod migrating_drain;
 pub mod migration;
 pub mod network;
 mod node;
+mod openstack;
 pub mod operation;
 pub mod orphan;
 pub mod pending;
@@ -39,6 +40,7 @@ mod volume;
 mod what_if;
 mod zone;
 
+pub use self::image::queued_status;
 use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::{Hypervisor, HypervisorKind, InventoryOverride};

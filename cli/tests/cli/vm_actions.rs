@@ -72,6 +72,70 @@ fn tags_protection_and_a_new_name_take_effect() {
 }
 
 #[test]
+fn metadata_of_a_vm_is_changed_key_by_key() {
+    let Some(dev) = cluster() else { return };
+    holm(&dev, "vm create till --memory 64M --image guest --metadata role=till --metadata floor=1");
+    holm(&dev, "vm set till --metadata floor- --metadata url=https://shop.example/?a=b");
+    let expected = json(r#"{"role": "till", "url": "https://shop.example/?a=b"}"#);
+    assert_eq!(json(&holm(&dev, "vm show till -o json"))["metadata"], expected);
+    let refused = dev.bad(&["vm", "set", "till", "--metadata", &format!("long={}", "x".repeat(5000))]);
+    assert!(refused.contains("--metadata"), "{refused}");
+}
+
+#[test]
+fn changed_images_and_flavors_apply_to_new_vms() {
+    let Some(dev) = cluster() else { return };
+    holm(&dev, "image set guest --name banner --property holm:min_memory_mib=128");
+    let refused = dev.bad(&["vm", "create", "till", "--memory", "64M", "--image", "banner"]);
+    assert!(refused.contains("128"), "{refused}");
+    assert!(dev.bad(&["image", "set", "banner", "--property", "min_ram=1"]).contains("holm:min_memory_mib"));
+    let refused = dev.bad(&["image", "set", "banner", "--property", "a=b", "--project", "shop"]);
+    assert!(refused.contains("belongs to project `default`"), "{refused}");
+    holm(&dev, "vm reboot web");
+    holm(&dev, "image set banner --property holm:min_memory_mib-");
+
+    holm(&dev, "flavor create tiny --memory 64M");
+    holm(&dev, "flavor set tiny --extra-spec trait:CUSTOM_SCANNER=required");
+    assert!(holm(&dev, "flavor show tiny").contains("CUSTOM_SCANNER"));
+    holm(&dev, "flavor set tiny --extra-spec trait:CUSTOM_SCANNER-");
+    holm(&dev, "vm create till --flavor tiny --image banner");
+    let refused = dev.bad(&["flavor", "set", "tiny", "--extra-spec", "trait:CUSTOM_SCANNER=required"]);
+    assert!(refused.contains("while VM `till` uses it"), "{refused}");
+}
+
+#[test]
+fn import_fills_the_queued_image_of_the_same_name() {
+    let Some(dev) = cluster() else { return };
+    let queued = json(&holm(&dev, "image queue next --property os_admin_user=debian --property a=1 -o json"));
+    assert_eq!(holm(&dev, "image list --queued -o name"), "next\n");
+    let refused = dev.bad(&["vm", "create", "till", "--memory", "64M", "--image", "next"]);
+    assert!(refused.contains("holm image import"), "{refused}");
+
+    let guest = dev.path().join("next.elf").display().to_string();
+    dev.good(&["dev", "guest", &guest]);
+    let image =
+        json(&dev.good(&["image", "import", &guest, "--name", "next", "--property", "a=2", "-o", "json"]));
+    assert_eq!(
+        (&image["id"], &image["properties"]),
+        (&queued["id"], &json(r#"{"os_admin_user": "debian", "a": "2"}"#))
+    );
+    holm(&dev, "image queue later");
+    holm(&dev, "image delete later next");
+    assert_eq!(holm(&dev, "image list --queued -o name"), "");
+}
+
+#[test]
+fn node_leaves_a_zone_unless_a_vm_may_have_been_placed_for_it() {
+    let Some(dev) = cluster() else { return };
+    holm(&dev, "aggregate create hall --zone hall --node n1");
+    holm(&dev, "vm create till --memory 64M --image guest");
+    let refused = dev.bad(&["aggregate", "remove-node", "hall", "n1"]);
+    assert!(refused.contains("till") && !refused.contains("web"), "{refused}");
+    holm(&dev, "vm delete till");
+    holm(&dev, "aggregate remove-node hall n1");
+}
+
+#[test]
 fn pause_and_resume_can_be_repeated() {
     let Some(dev) = cluster() else { return };
     assert_eq!(json(&holm(&dev, "vm pause web -o json"))["status"], "PAUSED");

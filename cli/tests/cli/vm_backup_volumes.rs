@@ -158,7 +158,7 @@ fn one_damaged_file_changes_no_disk_and_leaves_no_volume() {
 #[test]
 fn old_backup_restores_old_hardware_and_old_clients_are_refused_for_volumes() {
     let Some(site) = Site::new() else { return };
-    site.dev.good(&["vm", "set", "web", "--description", "the shop", "--tag", "prod"]);
+    site.dev.good(&["vm", "set", "web", "--description", "the shop", "--tag", "prod", "--metadata", "a=b"]);
     let share = site.share();
     let folder = site.save("web", &share);
     let mut saved = record(&folder);
@@ -169,6 +169,7 @@ fn old_backup_restores_old_hardware_and_old_clients_are_refused_for_volumes() {
     site.restore(&[&folder, "--name", "old"]);
     let old = site.vm("old");
     assert_eq!((&old["description"], &old["tags"]), (&json!("the shop"), &json!(["prod"])));
+    assert_eq!(old["metadata"], json!({"a": "b"}));
     assert_eq!(record(&site.save("old", &share))["profile"], "original");
 
     site.add_volume("data");

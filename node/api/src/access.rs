@@ -102,6 +102,9 @@ pub struct AccessToken {
     /// otherwise.
     pub token: Option<String>,
     pub revision: u64,
+    /// For an application credential, the name of the token that created it. It is deleted with that token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<String>,
 }
 
 /// Body of `POST /v1/access-tokens`.

@@ -73,6 +73,7 @@ pub fn building() -> Vm {
         pause_requested: false,
         description: String::new(),
         tags: Vec::new(),
+        metadata: Default::default(),
         protected: false,
         move_changes: Vec::new(),
         snapshots: Vec::new(),

@@ -39,3 +39,11 @@ pub struct Flavor {
     #[serde(default)]
     pub warnings: Vec<String>,
 }
+
+/// Body of `PATCH /v1/flavors/{flavor}`. Existing VMs keep their extra specs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PatchFlavor {
+    /// Sets these extra specs, and keeps the others. Null removes one.
+    pub extra_specs: BTreeMap<String, Option<String>>,
+}

@@ -59,3 +59,35 @@ pub struct Upload {
     /// Number of bytes received so far. This is the offset of the next part.
     pub received_bytes: u64,
 }
+
+/// Body of `PATCH /v1/images/{image}`. Existing VMs keep the properties that they were created with.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct PatchImage {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Sets these properties, and keeps the others. Null removes one.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub properties: BTreeMap<String, Option<String>>,
+}
+
+/// An image whose file has not arrived. An import under its name completes it, and keeps its id and its properties.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct QueuedImage {
+    pub id: Uuid,
+    pub name: String,
+    pub project: String,
+    pub properties: BTreeMap<String, String>,
+    pub created_at: Timestamp,
+    pub revision: u64,
+}
+
+/// Body of `POST /v1/queued-images`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct QueueImage {
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique among the images of the project.
+    pub name: String,
+    #[serde(default)]
+    pub properties: BTreeMap<String, String>,
+}

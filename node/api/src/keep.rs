@@ -1,5 +1,7 @@
 //! Settings that keep a VM running, and the progress of its recovery.
 
+use std::collections::BTreeMap;
+
 pub use holm_model::vm::{Availability, DiskLoss, RestartPolicy};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -42,6 +44,9 @@ pub struct PatchVm {
     /// Removes these tags, and keeps the others.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub remove_tags: Vec<String>,
+    /// Sets these keys of the VM's metadata, and keeps the others. Null removes a key.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub metadata: BTreeMap<String, Option<String>>,
     /// Whether requests that delete the VM or overwrite its disks are refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected: Option<bool>,

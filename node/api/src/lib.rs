@@ -31,6 +31,7 @@ pub mod message;
 pub mod migration;
 pub mod network;
 pub mod node;
+pub mod openstack;
 pub mod operation;
 pub mod policy;
 pub mod problem;
@@ -93,10 +94,10 @@ pub use explain::{
     Advice, Decision, Eviction, Explanation, HostVerdict, PlannedPlacement, Refusal, Replay, Score, Step,
     Verdict, Weight,
 };
-pub use flavor::{CreateFlavor, Flavor};
+pub use flavor::{CreateFlavor, Flavor, PatchFlavor};
 pub use group::{CreateServerGroup, GroupMember, GroupPolicy, PatchServerGroup, ServerGroup};
 pub use health::Health;
-pub use image::{Image, ImageDisk, ImageKind, Upload};
+pub use image::{Image, ImageDisk, ImageKind, PatchImage, QueueImage, QueuedImage, Upload};
 pub use keep::{Availability, DiskLoss, EvacuateVm, PatchVm, RestartPolicy};
 pub use keypair::{CreateKeypair, Keypair};
 pub use list::List;
@@ -104,13 +105,14 @@ pub use migration::{
     MigrateVm, MigrateVmQuery, MigrationCost, MigrationObstacle, MigrationPlan, VmMigration,
 };
 pub use network::{
-    CreateNetwork, HostInterface, HostInterfaces, InterfaceOptions, Network, NetworkKind, PatchNetwork,
-    PatchVmNetworks, Port, PortRequest, SetVmNetworks,
+    CreateNetwork, EmptyNetwork, HostInterface, HostInterfaces, InterfaceOptions, Network, NetworkKind,
+    PatchNetwork, PatchVmNetworks, Port, PortRequest, SetVmNetworks,
 };
 pub use node::{
     Condition, DrainPinned, Fence, Hypervisor, HypervisorKind, Inventory, InventoryOverride, LostVm,
     Maintenance, Node, NodeDrain, NodeRef, Orphan, PatchInventory, PatchNode, PciDevice,
 };
+pub use openstack::{OpenStackStatus, SetOpenStack};
 pub use operation::{
     CancelOperation, CancelOperationQuery, Operation, OperationListQuery, OperationProgress, OperationQuery,
     OperationResult, OperationState, OperationTarget,

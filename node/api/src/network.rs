@@ -8,6 +8,17 @@ use uuid::Uuid;
 
 use crate::time::Timestamp;
 
+/// A network that an OpenStack client has created, and that has no subnet yet. VMs cannot use it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct EmptyNetwork {
+    pub id: Uuid,
+    pub name: String,
+    pub project: String,
+    pub description: String,
+    pub created_at: Timestamp,
+    pub revision: u64,
+}
+
 /// A network for VMs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Network {

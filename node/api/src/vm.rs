@@ -138,6 +138,9 @@ pub struct CreateVm {
     /// Up to 32 tags. A tag has 1 to 63 bytes, without spaces and commas.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
+    /// Key-value pairs for your own use: up to 64, with up to 255 bytes in a key and in a value. The guest does not see them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub metadata: BTreeMap<String, String>,
     /// Refuses requests that delete the VM or overwrite its disks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub protected: bool,
@@ -237,6 +240,9 @@ pub struct Vm {
     /// The VM's tags, in sorted order.
     #[serde(default)]
     pub tags: Vec<String>,
+    /// Key-value pairs for your own use. The guest does not see them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub metadata: BTreeMap<String, String>,
     /// Whether requests that delete the VM or overwrite its disks are refused.
     #[serde(default)]
     pub protected: bool,

@@ -114,6 +114,8 @@ pub fn record(node: NodeId) -> Vm {
         updated_at: Timestamp(0),
         revision: Revision(10),
         mirror: None,
+        unconfirmed: None,
+        has_failed_rebuild: false,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Images that a cell fetches from its top, because a VM needs them. An interrupted transfer goes on where it stopped.
 
 use holm_model::cell::Top;
-use holm_model::command::CreateImage;
+use holm_model::command::{CreateImage, UpdateImage};
 use holm_model::{Actor, Command, Proposal, Reply};
 use holm_wording::Worded;
 
@@ -13,11 +13,11 @@ use crate::peer::{Peer, open_image};
 /// How long the record of a fetched image may take.
 const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
-/// Says whether the cluster holds the image, and begins to fetch it if not.
+/// Says whether the cluster holds the image, and begins to fetch it if not. An image that it holds gets the top's properties.
 ///
 /// # Errors
 /// Why the last transfer failed. The next call begins another.
-pub fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
+pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
     let state = &app.raft.state().state;
     let is_it = |image: &&holm_model::image::Image| {
         image.sha256 == wanted.sha256
@@ -25,6 +25,17 @@ pub fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> 
             && (image.id == wanted.id || image.properties == wanted.properties)
     };
     if let Some(image) = state.images.values().find(is_it) {
+        if image.properties != wanted.properties {
+            let removed = image.properties.keys().map(|key| (key.clone(), None));
+            let set = wanted.properties.iter().map(|(key, value)| (key.clone(), Some(value.clone())));
+            let update = UpdateImage {
+                id: image.id,
+                name: None,
+                properties: removed.chain(set).collect(),
+                expected: None,
+            };
+            propose(app, wanted, Command::UpdateImage(update)).await?;
+        }
         return Ok(ImageState::Held(image.id));
     }
     let mut fetches = app.fetches.lock();
@@ -86,6 +97,10 @@ async fn record(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
         properties: wanted.properties.clone(),
         disk: wanted.disk.clone(),
     });
+    propose(app, wanted, command).await
+}
+
+async fn propose(app: &Shared, wanted: &WantedImage, command: Command) -> Result<(), String> {
     let actor = Actor { name: "top".to_owned(), project: wanted.project.clone() };
     let proposal = Proposal { key: None, seen: app.raft.state().state.revision, actor, command };
     match app.raft.propose(proposal, RECORD_TIMEOUT).await {

@@ -13,7 +13,14 @@ pub fn for_cell(state: &State, cell: ClusterId) -> CopyCommon {
         projects: state.projects.values().cloned().collect(),
         flavors: state.flavors.values().cloned().collect(),
         keypairs: state.keypairs.values().cloned().collect(),
-        access_tokens: state.access.access_tokens.values().cloned().collect(),
+        // Application credentials are for the OpenStack API of this cluster, and older cells could not tell them from tokens.
+        access_tokens: state
+            .access
+            .access_tokens
+            .values()
+            .filter(|it| it.delegation.is_none())
+            .cloned()
+            .collect(),
         lent: state
             .quotas
             .iter()

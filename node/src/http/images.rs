@@ -3,12 +3,13 @@
 mod catalog;
 mod convert;
 mod import;
-mod range;
+mod queued;
+pub(super) mod range;
 mod records;
 mod uploads;
 
 use crate::http::server::Route;
 
 pub fn routes() -> Vec<Route> {
-    [catalog::routes(), import::routes(), records::routes(), uploads::routes()].concat()
+    [catalog::routes(), import::routes(), records::routes(), queued::routes(), uploads::routes()].concat()
 }

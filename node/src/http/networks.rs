@@ -1,5 +1,6 @@
 //! `/v1/networks`: networks that VMs are connected to.
 
+mod empty;
 mod hosts;
 mod reachability;
 mod security_groups;
@@ -26,6 +27,7 @@ pub fn routes() -> Vec<Route> {
         route!(update, Operator, Project),
         route!(delete, Operator, Project),
     ];
+    routes.extend(empty::routes());
     routes.extend(hosts::routes());
     routes.extend(reachability::routes());
     routes.extend(security_groups::routes());

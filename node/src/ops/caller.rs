@@ -1,7 +1,7 @@
 //! The caller of an operation: its name, its role and the project that it is limited to.
 
 use holm_api::Code;
-use holm_model::access::{Access, AccessRole};
+use holm_model::access::{Access, AccessRole, AccessToken};
 use holm_model::secret::Digest;
 use holm_model::{ClusterId, JoinTokenId, State, Timestamp};
 
@@ -46,7 +46,12 @@ impl Caller {
         if token.has_expired(now) {
             return Err(Self::unauthenticated(format!("the access token `{}` has expired", token.name)));
         }
-        Ok(Some(Self { name: token.name.clone(), role: token.role, project: token.project.clone() }))
+        Ok(Some(Self::of_record(token)))
+    }
+
+    /// The holder of a token that has been checked.
+    pub fn of_record(token: &AccessToken) -> Self {
+        Self { name: token.name.clone(), role: token.role, project: token.project.clone() }
     }
 
     /// The cell, or the cluster that is about to become one, whose secret came with a request. It may make the calls of cells only.

@@ -1,6 +1,6 @@
 //! Flavors: named sizes of VMs.
 
-use holm_api::CreateFlavor;
+use holm_api::{CreateFlavor, PatchFlavor};
 use holm_model::access::AccessRole;
 use holm_model::flavor::Size;
 use holm_model::reply::Kind;
@@ -11,15 +11,37 @@ use super::{Accepted, Basis, Failure, Intent, Result, checked_name, perform};
 use crate::app::App;
 
 pub async fn create(app: &App, intent: &Intent, body: &CreateFlavor) -> Result<Accepted> {
+    create_with_id(app, intent, FlavorId(Uuid::now_v7()), body).await
+}
+
+pub async fn create_with_id(
+    app: &App,
+    intent: &Intent,
+    id: FlavorId,
+    body: &CreateFlavor,
+) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     let size = size(body);
     checked_name(&body.name)?;
     limits::size(&size)?;
-    let id = FlavorId(Uuid::now_v7());
     perform(&app.raft, intent, Basis::Local, |_| {
         let CreateFlavor { name, extra_specs, .. } = body.clone();
         Ok(Command::CreateFlavor(command::CreateFlavor { id, name, size, extra_specs }))
+    })
+    .await
+}
+
+/// Changes the extra specs of a flavor. Its VMs keep theirs.
+pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchFlavor) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    if body.extra_specs.is_empty() {
+        return Err(Failure::missing("extra_specs", "must set or remove at least one key"));
+    }
+    limits::count("extra_specs", body.extra_specs.len())?;
+    perform(&app.raft, intent, Basis::of(Kind::Flavor, name), |state| {
+        let (id, extra_specs) = (find(state, name)?, body.extra_specs.clone());
+        Ok(Command::UpdateFlavor(command::UpdateFlavor { id, extra_specs, expected: intent.expected }))
     })
     .await
 }

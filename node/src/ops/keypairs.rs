@@ -1,9 +1,13 @@
 //! Key pairs: public SSH keys by name.
 
-use holm_api::CreateKeypair;
+use holm_api::{Code, CreateKeypair};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
 use holm_model::{Command, State as Model, command};
+use ring::signature::{Ed25519KeyPair, KeyPair};
+use ssh_key::private::{Ed25519Keypair, Ed25519PrivateKey};
+use ssh_key::public::Ed25519PublicKey;
+use ssh_key::{LineEnding, PrivateKey};
 
 use super::{Accepted, Basis, Failure, Intent, Project, Result, checked_name, perform};
 use crate::app::App;
@@ -15,6 +19,18 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateKeypair) -> Result<
     let public_key = read_ssh_key("public_key", &body.public_key)?;
     let create = command::CreateKeypair { name: body.name.clone(), public_key };
     perform(&app.raft, intent, Basis::Local, |_| Ok(Command::CreateKeypair(create.clone()))).await
+}
+
+/// Generates an Ed25519 key. Returns its public and its private half in OpenSSH's formats, and stores neither.
+pub fn generate() -> Result<(String, String)> {
+    let seed = super::openstack::random::<32>()?;
+    let encoded = || {
+        let pair = Ed25519KeyPair::from_seed_unchecked(&seed).ok()?;
+        let public = Ed25519PublicKey::try_from(pair.public_key().as_ref()).ok()?;
+        let key = PrivateKey::from(Ed25519Keypair { public, private: Ed25519PrivateKey::from_bytes(&seed) });
+        Some((key.public_key().to_openssh().ok()?, key.to_openssh(LineEnding::LF).ok()?.to_string()))
+    };
+    encoded().ok_or_else(|| Failure::new(Code::Internal, "cannot generate a key"))
 }
 
 /// Finds a key pair by name.

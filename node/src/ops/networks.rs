@@ -1,6 +1,7 @@
 //! Networks that VMs are connected to.
 
 mod conflicts;
+pub mod empty;
 pub mod hosts;
 pub mod request;
 mod settings;
@@ -9,7 +10,7 @@ use std::net::Ipv4Addr;
 
 use holm_api::{Code, CreateNetwork, PatchNetwork, Port};
 use holm_model::access::AccessRole;
-use holm_model::network::{self, Bridge, NetworkKind, NetworkSettings};
+use holm_model::network::{self, Bridge, NetworkKind, NetworkLabels, NetworkSettings, SubnetLabel};
 use holm_model::reply::Kind;
 use holm_model::vm::{Vm, WantPower};
 use holm_model::{Command, NetworkId, SecurityGroupId, State as Model, VmId, command, port};
@@ -26,8 +27,19 @@ use crate::app::App;
 /// How often another free subnet is chosen because a concurrent request took the last one.
 const SUBNET_TRIES: usize = 32;
 
-/// Creates a network, unless it conflicts with a host's own configuration. Also returns warnings.
+/// Creates a network, unless it conflicts with a host's own configuration. It completes an empty network of the same name.
+/// Also returns warnings.
 pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<(Accepted, Vec<String>)> {
+    create_from(app, intent, body, None).await
+}
+
+/// As [`create`]. `empty` is the empty network that must be completed, with the label of its subnet.
+pub async fn create_from(
+    app: &App,
+    intent: &Intent,
+    body: &CreateNetwork,
+    empty: Option<(NetworkId, &SubnetLabel)>,
+) -> Result<(Accepted, Vec<String>)> {
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
     checked_name(&body.name)?;
@@ -70,7 +82,13 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateNetwork) -> Result<
             conflicts::check(&kind, &hosts)?;
             conflicts::check_subnet6(settings.subnet6, &hosts)?;
         }
-        Ok(Command::CreateNetwork(command::CreateNetwork { id, name: body.name.clone(), kind, settings }))
+        settings.labels.subnet = empty.map(|(_, label)| label.clone());
+        let network = command::CreateNetwork { id, name: body.name.clone(), kind, settings };
+        let same_name = state.find_empty_network(intent.project.name(), &body.name).map(|it| it.id);
+        Ok(match empty.map(|(id, _)| id).or(same_name) {
+            Some(id) => Command::AddSubnet(command::CreateNetwork { id, ..network }),
+            None => Command::CreateNetwork(network),
+        })
     };
     let mut intent = intent.clone();
     for _ in 0..SUBNET_TRIES {
@@ -109,6 +127,18 @@ pub async fn update(
     if *body == (PatchNetwork { force: body.force, ..PatchNetwork::default() }) {
         return Err(Failure::missing("ipv6", "is required, unless the request changes another setting"));
     }
+    update_with_labels(app, intent, name, body, &|_| {}).await
+}
+
+/// As [`update`], and also changes the texts about the network.
+pub async fn update_with_labels(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    body: &PatchNetwork,
+    relabel: &(dyn Fn(&mut NetworkLabels) + Sync),
+) -> Result<(Accepted, Vec<String>)> {
+    intent.require(AccessRole::Operator)?;
     if body.force {
         intent.caller.require(AccessRole::Administrator, "`--force`")?;
     }
@@ -117,7 +147,8 @@ pub async fn update(
     let build = |state: &Model| {
         let id = find(state, &intent.project, name)?;
         let network = state.networks.get(&id).ok_or_else(|| Failure::not_found(Kind::Network, name))?;
-        let settings = settings::changed(state, id, &network.settings, body)?;
+        let mut settings = settings::changed(state, id, &network.settings, body)?;
+        relabel(&mut settings.labels);
         conflicts::check_subnet6(settings.subnet6, &hosts)?;
         let is_used = state.users_of_network(id).any(|vm| vm.power.want != WantPower::Off);
         *warnings.lock() = if is_used { settings::effects_on_guests(network, &settings) } else { Vec::new() };

@@ -2,6 +2,7 @@
 
 pub mod attachments;
 pub mod backup;
+pub mod confirmation;
 pub mod copy;
 pub mod create;
 mod create_here;

@@ -1,6 +1,8 @@
 //! Creates, grows and deletes volumes. A shared volume is a path on the hosts, which can be any of their disks, so only
 //! administrators may create or delete one.
 
+pub mod status;
+
 use holm_api::{CreateVolume, ResizeVolume, VolumeLock};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;

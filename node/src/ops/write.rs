@@ -62,8 +62,8 @@ impl Basis {
     pub fn of_all<'a>(named: impl IntoIterator<Item = (Kind, &'a str)>) -> Self {
         let names = named.into_iter().filter(|(_, name)| !is_id(name)).map(|(kind, _)| kind);
         let worst = names.map(|kind| match kind {
-            // A VM, an aggregate or a group may have been renamed, and a key pair is copied into the command.
-            Kind::Vm | Kind::Aggregate | Kind::Group | Kind::Keypair => Self::Fresh,
+            // A VM, an image, an aggregate or a group may have been renamed, and a key pair is copied into the command.
+            Kind::Vm | Kind::Image | Kind::Aggregate | Kind::Group | Kind::Keypair => Self::Fresh,
             _ => Self::Names,
         });
         worst.max().unwrap_or(Self::Local)
@@ -255,7 +255,7 @@ mod tests {
         const ID: &str = "0192d3a0-0000-7000-8000-000000000001";
         for (named, basis) in [
             (vec![(Kind::Image, ID), (Kind::Aggregate, ID), (Kind::Node, "3")], Basis::Local),
-            (vec![(Kind::Image, ID), (Kind::Image, "guest"), (Kind::Node, "3")], Basis::Names),
+            (vec![(Kind::Image, ID), (Kind::Flavor, "small"), (Kind::Node, "3")], Basis::Names),
             (vec![(Kind::Aggregate, "rack"), (Kind::Node, "n3")], Basis::Fresh),
         ] {
             assert_eq!(Basis::of_all(named.iter().copied()), basis, "{named:?}");

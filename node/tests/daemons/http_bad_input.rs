@@ -190,7 +190,7 @@ fn requests_as_such() -> Vec<Case> {
         method(Method::DELETE, "/v1/vms"),
         method(Method::POST, "/v1/vms/web"),
         method(Method::GET, "/v1/vms/web/stop"),
-        method(Method::PATCH, "/v1/flavors/small"),
+        method(Method::PUT, "/v1/flavors/small"),
         Case::new(Method::GET, "/v2/vms", 404, "no_such_route", None),
         Case::new(Method::GET, "/v1/vms/web/console", 426, "upgrade_required", Some("Upgrade")),
         query("/v1/vms?limit=0", "limit"),

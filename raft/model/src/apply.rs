@@ -21,6 +21,7 @@ mod common;
 mod context;
 mod disk_snapshot;
 mod drain;
+mod empty_network;
 mod fence;
 mod flavor;
 mod generation;
@@ -28,6 +29,7 @@ mod group;
 mod guest;
 mod hardware;
 mod image;
+mod image_changes;
 mod inventory;
 mod job;
 mod local_volume;
@@ -38,6 +40,7 @@ mod moving;
 mod network;
 mod network_settings;
 mod node;
+mod openstack;
 mod operation;
 mod placement;
 mod policy;
@@ -68,6 +71,7 @@ mod volume;
 use self::common::Tables;
 use self::context::Cx;
 pub use self::generation::{begin_generation, restore};
+pub use self::vm_actions::changed_metadata;
 use crate::command::{Command, Entry, IdempotencyKey, Proposal, RaiseVersion};
 use crate::state::event::Event;
 use crate::state::replicated::State;
@@ -297,6 +301,17 @@ impl Cx<'_> {
             Command::UpdateSecurityGroup(c) => self.update_security_group(c),
             Command::DeleteSecurityGroup(c) => self.delete_security_group(c),
             Command::UpdateNetwork(c) => self.update_network(c),
+            Command::SetOpenStack(c) => self.set_openstack(c),
+            Command::RevokeSession(c) => self.revoke_session(c),
+            Command::CreateCredential(c) => self.create_credential(c),
+            Command::UpdateFlavor(c) => self.update_flavor(c),
+            Command::QueueImage(c) => self.queue_image(c),
+            Command::FillImage(c) => self.fill_image(c),
+            Command::UpdateImage(c) => self.update_image(c),
+            Command::PutEmptyNetwork(c) => self.put_empty_network(c),
+            Command::AddSubnet(c) => self.add_subnet(c),
+            Command::RemoveSubnet(c) => self.remove_subnet(c),
+            Command::ConfirmVm(c) => self.confirm_vm(c),
         }
     }
 }

@@ -18,6 +18,7 @@ mod mirror;
 mod name;
 mod network;
 mod node;
+mod openstack;
 mod operation;
 mod project;
 mod resize;
@@ -54,22 +55,24 @@ pub use self::disk_snapshot::{
     SnapshotCaptured, SnapshotRemoved,
 };
 pub use self::group::{CreateGroup, DeleteGroup, UpdateGroup};
-pub use self::image::{CreateImage, ReportImage};
+pub use self::image::{CreateImage, QueueImage, ReportImage, UpdateImage};
 pub use self::member::{AddMember, Admission, RecordVoters};
 pub use self::migration::{BeginMigration, FailMigration, FinishMigration, HandOver, ReserveMigration};
 pub use self::mirror::{
     ChangeMirror, CopyChoice, KeepCopy, MirrorChange, MirrorReport, PlaceCopy, ReportMirror, VerifyCopies,
 };
 pub use self::network::{
-    CreateKeypair, CreateNetwork, DeleteKeypair, DeleteNetwork, NewGuest, NewPort, SetVmPorts, UpdateNetwork,
+    CreateKeypair, CreateNetwork, DeleteKeypair, DeleteNetwork, NewGuest, NewPort, PutEmptyNetwork,
+    SetVmPorts, UpdateNetwork,
 };
 pub use self::node::{
     AddNode, DrainRequest, FenceNode, RemoveNode, ReportNode, SetNodeDrain, SetNodeEnabled,
     SetNodeMaintenance, SetNodeUp, UnfenceNode, UpdateNode,
 };
+pub use self::openstack::{CreateCredential, RevokeSession, SetOpenStack};
 pub use self::operation::{AdvanceOperation, CancelOperation, FinishJob, Milestone};
 pub use self::project::{CreateProject, DeleteProject, UpdateProject};
-pub use self::resize::{ReportHardware, ResizeCellVm, ResizeVm};
+pub use self::resize::{ConfirmVm, ReportHardware, ResizeCellVm, ResizeVm};
 pub use self::restore::{BeginRestore, CloseRestore};
 pub use self::rolling_reboot::{
     AdvanceReboot, BeginReboot, CancelReboot, RebootDecision, RebootReport, ReportReboot, ResumeReboot,
@@ -297,6 +300,20 @@ pub enum Command {
     UpdateSecurityGroup(UpdateSecurityGroup),
     DeleteSecurityGroup(DeleteSecurityGroup),
     UpdateNetwork(UpdateNetwork),
+    SetOpenStack(SetOpenStack),
+    RevokeSession(RevokeSession),
+    CreateCredential(CreateCredential),
+    UpdateFlavor(UpdateFlavor),
+    QueueImage(QueueImage),
+    /// As `CreateImage`, for the queued image with this id. Its name and its properties take precedence.
+    FillImage(CreateImage),
+    UpdateImage(UpdateImage),
+    PutEmptyNetwork(PutEmptyNetwork),
+    /// As `CreateNetwork`, for the empty network with this id.
+    AddSubnet(CreateNetwork),
+    /// As `DeleteNetwork`, but leaves an empty network.
+    RemoveSubnet(DeleteNetwork),
+    ConfirmVm(ConfirmVm),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.
@@ -323,6 +340,15 @@ pub struct CreateFlavor {
     pub size: Size,
     #[serde(default)]
     pub extra_specs: std::collections::BTreeMap<String, String>,
+}
+
+/// Changes the extra specs of a flavor. Existing VMs keep theirs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateFlavor {
+    pub id: FlavorId,
+    /// A key without a value is removed.
+    pub extra_specs: std::collections::BTreeMap<String, Option<String>>,
+    pub expected: Option<Revision>,
 }
 
 /// Removes a flavor; VMs keep the sizes they were created with.

@@ -12,12 +12,12 @@ mod rules;
 pub mod state;
 mod values;
 
-pub use apply::{Applied, apply, apply_hypothetically, begin_generation, restore};
+pub use apply::{Applied, apply, apply_hypothetically, begin_generation, changed_metadata, restore};
 pub use command::{Actor, Command, Entry, IdempotencyKey, Proposal};
 pub use records::{
     access, aggregate, cell, cell_vm, cluster_policy, condition, device_request, disk, flavor, free_capacity,
-    group, guest, host_devices, image, migration_facts, network, node, operation, policy, port, project,
-    scheduling, token_expiry, vm, volume,
+    group, guest, host_devices, image, migration_facts, network, node, openstack, operation, policy, port,
+    project, scheduling, token_expiry, vm, volume,
 };
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
 pub use state::event::Event;

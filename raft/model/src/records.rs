@@ -22,6 +22,7 @@ pub mod network;
 pub mod node;
 mod node_claims;
 pub mod node_status;
+pub mod openstack;
 pub mod operation;
 pub mod policy;
 pub mod port;

@@ -14,6 +14,7 @@ mod freeze;
 pub mod generation;
 mod group_hosts;
 pub(crate) mod host_names;
+mod incomplete;
 mod lookup;
 mod migrations;
 mod mirrors;

@@ -17,6 +17,7 @@ mod migrations;
 mod mirrors;
 mod networks;
 mod nodes;
+mod openstack;
 mod operations;
 mod reachability;
 mod reason;
@@ -63,6 +64,7 @@ const TEMPLATES: Templates = Templates {
         rolling_reboot::TEXTS,
         scheduling::TEXTS,
         security::TEXTS,
+        openstack::TEXTS,
         reachability::TEXTS,
         snapshots::TEXTS,
         transfers::TEXTS,

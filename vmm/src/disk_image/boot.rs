@@ -9,6 +9,8 @@ const LARGE_SECTORS: &str = "the image was made for 4096-byte sectors, but VMs u
      partitions. Use an image for 512-byte sectors";
 const NO_EFI: &str = "the image has no EFI system partition, and VMs boot with UEFI, not with a BIOS. Use a UEFI image, or \
      create the VM with --kernel";
+pub(super) const NO_CONTENT: &str =
+    "the image has neither a partition table nor a file system, so VMs might not boot from it";
 const ONLY_FILE_SYSTEM: &str =
     "the image is a file system without an EFI system partition. Create its VMs with --kernel";
 
@@ -26,9 +28,7 @@ pub(super) fn doubt(disk: &Part) -> Result<Option<&'static str>, Refusal> {
         }));
     }
     let partitioned = has(510, &[0x55, 0xaa])? || has(512, b"EFI PART")? || has(4096, b"EFI PART")?;
-    Ok((!partitioned && file_system::find(disk)?.is_none()).then_some(
-        "the image has neither a partition table nor a file system, so VMs might not boot from it",
-    ))
+    Ok((!partitioned && file_system::find(disk)?.is_none()).then_some(NO_CONTENT))
 }
 
 /// Why the firmware cannot boot the disk. `has_large_sectors` is set if the disk's format records 4096-byte sectors.

@@ -52,13 +52,26 @@ pub struct PreparedDisk {
 /// Makes the raw, sparse disk `target` of the file `source`. A failure leaves no file. Temporary files lie
 /// beside `target`.
 pub fn make(source: &Path, target: &Path) -> Result<PreparedDisk, Refusal> {
-    convert(source, target, false, None)
+    convert(source, target, Checks::None, None)
 }
 
 /// As [`make`], but also refuses a file that is incomplete, is one piece of a disk, or differs from its manifest.
 /// `file_name` is the name that the user's file has.
 pub fn make_checked(source: &Path, target: &Path, file_name: Option<&str>) -> Result<PreparedDisk, Refusal> {
-    convert(source, target, true, file_name.map(str::to_owned))
+    convert(source, target, Checks::All, file_name.map(str::to_owned))
+}
+
+/// As [`make_checked`], for a file that its user has declared to be a raw disk. It may end within a sector, unless it has a
+/// partition table or a file system, which shows that it was truncated.
+pub fn make_declared_raw(source: &Path, target: &Path) -> Result<PreparedDisk, Refusal> {
+    convert(source, target, Checks::DeclaredRaw, None)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Checks {
+    None,
+    All,
+    DeclaredRaw,
 }
 
 /// Opens a file that was refused with [`Refusal::SeveralDisks`]. If it is compressed, it is unpacked beside `scratch` first.
@@ -86,9 +99,10 @@ pub fn open_appliance(source: &Path, scratch: &Path, is_checked: bool) -> Result
 fn convert(
     source: &Path,
     target: &Path,
-    is_checked: bool,
+    checks: Checks,
     mut name: Option<String>,
 ) -> Result<PreparedDisk, Refusal> {
+    let is_checked = checks != Checks::None;
     let file = File::open(source).map_err(Refusal::io("cannot open the image"))?;
     let mut part = Part::whole(file).map_err(Refusal::io("cannot read the size of the image"))?;
     let uploaded_bytes = part.len();
@@ -151,7 +165,10 @@ fn convert(
                 if is_checked {
                     piece::refuse_incomplete(&guest, format, name.as_deref())?;
                 }
-                if format == Format::Raw && !size_bytes.is_multiple_of(SECTOR_BYTES) {
+                let doubt = boot::doubt(&guest)?;
+                let is_plain_data =
+                    checks == Checks::DeclaredRaw && packed.is_empty() && doubt == Some(boot::NO_CONTENT);
+                if format == Format::Raw && !size_bytes.is_multiple_of(SECTOR_BYTES) && !is_plain_data {
                     return Err(Refusal::NoSectors { size_bytes });
                 }
                 let disk = Disk {
@@ -159,7 +176,7 @@ fn convert(
                     packed,
                     size_bytes,
                     digest: written.as_ref().map(|(_, written)| written.digest.clone()),
-                    doubt: boot::doubt(&guest)?,
+                    doubt,
                     boot_obstacles: boot::obstacles(&guest, sector_bytes != SECTOR_BYTES)?,
                 };
                 let converted = written.map(|(scratch, _)| scratch.publish(target)).transpose()?.is_some();

@@ -153,6 +153,12 @@ impl VerifiedUpload {
         })
     }
 
+    /// As [`make_disk`](Self::make_disk), with the checks of [`disk_image::make_declared_raw`].
+    pub fn make_declared_raw_disk(&self) -> Result<PreparedDisk, Refusal> {
+        self.store
+            .make_disk_with(&self.stored.sha256, |disk| disk_image::make_declared_raw(self.path(), disk))
+    }
+
     /// Opens an .ova that was refused because it has several disks.
     pub fn open_appliance(&self, is_checked: bool) -> Result<Appliance, Refusal> {
         disk_image::open_appliance(self.path(), &self.store.disk_path(&self.stored.sha256), is_checked)

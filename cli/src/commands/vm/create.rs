@@ -1,6 +1,7 @@
 //! `holm vm create`: creates one record or several, then waits, if asked to, until the VMs are ACTIVE. With `--dry-run`
 //! it only shows where they would go.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use holm_api::vm::OnNoHost;
@@ -122,6 +123,7 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         volumes: typed.volumes,
         description: typed.metadata.description.unwrap_or_default(),
         tags: typed.metadata.tags,
+        metadata: new_metadata(typed.metadata.pairs)?,
         protected: typed.metadata.protected,
         off: typed.off,
         count: typed.count,
@@ -191,4 +193,15 @@ fn refusals(created: &CreatedVms) -> Option<Error> {
         detail += &format!("\n  {}: {}", refused.name, refused.detail);
     }
     Some(Error::Failed { detail, hint: Some("to create either all VMs or none, add --atomic".into()) })
+}
+
+fn new_metadata(pairs: Vec<(String, Option<String>)>) -> Result<BTreeMap<String, String>, Error> {
+    let with_value = |(key, value): (String, Option<String>)| match value {
+        Some(value) => Ok((key, value)),
+        None => Err(Error::usage(
+            format!("--metadata {key}- removes a key, but a new VM has none"),
+            "write KEY=VALUE",
+        )),
+    };
+    crate::args::value::once(pairs)?.into_iter().map(with_value).collect()
 }

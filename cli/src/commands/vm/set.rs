@@ -6,6 +6,7 @@ use hyper::Method;
 
 use super::networks;
 use super::power::seconds;
+use crate::args::value::once;
 use crate::args::vm_settings::{self as typed, Recovery, Set};
 use crate::client::path;
 use crate::commands::Context;
@@ -20,6 +21,7 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
         description: typed.metadata.description.clone(),
         add_tags: typed.metadata.tags.clone(),
         remove_tags: typed.untag.clone(),
+        metadata: once(typed.metadata.pairs.clone())?,
         protected: (typed.metadata.protected || typed.unprotect).then_some(typed.metadata.protected),
         ..request(&typed.keep)?
     };

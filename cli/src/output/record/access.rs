@@ -67,6 +67,15 @@ impl Record for AccessToken {
         let fields = labels.into_iter().zip(self.row(now)).map(|(label, value)| field(label, value));
         table::fields(&fields.collect::<Vec<_>>())
     }
+
+    fn footer(tokens: &[Self]) -> Vec<String> {
+        let owned = tokens.iter().filter_map(|token| Some((&token.name, token.owner.as_ref()?)));
+        owned
+            .map(|(name, owner)| {
+                format!("{name} is an application credential of {owner}, and is deleted with it.")
+            })
+            .collect()
+    }
 }
 
 impl Record for JoinToken {
@@ -166,6 +175,7 @@ mod tests {
     #[test]
     fn access_tokens_and_callers() {
         let token = |name: &str, role, project: Option<&str>, expires_at| AccessToken {
+            owner: None,
             id: name.into(),
             name: name.into(),
             role,

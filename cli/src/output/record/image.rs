@@ -1,6 +1,6 @@
 //! The output for an image.
 
-use holm_api::Image;
+use holm_api::{Image, QueuedImage};
 
 use super::{Record, field, pairs, project};
 use crate::output::table;
@@ -37,6 +37,34 @@ impl Record for Image {
             field("Held by", holders(self)),
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
             field("Revision", self.revision),
+        ])
+    }
+}
+
+pub fn queued_status(image: &QueuedImage) -> String {
+    let QueuedImage { name, project, .. } = image;
+    format!("queued. To add its file, run `holm image import FILE --name {name} --project {project}`")
+}
+
+impl Record for QueuedImage {
+    const COLUMNS: &'static [&'static str] = &["NAME", "ID", "AGE"];
+
+    fn name(&self) -> String {
+        self.name.clone()
+    }
+
+    fn row(&self, now: Now) -> Vec<String> {
+        vec![self.name.clone(), self.id.to_string(), now.age(&self.created_at)]
+    }
+
+    fn detail(&self, now: Now) -> String {
+        table::fields(&[
+            field("Name", &self.name),
+            field("Id", self.id),
+            project(&self.project),
+            field("Status", queued_status(self)),
+            field("Properties", pairs(&self.properties)),
+            field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
         ])
     }
 }

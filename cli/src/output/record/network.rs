@@ -1,10 +1,33 @@
 //! The output for networks, key pairs, and the ports of a VM.
 
-use holm_api::{Keypair, Network, NetworkKind, Port};
+use holm_api::{EmptyNetwork, Keypair, Network, NetworkKind, Port};
 
 use super::{Record, field, optional, project};
 use crate::output::table;
 use crate::output::text::Now;
+
+impl Record for EmptyNetwork {
+    const COLUMNS: &'static [&'static str] = &["NAME", "ID", "AGE"];
+
+    fn name(&self) -> String {
+        self.name.clone()
+    }
+
+    fn row(&self, now: Now) -> Vec<String> {
+        vec![self.name.clone(), self.id.to_string(), now.age(&self.created_at)]
+    }
+
+    fn detail(&self, now: Now) -> String {
+        table::fields(&[
+            field("Name", &self.name),
+            field("Id", self.id),
+            project(&self.project),
+            optional("Description", Some(&self.description).filter(|text| !text.is_empty())),
+            field("Subnet", "none. To add one, run `openstack subnet create`"),
+            field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
+        ])
+    }
+}
 
 impl Record for Network {
     const COLUMNS: &'static [&'static str] = &["NAME", "KIND", "SUBNET", "DEVICE", "VMS", "AGE"];

@@ -51,6 +51,7 @@ impl Record for Vm {
             project(&self.project),
             field("Description", &self.description),
             field("Tags", self.tags.join(", ")),
+            optional("Metadata", (!self.metadata.is_empty()).then(|| super::pairs(&self.metadata))),
             optional(
                 "Protected",
                 self.protected.then_some("yes (the VM cannot be deleted, and its disks cannot be replaced)"),

@@ -32,6 +32,7 @@ fn access_token() -> AccessToken {
         expires_at: None,
         token: Some("holm_secret".to_owned()),
         revision: 8,
+        owner: None,
     }
 }
 

@@ -43,6 +43,7 @@ fn record() -> VmBackup {
         protected: false,
         copies: None,
         has_shifted_interfaces: false,
+        metadata: Default::default(),
     }
 }
 

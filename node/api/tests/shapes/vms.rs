@@ -112,6 +112,7 @@ fn vm() -> Vm {
         revision: 9,
         closed_ports: vec![],
         warnings: vec![],
+        metadata: Default::default(),
     }
 }
 

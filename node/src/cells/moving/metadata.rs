@@ -21,6 +21,10 @@ impl CellClient {
         let change = PatchVm {
             description: (copy.description != original.description).then(|| original.description.clone()),
             tags: (copy.tags != original.tags).then(|| original.tags.clone()),
+            metadata: (copy.metadata.keys().chain(original.metadata.keys()))
+                .filter(|key| copy.metadata.get(*key) != original.metadata.get(*key))
+                .map(|key| (key.clone(), original.metadata.get(key).cloned()))
+                .collect(),
             protected: (copy.protected != original.protected).then_some(original.protected),
             ..PatchVm::default()
         };

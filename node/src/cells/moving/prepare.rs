@@ -111,6 +111,7 @@ impl CellClient {
             off: true,
             description: record.description.clone(),
             tags: record.tags.clone(),
+            metadata: record.metadata.clone(),
             copies: recipe.copies,
             ..recipe.vm.clone()
         })

@@ -63,7 +63,7 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
     request.answer::<AccessToken>(&accepted)
 }
 
-fn shown(token: &access::AccessToken) -> AccessToken {
+fn shown(state: &Model, token: &access::AccessToken) -> AccessToken {
     AccessToken {
         id: token.name.clone(),
         name: token.name.clone(),
@@ -72,6 +72,11 @@ fn shown(token: &access::AccessToken) -> AccessToken {
         created_at: timestamp(token.created_at),
         expires_at: token.expires_at.map(timestamp),
         token: None,
+        owner: token
+            .delegation
+            .as_ref()
+            .and_then(|it| state.access.token_of(it.owner))
+            .map(|it| it.name.clone()),
         revision: token.revision.0,
     }
 }
@@ -86,7 +91,7 @@ impl Listed for AccessToken {
         keys: Keys<String>,
     ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
         let tokens = view.state.access.access_tokens.iter().filter(move |(name, _)| keys.contains(*name));
-        Ok(tokens.map(|(name, token)| (name.clone(), shown(token))))
+        Ok(tokens.map(|(name, token)| (name.clone(), shown(view.state, token))))
     }
 }
 
@@ -103,7 +108,7 @@ impl Record for AccessToken {
     }
 
     fn show(view: &View<'_>, name: &String) -> Option<Self> {
-        view.state.access.access_tokens.get(name).map(shown)
+        view.state.access.access_tokens.get(name).map(|token| shown(view.state, token))
     }
 
     fn name(&self) -> &str {

@@ -78,7 +78,7 @@ async fn image(
     change: Change<WantedImage>,
 ) -> Result<Json<ImageState>> {
     check(origin)?;
-    let held = fetch::ensure(&app, &change.body);
+    let held = fetch::ensure(&app, &change.body).await;
     held.map(Json).map_err(|why| Failure::new(Code::WrongState, why))
 }
 

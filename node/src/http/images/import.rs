@@ -58,7 +58,8 @@ async fn prepare(app: &App, parts: &request::Parts, query: Result<ImportQuery>) 
     let ImportQuery { query, properties } = query?;
     let sha256 = announced_sha256(&parts.headers)?;
     let intent = Intent::of(parts, sha256.as_deref().unwrap_or_default().as_bytes())?;
-    import::prepare(app, intent, NewImage { query, properties, sha256 }).await
+    import::prepare(app, intent, NewImage { query, properties, sha256, queued: None, is_declared_raw: false })
+        .await
 }
 
 /// Reads a body that is not needed, so that the client receives the response instead of a connection reset. A client that sent

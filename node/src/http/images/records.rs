@@ -1,8 +1,9 @@
 //! `/v1/images`: lists, shows and deletes images, and serves their files.
 
 use axum::extract::{Request, State};
+use axum::http::StatusCode;
 use axum::response::Response;
-use holm_api::{Code, Deleted, Image, List, ProjectListQuery, ReadQuery};
+use holm_api::{Code, Deleted, Image, List, PatchImage, ProjectListQuery, ReadQuery};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{ImageId, State as Model, image};
 
@@ -11,15 +12,17 @@ use super::range::serve;
 use crate::app::Shared;
 use crate::http::server::proxy::{forward, was_forwarded};
 use crate::http::server::{
-    Answer, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Query, Record,
-    Route, ShowRequest, View, WriteHeaders, route,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Query,
+    Record, Route, ShowRequest, View, WriteHeaders, changed, route,
 };
+use crate::ops::images::changes::Stage;
 use crate::ops::{self, Failure, Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
         route!(list, Reader, Project),
         route!(show, Reader, Project),
+        route!(update, Operator, Project),
         route!(delete, Operator, Project),
         route!(data, Reader, Project).also_for_cells(),
     ]
@@ -38,6 +41,20 @@ async fn list(request: ListRequest<Image>) -> Result<Answer<List<Image>>> {
     responses((status = 200, body = Image)))]
 async fn show(request: ShowRequest<Image>) -> Result<Answer<Image>> {
     request.answer().await
+}
+
+/// Change the name or the properties of an image.
+///
+/// Existing VMs keep the properties that they were created with.
+#[utoipa::path(patch, path = "/v1/images/{image}", tag = "images",
+    params(("image" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    request_body = PatchImage,
+    responses((status = 200, body = Image)))]
+async fn update(State(app): State<Shared>, name: Named, change: Change<PatchImage>) -> Result<Answer<Image>> {
+    let accepted =
+        ops::images::changes::update(&app, &change.intent, &name, &change.body, Some(Stage::Complete))
+            .await?;
+    changed(&app, &change.intent, StatusCode::OK, &accepted)
 }
 
 /// Delete an image.

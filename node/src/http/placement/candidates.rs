@@ -231,5 +231,7 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         updated_at: Timestamp(0),
         revision: Default::default(),
         mirror: None,
+        unconfirmed: None,
+        has_failed_rebuild: false,
     }
 }

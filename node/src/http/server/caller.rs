@@ -149,6 +149,7 @@ mod tests {
             created_at: Timestamp(0),
             expires_at: expires_at.map(Timestamp),
             revision: Default::default(),
+            delegation: None,
         };
         let tokens = [token("till", Some(1_001)), token("old", Some(1_000))];
         let access_tokens = tokens.into_iter().map(|token| (token.name.clone(), token)).collect();

@@ -82,6 +82,11 @@ impl<T: DeserializeOwned + Serialize, S: Send + Sync> FromRequest<S> for Change<
 #[serde(deny_unknown_fields)]
 pub struct NoBody {}
 
+/// Reads a JSON body within the limits of size and time.
+pub async fn json_bytes(headers: &HeaderMap, body: Body) -> Result<Bytes> {
+    whole(headers, body, JSON_TIMEOUT).await
+}
+
 async fn whole(headers: &HeaderMap, body: Body, limit: Duration) -> Result<Bytes> {
     let late = |_| {
         let detail = format!("the body did not end within {} s", limit.as_secs());

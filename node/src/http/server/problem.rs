@@ -27,7 +27,7 @@ fn problem(failure: &Failure, request_id: &str) -> Problem {
 }
 
 /// Shortens a text that may quote the client's input, which can be as long as a body.
-fn clipped(text: &str) -> String {
+pub fn clipped(text: &str) -> String {
     let short = limits::clip(text);
     if short.len() < text.len() { short + " …" } else { short }
 }

@@ -1,14 +1,15 @@
 //! `/v1/flavors`: named sizes of VMs.
 
 use axum::extract::State;
-use holm_api::{CreateFlavor, Deleted, Flavor, List, ListQuery, ReadQuery};
+use axum::http::StatusCode;
+use holm_api::{CreateFlavor, Deleted, Flavor, List, ListQuery, PatchFlavor, ReadQuery};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{FlavorId, State as Model, flavor};
 
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, ShowRequest, View,
-    WriteHeaders, created, route,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Record, Route, ShowRequest,
+    View, WriteHeaders, changed, created, route,
 };
 use crate::ops::{self, Project, Result, timestamp};
 
@@ -17,6 +18,7 @@ pub fn routes() -> Vec<Route> {
         route!(create, Administrator, Project),
         route!(list, Reader, Project),
         route!(show, Reader, Project),
+        route!(update, Administrator, Project),
         route!(delete, Administrator, Project),
     ]
 }
@@ -46,6 +48,22 @@ async fn list(request: ListRequest<Flavor>) -> Result<Answer<List<Flavor>>> {
     responses((status = 200, body = Flavor)))]
 async fn show(request: ShowRequest<Flavor>) -> Result<Answer<Flavor>> {
     request.answer().await
+}
+
+/// Change the extra specs of a flavor.
+///
+/// VMs that were created from the flavor keep their extra specs.
+#[utoipa::path(patch, path = "/v1/flavors/{flavor}", tag = "flavors",
+    params(("flavor" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    request_body = PatchFlavor,
+    responses((status = 200, body = Flavor)))]
+async fn update(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<PatchFlavor>,
+) -> Result<Answer<Flavor>> {
+    let accepted = ops::flavors::update(&app, &change.intent, &name, &change.body).await?;
+    changed(&app, &change.intent, StatusCode::OK, &accepted)
 }
 
 /// Delete a flavor.

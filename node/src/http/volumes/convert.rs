@@ -1,13 +1,13 @@
 //! Volumes and disks as REST shows them.
 
-use holm_api::volume::status;
 use holm_api::{self as api, DiskKind, VolumeKind};
 use holm_model::State;
 use holm_model::disk::{Disk, DiskOwner};
 use holm_model::vm::Vm;
-use holm_model::volume::{FileProblem, Volume};
+use holm_model::volume::Volume;
 use holm_wording::Worded;
 
+use crate::ops::volumes::status::{guest_path, status_of};
 use crate::ops::{node_name, replication, timestamp};
 
 pub fn volume(state: &State, volume: &Volume) -> api::Volume {
@@ -36,29 +36,6 @@ pub fn volume(state: &State, volume: &Volume) -> api::Volume {
         guest_path: guest_path(volume),
         created_at: timestamp(volume.created_at),
         revision: volume.revision.0,
-    }
-}
-
-fn guest_path(volume: &Volume) -> String {
-    format!("/dev/disk/by-id/virtio-{}", volume.serial())
-}
-
-fn status_of(volume: &Volume, size_gib: u64, users: &[&Vm]) -> &'static str {
-    let change_of = |vm: &&Vm| {
-        let confirmed = vm.pending.as_ref()?.has.volumes.iter().find(|has| has.id == volume.id);
-        match confirmed {
-            None => Some(status::ATTACHING),
-            Some(_) if !vm.spec.volumes.contains(&volume.id) => Some(status::DETACHING),
-            Some(has) => (has.size_gib < size_gib).then_some(status::GROWING),
-        }
-    };
-    match volume.file.problem {
-        _ if volume.file.is_deleting => status::DELETING,
-        Some(FileProblem::Lost(_)) => status::LOST,
-        Some(FileProblem::Missing) => status::MISSING,
-        _ if !users.is_empty() => users.iter().find_map(change_of).unwrap_or(status::IN_USE),
-        _ if (1..size_gib).contains(&volume.file.confirmed_gib) => status::GROWING,
-        _ => status::AVAILABLE,
     }
 }
 

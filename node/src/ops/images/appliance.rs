@@ -40,7 +40,7 @@ pub(super) async fn inspect_disks(
             failure.detail = format!("cannot import the disk {file_name:?} of the OVA: {}", failure.detail);
             failure
         };
-        match inspect(app, &query, verified).await.map_err(in_disk)? {
+        match inspect(app, &query, verified, false).await.map_err(in_disk)? {
             Inspection::Image(inspected) => all.push(*inspected),
             Inspection::Appliance(_) => return Err(in_disk(Failure::invalid("body", "is another OVA"))),
         }

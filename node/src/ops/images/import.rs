@@ -25,6 +25,10 @@ pub struct NewImage {
     pub properties: BTreeMap<String, String>,
     /// The SHA-256 that the file must have, in lower-case hex.
     pub sha256: Option<String>,
+    /// The queued image that must get the file. With none, a queued image of the same name gets it if there is one.
+    pub queued: Option<ImageId>,
+    /// Whether the user has stated that the file is a raw disk. `query.kind` is that for every disk.
+    pub is_declared_raw: bool,
 }
 
 /// The result of [`prepare`].
@@ -42,12 +46,14 @@ pub struct Import {
     intent: Intent,
     /// The file that was uploaded in parts, if the request names one and this node has it.
     turn: Option<UploadLock>,
+    queued: Option<ImageId>,
+    is_declared_raw: bool,
 }
 
 /// Validates an import before its file is received.
 pub async fn prepare(app: &App, intent: Intent, image: NewImage) -> Result<Prepared> {
     intent.require(AccessRole::Operator)?;
-    let NewImage { query, properties, sha256 } = image;
+    let NewImage { query, properties, sha256, queued, is_declared_raw } = image;
     checked_name(&query.name)?;
     limits::map("property", &properties)?;
     // A repeated request waits here until the first one is done, and then gets its result.
@@ -67,7 +73,8 @@ pub async fn prepare(app: &App, intent: Intent, image: NewImage) -> Result<Prepa
     if same_name.is_some_and(|image| is_held(state, image) || is_other(image)) {
         return Err(Reason::NameTaken { kind: Kind::Image, name: query.name }.into());
     }
-    Ok(Prepared::New(Box::new(Import { query, sha256, properties, intent, turn })))
+    let queued = queued.or(state.find_queued_image(intent.project.name(), &query.name).map(|image| image.id));
+    Ok(Prepared::New(Box::new(Import { query, sha256, properties, intent, turn, queued, is_declared_raw })))
 }
 
 impl Import {
@@ -110,14 +117,18 @@ async fn store(
     // Keep the bytes: an image with the same ones may be deleted meanwhile.
     let _import = app.imports.begin(&verified.stored().sha256);
     let (name, intent) = (&import.query.name, &import.intent);
-    let mut inspected = match inspect(app, &import.query, verified).await? {
+    let mut inspected = match inspect(app, &import.query, verified, import.is_declared_raw).await? {
         Inspection::Image(inspected) => *inspected,
         Inspection::Appliance(found) => store_further_disks(app, import, found).await?,
     };
-    // Properties from the request override those found in the file.
+    // Properties from the request override those of a queued image, which override those found in the file.
+    if let Some(queued) = import.queued.and_then(|id| app.raft.state().state.queued_images.get(&id).cloned())
+    {
+        inspected.properties.retain(|key, _| !queued.properties.contains_key(key));
+    }
     inspected.properties.extend(import.properties.clone());
     let warnings = std::mem::take(&mut inspected.warnings);
-    Ok((record(app, intent, name, inspected).await?, warnings))
+    Ok((record(app, intent, name, import.queued, inspected).await?, warnings))
 }
 
 /// Makes images of all disks of an OVA except the first, which it returns. The first image therefore exists only if all do, and a
@@ -140,17 +151,24 @@ async fn store_further_disks(app: &App, import: &Import, found: Appliance) -> Re
         }
     }
     for (name, disk) in missing {
-        record(app, &import.intent.once_more(name), name, disk).await?;
+        record(app, &import.intent.once_more(name), name, None, disk).await?;
     }
     Ok(disks.remove(0))
 }
 
 /// Stores an inspected file, and creates its record.
-async fn record(app: &App, intent: &Intent, name: &str, inspected: Inspected) -> Result<Accepted> {
+async fn record(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    queued: Option<ImageId>,
+    inspected: Inspected,
+) -> Result<Accepted> {
     let Inspected { verified, kind, disk, properties, .. } = inspected;
     let _import = app.imports.begin(&verified.stored().sha256);
     let stored = VerifiedUpload::store(verified).await.map_err(store_failure)?;
-    let id = ImageId(Uuid::now_v7());
+    let id = queued.unwrap_or_else(|| ImageId(Uuid::now_v7()));
+    let create = if queued.is_some() { Command::FillImage } else { Command::CreateImage };
     let node = app.raft.node_id();
     perform(&app.raft, intent, Basis::Local, |state| {
         let same_name = state.find_image(intent.project.known(state)?, name);
@@ -158,7 +176,7 @@ async fn record(app: &App, intent: &Intent, name: &str, inspected: Inspected) ->
         {
             return Ok(Command::ReportImage(command::ReportImage { node, image: lost.id, held: true }));
         }
-        Ok(Command::CreateImage(command::CreateImage {
+        Ok(create(command::CreateImage {
             id,
             name: name.to_owned(),
             kind,

@@ -40,6 +40,7 @@ pub(super) async fn inspect(
     app: &App,
     query: &CreateImageQuery,
     verified: VerifiedUpload,
+    is_declared_raw: bool,
 ) -> Result<Inspection> {
     let kind = query.kind;
     let state = &app.raft.state().state;
@@ -77,6 +78,9 @@ pub(super) async fn inspect(
         let made = match made {
             Err(Refusal::SeveralDisks { .. }) => {
                 return verified.open_appliance(is_checked).map(Inspection::Appliance).map_err(refused);
+            }
+            Err(Refusal::NoSectors { .. }) if is_declared_raw => {
+                verified.make_declared_raw_disk().map_err(refused)?
             }
             made => made.map_err(refused)?,
         };

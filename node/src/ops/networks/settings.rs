@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use holm_api::PatchNetwork;
 use holm_model::access::AccessMode;
-use holm_model::network::{Network, NetworkKind, NetworkSettings};
+use holm_model::network::{Network, NetworkKind, NetworkLabels, NetworkSettings};
 use holm_model::{NetworkId, State as Model, firewall, limits};
 use holm_wording::Worded;
 use ipnet::Ipv6Net;
@@ -48,6 +48,10 @@ pub fn changed(
         resolvers,
         domain,
         is_encrypted: body.encrypted.unwrap_or(present.is_encrypted),
+        labels: NetworkLabels {
+            subnet6: subnet6.and(present.labels.subnet6.clone()),
+            ..present.labels.clone()
+        },
     })
 }
 

@@ -1,5 +1,7 @@
 //! Copies a VM or one of its snapshots into a new VM or a new image. The copy belongs to the VM's project.
 
+use std::collections::BTreeMap;
+
 use holm_api::{CloneVm, Code, CreateVmImage};
 use holm_model::access::AccessRole;
 use holm_model::operation::{CloneDisks, Job, Operation};
@@ -12,7 +14,7 @@ use uuid::Uuid;
 use super::node_fit;
 use crate::app::Shared;
 use crate::ops::admission::{Admitted, perform_admitted};
-use crate::ops::{Accepted, Basis, Failure, Intent, Result, checked_name, node_name, perform};
+use crate::ops::{Accepted, Basis, Failure, Intent, Result, checked_name, images, node_name, perform};
 
 /// Creates a clone of the VM `source`, and begins the operation that copies its disks.
 pub async fn clone_vm(app: &Shared, intent: &Intent, source: &str, body: &CloneVm) -> Result<Admitted> {
@@ -58,6 +60,17 @@ pub async fn create_image(
     name: &str,
     body: &CreateVmImage,
 ) -> Result<Admitted> {
+    create_image_with(app, intent, name, body, &BTreeMap::new()).await
+}
+
+/// As [`create_image`], with `properties` in addition to those of the VM's image.
+pub async fn create_image_with(
+    app: &Shared,
+    intent: &Intent,
+    name: &str,
+    body: &CreateVmImage,
+    properties: &BTreeMap<String, String>,
+) -> Result<Admitted> {
     intent.require(AccessRole::Operator)?;
     checked_name(&body.name)?;
     let id = ImageId(Uuid::now_v7());
@@ -65,11 +78,54 @@ pub async fn create_image(
         let vm = intent.project.find_vm(state, name)?;
         let snapshot = find_snapshot(state, vm, body.snapshot.as_deref())?;
         let (name, expected) = (body.name.clone(), intent.expected);
-        Ok(Command::CreateVmImage(command::CreateVmImage { id, name, vm: vm.id, snapshot, expected }))
+        Ok(Command::CreateVmImage(command::CreateVmImage {
+            id,
+            name,
+            vm: vm.id,
+            snapshot,
+            properties: properties.clone(),
+            expected,
+        }))
     })
     .await?;
     let warnings = begun_job(&accepted).map(|(_, vm)| image_warnings(&accepted.published.state, vm));
     Ok(Admitted { accepted, warnings: warnings.unwrap_or_default() })
+}
+
+/// Creates the image of a VM that has no disk. Such a VM boots from its kernel alone, so the image is a copy of that kernel.
+pub async fn copy_kernel(
+    app: &Shared,
+    intent: &Intent,
+    vm: &Vm,
+    name: &str,
+    properties: &BTreeMap<String, String>,
+) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    checked_name(name)?;
+    let mut intent = intent.clone();
+    intent.project = intent.project.of_record(&vm.project);
+    let id = ImageId(Uuid::now_v7());
+    perform(&app.raft, &intent, Basis::Fresh, |state| {
+        let source = images::find_for_vm(state, &vm.project, "image", &vm.spec.image.to_string())?;
+        let holder = source.holders.iter().find(|id| state.nodes.get(id).is_some_and(|node| node.up));
+        let holder = *holder.ok_or_else(|| {
+            Failure::new(
+                Code::WrongState,
+                format!("no node that is up has the file of image `{}`", source.name),
+            )
+        })?;
+        Ok(Command::CreateImage(command::CreateImage {
+            id,
+            name: name.to_owned(),
+            kind: source.kind,
+            size_bytes: source.size_bytes,
+            sha256: source.sha256.clone(),
+            holder,
+            properties: source.properties_of_copy(properties),
+            disk: source.disk.clone(),
+        }))
+    })
+    .await
 }
 
 fn find_snapshot(state: &State, vm: &Vm, name: Option<&str>) -> Result<Option<SnapshotId>> {

@@ -57,7 +57,10 @@ impl Batch {
     fn command(&self, state: &Model, project: &Project, body: &CreateVm) -> Result<Command> {
         let Self { ids, names, destination } = self;
         match *destination {
-            Destination::Here => create_here::to_command(state, project, ids, names, body),
+            Destination::Here => {
+                let command = create_here::to_command(state, project, ids, names, body)?;
+                create_here::check_minimums(state, &command).map(|()| command)
+            }
             cells => create_in_cell::to_command(state, project, ids, names, body, cells),
         }
     }

@@ -86,6 +86,18 @@ fn template(
     })
 }
 
+/// Checks the size of a new VM against the minimums of its image. A restored VM may be older than those.
+pub fn check_minimums(state: &Model, command: &Command) -> Result<()> {
+    let first = match command {
+        Command::CreateVm(vm) => Some(vm),
+        Command::CreateVms(batch) => batch.items.first(),
+        _ => None,
+    };
+    let Some(vm) = first.filter(|vm| vm.guest.restore.is_none()) else { return Ok(()) };
+    let size = vm.size.or(state.flavors.get(&vm.flavor).map(|flavor| flavor.size));
+    state.images.get(&vm.image).zip(size).map_or(Ok(()), |(image, size)| images::check_minimums(image, size))
+}
+
 /// The VM's demands on its host, with names resolved to ids.
 fn scheduling(state: &Model, project: &Project, body: &CreateVm) -> Result<Scheduling> {
     let known = project.known(state)?;

@@ -94,6 +94,9 @@ pub fn to_command(
     let size = size.ok_or_else(|| {
         Failure::missing("flavor", "is required, because this cluster does not have the image")
     })?;
+    if body.restore.is_none() {
+        image.map_or(Ok(()), |image| images::check_minimums(image, size))?;
+    }
     let keys = guest::keys(state, known, body)?;
     let name_of = |image: Option<&Image>, name: &str| {
         image.map_or_else(|| name.to_owned(), |image| image.id.to_string())

@@ -81,6 +81,12 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
 pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
     let image = state.images.get(&vm.spec.image)?;
     if let Some(seed) = state.seeds.get(&vm.id) {
+        if image.kind == ImageKind::Kernel && seed.user_data.is_some() {
+            let name = &image.name;
+            return Some(format!(
+                "image `{name}` is a kernel, so the user data only works if it contains cloud-init"
+            ));
+        }
         let omits_default = seed.user_data.as_deref().is_some_and(user_data::omits_default_user);
         return omits_default.then(|| user_data::NO_DEFAULT_USER.to_owned());
     }
@@ -134,8 +140,14 @@ pub fn with_published(state: &Model, mut ports: Vec<NewPort>, publish: Vec<Publi
 /// One requested interface of a VM that has the ports `present`.
 pub fn port(state: &Model, project: &str, present: &[Port], wanted: &PortRequest) -> Result<NewPort> {
     let network = state.find_usable_network(project, &wanted.network);
-    let network =
-        network.ok_or_else(|| Failure::unknown_reference("networks", Kind::Network, &wanted.network))?;
+    let network = network.ok_or_else(|| match state.find_empty_network(project, &wanted.network) {
+        Some(empty) if empty.project == project => Failure::invalid(
+            "networks",
+            format!("network `{}` has no subnet yet", empty.name),
+        )
+        .hint(format!("add one with `openstack subnet create` or `holm network create {}`", empty.name)),
+        _ => Failure::unknown_reference("networks", Kind::Network, &wanted.network),
+    })?;
     let mac = wanted.mac.as_deref().map(|text| text.trim().parse()).transpose();
     Ok(NewPort {
         options: port_options::read(state, project, present, network.id, &wanted.options())?,

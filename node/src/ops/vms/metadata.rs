@@ -35,7 +35,12 @@ pub fn changed_vm(admitted: &Admitted) -> Option<&Vm> {
 
 pub fn of_new_vm(body: &CreateVm) -> VmMetadata {
     let tags = body.tags.iter().cloned().collect();
-    VmMetadata { description: body.description.clone(), tags, protected: body.protected }
+    VmMetadata {
+        description: body.description.clone(),
+        tags,
+        protected: body.protected,
+        pairs: body.metadata.clone(),
+    }
 }
 
 /// The part of `body` that concerns the metadata. None if there is no such part, so that the cluster keeps its version.
@@ -47,8 +52,15 @@ pub fn to_change(body: &PatchVm) -> Option<Box<MetadataChange>> {
         add_tags: set(&body.add_tags),
         remove_tags: set(&body.remove_tags),
         protected: body.protected,
+        pairs: body.metadata.clone(),
     };
     (change != MetadataChange::default()).then(|| Box::new(change))
+}
+
+/// Refuses a change of the metadata that apply would refuse.
+pub fn check_change(vm: &Vm, body: &PatchVm) -> Result<()> {
+    to_change(body).map(|change| holm_model::changed_metadata(&vm.metadata, &change)).transpose()?;
+    Ok(())
 }
 
 /// A warning if the VM is protected, but its owner has also allowed Holm to recreate its disk.

@@ -36,13 +36,24 @@ pub enum Migrated {
 /// # Errors
 /// `wrong_state` or `n_plus_one` with the obstacles, if no node can take the VM.
 pub async fn migrate(app: &App, intent: &Intent, name: &str, body: &MigrateVm) -> Result<Migrated> {
+    begin(app, intent, name, body, false).await
+}
+
+pub(super) async fn begin(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    body: &MigrateVm,
+    needs_confirmation: bool,
+) -> Result<Migrated> {
     intent.require(AccessRole::Operator)?;
     let read = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
     // The checks would refuse a repeated request, because its VM is migrating or has arrived.
     if let Some(done) = intent.answered(read.state())? {
         return Ok(Migrated::Begun(Accepted { done, duplicate: true, published: read.published() }));
     }
-    let (command, Assessment { plan, refusal }) = assess(&read, intent, name, body).await?;
+    let (mut command, Assessment { plan, refusal }) = assess(&read, intent, name, body).await?;
+    command.request.needs_confirmation = needs_confirmation;
     if let Some(refusal) = refusal {
         return Err(refusal);
     }

@@ -68,6 +68,25 @@ pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchVmNetwor
         .await
 }
 
+/// Gives each interface the security groups that `groups` computes from the interface, by their names or ids.
+pub async fn regroup(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    groups: &(dyn Fn(&Port) -> Vec<String> + Sync),
+) -> Result<PortsChanged> {
+    let ports = |state: &Model, vm: &vm::Vm| {
+        let present = state.ports_of(vm.id);
+        let port = |port: &Port| {
+            let wanted = InterfaceOptions { security_groups: Some(groups(port)), ..Default::default() };
+            let options = port_options::read(state, &vm.project, present, port.network, &wanted)?;
+            Ok(NewPort { options, publish: port.publish.clone(), ..NewPort::on(port.network) })
+        };
+        present.iter().map(port).collect()
+    };
+    replace_ports(app, intent, name, Mode::List { allow_reserved_ports: false }, &ports).await
+}
+
 fn published(ports: &[Port]) -> Vec<Publish> {
     ports.iter().flat_map(|port| port.publish.iter().copied()).collect()
 }

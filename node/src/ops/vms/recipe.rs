@@ -53,6 +53,7 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         profile: Some(vm.spec.profile),
         description: vm.metadata.description.clone(),
         tags: vm.metadata.tags.iter().cloned().collect(),
+        metadata: vm.metadata.pairs.clone(),
         protected: vm.metadata.protected,
         copies: vm.spec.policies.is_replicated.then_some(holm_api::replication::COPIES),
         has_shifted_interfaces: slots.any(|slot| usize::from(slot) < limits::VM_PORTS_MAX),
@@ -137,6 +138,7 @@ fn request(state: &State, project: &Project, vm: &Vm) -> CreateVm {
         // Earlier releases refuse these fields inside the request of a backup.
         description: String::new(),
         tags: Vec::new(),
+        metadata: Default::default(),
         protected: false,
         copies: None,
         off: false,

@@ -10,18 +10,27 @@ use holm_model::{Command, State, command};
 use super::{change, node_fit};
 use crate::app::Shared;
 use crate::ops::admission::{Admitted, perform_admitted};
+use crate::ops::placement::dry_run::state_after;
 use crate::ops::{Accepted, Basis, Intent, Result, images, perform};
 
 /// Begins the operation that replaces the root disk of a VM.
 pub async fn rebuild(app: &Shared, intent: &Intent, name: &str, body: &ImageChoice) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
     // Apply could not detect that the VM's own image is outdated.
-    perform(&app.raft, intent, Basis::Fresh, |state| {
-        let vm = intent.project.find_vm(state, name)?;
-        let image = find_image(state, vm, body, "rebuild")?.id;
-        Ok(Command::RebuildVm(command::RebuildVm { vm: vm.id, image, expected: intent.expected }))
-    })
-    .await
+    perform(&app.raft, intent, Basis::Fresh, |state| rebuild_command(state, intent, name, body)).await
+}
+
+/// Checks that [`rebuild`] would be accepted in `state`.
+pub fn check_rebuild(state: &State, intent: &Intent, name: &str, body: &ImageChoice) -> Result<()> {
+    intent.require(AccessRole::Operator)?;
+    state_after(state, intent.actor(), rebuild_command(state, intent, name, body)?).map(drop)
+}
+
+fn rebuild_command(state: &State, intent: &Intent, name: &str, body: &ImageChoice) -> Result<Command> {
+    let vm = intent.project.find_vm(state, name)?;
+    let image = find_image(state, vm, body, "rebuild")?;
+    images::check_minimums(image, vm.spec.size)?;
+    Ok(Command::RebuildVm(command::RebuildVm { vm: vm.id, image: image.id, expected: intent.expected }))
 }
 
 /// Boots a VM from a temporary disk, with its root disk attached.

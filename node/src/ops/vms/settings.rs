@@ -16,7 +16,7 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             .field("availability")
             .hint(
                 "specify `availability`, `copies`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s`, \
-                 `any_node`, `description`, `tags`, `add_tags`, `remove_tags` or `protected`",
+                 `any_node`, `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
             ));
     }
     replication::check_copies(body.copies, body.availability)?;

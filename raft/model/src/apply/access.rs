@@ -282,6 +282,7 @@ impl Cx<'_> {
             created_at: self.at,
             expires_at: c.ttl_ms.map(|ttl| self.at.after_ms(ttl)),
             revision: self.revision,
+            delegation: None,
         };
         let message = match &c.project {
             Some(project) => codes::role_in_project(&c.role.as_str(), &project),
@@ -291,6 +292,7 @@ impl Cx<'_> {
         self.state.access.token_dates.remove(&c.secret);
         self.state.access.access_tokens.insert(c.name.clone(), token);
         self.event(Kind::AccessToken, &c.name, &c.name, "created", message);
+        self.delete_orphaned_credentials();
         Ok(Outcome::AccessToken(c.name.clone()))
     }
 
@@ -300,6 +302,7 @@ impl Cx<'_> {
         check_expected(c.expected, token.revision)?;
         self.state.access.access_tokens.remove(&c.name);
         self.event(Kind::AccessToken, &c.name, &c.name, "deleted", "");
+        self.delete_orphaned_credentials();
         Ok(Outcome::AccessToken(c.name.clone()))
     }
 }

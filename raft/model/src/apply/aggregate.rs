@@ -140,7 +140,8 @@ impl Cx<'_> {
     }
 
     /// A node does not change its zone under VMs that were created for that zone, and does not leave a named zone while
-    /// VMs are on it: a VM that asked for no zone may depend on the zone all the same (Nova refuses it, too).
+    /// VMs are on it: a VM that asked for no zone may depend on the zone all the same (Nova refuses it, too). A VM that is
+    /// older than the aggregate does not, so that adding a busy node to a new zone can be undone.
     fn check_zones_in_use(&self, before: Option<&Aggregate>, after: &Aggregate) -> Result<(), Reason> {
         let empty = OrdSet::new();
         let nodes_before = before.map_or(&empty, |before| &before.nodes);
@@ -156,7 +157,8 @@ impl Cx<'_> {
                 continue;
             }
             let leaves = zone_before != DEFAULT_ZONE;
-            let asked = |vm: &&Vm| leaves || vm.spec.scheduling.availability_zone.is_some();
+            let is_older = |vm: &Vm| self.knows(7) && vm.created_at < after.created_at;
+            let asked = |vm: &&Vm| leaves && !is_older(vm) || vm.spec.scheduling.availability_zone.is_some();
             let by = some_names(self.state.vms_on(id).filter(asked).map(|vm| vm.name.as_str()));
             if !by.is_empty() {
                 return Err(zone_in_use(zone_before, by));

@@ -72,6 +72,10 @@ impl Cx<'_> {
 
     /// Adjusts the expiry of all tokens to a step of the clock.
     pub(super) fn step_tokens(&mut self, step: ClockStep) {
+        // Sessions contain their expiry, which cannot be adjusted.
+        if step.from != step.to {
+            self.end_sessions();
+        }
         let before = self.state.access.clone();
         let mut dates = OrdMap::new();
         let mut stepped = |secret, at| {

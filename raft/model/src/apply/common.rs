@@ -86,6 +86,7 @@ impl Cx<'_> {
             &common.access_tokens.len(),
         );
         self.event(Kind::Cell, top.id, &top.name, "copied", counts);
+        self.delete_orphaned_credentials();
         self.state.top = Some(Top { common: common.into(), ..top });
         Ok(Outcome::Nothing)
     }

@@ -55,7 +55,7 @@ impl Cx<'_> {
 }
 
 /// Checks the cloud-init data of a new VM; `image` is the image that the VM boots from.
-pub(super) fn check_seed(seed: &GuestSeed, image: &Image) -> Result<(), Reason> {
+pub(super) fn check_seed(seed: &GuestSeed, image: &Image, rules: u32) -> Result<(), Reason> {
     limits::count("ssh_keys", seed.ssh_keys.len())?;
     seed.ssh_keys.iter().try_for_each(|key| limits::ssh_key("ssh_keys", key))?;
     let Some(user_data) = &seed.user_data else { return Ok(()) };
@@ -64,7 +64,8 @@ pub(super) fn check_seed(seed: &GuestSeed, image: &Image) -> Result<(), Reason> 
         let message = codes::user_data_too_long(&is, &most);
         return Err(invalid("user_data", message));
     }
-    if image.kind == ImageKind::Kernel {
+    // Later rules leave it to the guest, because a kernel can contain a cloud-init that reads the seed disk.
+    if image.kind == ImageKind::Kernel && rules < 7 {
         let message = codes::user_data_without_disk(&image.name);
         return Err(invalid("user_data", message));
     }

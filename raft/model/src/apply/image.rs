@@ -1,5 +1,7 @@
 //! Images: the record, and the nodes that hold the bytes.
 
+use std::collections::BTreeMap;
+
 use imbl::OrdSet;
 
 use crate::apply::context::{Cx, check_expected, first_ten, invalid, not_found};
@@ -19,11 +21,7 @@ impl Cx<'_> {
             return Err(invalid("size_bytes", codes::image_empty()));
         }
         check_sha256("sha256", &c.sha256)?;
-        limits::map("properties", &c.properties)?;
-        let mut properties = c.properties.iter();
-        properties.try_for_each(|(key, value)| limits::trait_demand("properties", key, value))?;
-        let mut traits = c.properties.keys().filter_map(|key| key.strip_prefix(extra_specs::TRAIT));
-        traits.try_for_each(|name| limits::trait_name("properties", name))?;
+        self.check_properties(&c.properties)?;
         if let Some(disk) = c.disk.as_ref().filter(|_| self.knows(3)) {
             check_disk(c.kind, disk)?;
         }
@@ -52,20 +50,26 @@ impl Cx<'_> {
         Ok(Outcome::Image(c.id))
     }
 
-    /// Checks that an image with this name and id can be added. Images that jobs are still making count too.
+    /// Checks that an image with this name and id can be added. Queued images and those that jobs are still making count too.
     pub(super) fn check_new_image(&self, project: &str, name: &str, id: ImageId) -> Result<(), Reason> {
-        let unfinished: Vec<_> = self.state.unfinished_images().collect();
-        let is_reserved = unfinished.iter().any(|(of, job)| *of == project && job.image_name == name);
-        if is_reserved || self.state.find_image(project, name).is_some() {
-            return Err(Reason::NameTaken { kind: Kind::Image, name: name.to_owned() });
-        }
-        if self.state.images.contains_key(&id) || unfinished.iter().any(|(_, job)| job.image == id) {
+        self.check_image_name(project, name)?;
+        let of_jobs = self.state.unfinished_images().map(|(_, job)| job.image);
+        let unfinished: Vec<_> = of_jobs.chain(self.state.queued_images.keys().copied()).collect();
+        if self.state.images.contains_key(&id) || unfinished.contains(&id) {
             return Err(invalid("id", codes::id_taken()));
         }
         if self.state.images.len() + unfinished.len() >= limits::CATALOG_MAX {
             return Err(Reason::Limit { message: codes::too_many_images(&limits::CATALOG_MAX) });
         }
         Ok(())
+    }
+
+    pub(super) fn check_image_name(&self, project: &str, name: &str) -> Result<(), Reason> {
+        let is_taken =
+            self.state.unfinished_images().any(|(of, job)| of == project && job.image_name == name)
+                || self.state.find_queued_image(project, name).is_some()
+                || self.state.find_image(project, name).is_some();
+        if is_taken { Err(Reason::NameTaken { kind: Kind::Image, name: name.to_owned() }) } else { Ok(()) }
     }
 
     pub(super) fn report_image(&mut self, c: &ReportImage) -> Result<Outcome, Reason> {
@@ -89,8 +93,12 @@ impl Cx<'_> {
     }
 
     pub(super) fn delete_image(&mut self, c: &DeleteImage) -> Result<Outcome, Reason> {
+        if let Some(queued) = self.state.queued_images.get(&c.id) {
+            return self.delete_queued_image(c, queued.clone());
+        }
         let image = self.state.images.get(&c.id).ok_or_else(|| not_found(Kind::Image, c.id))?;
         check_expected(c.expected, image.revision)?;
+        self.check_image_unprotected(&image.name, &image.properties)?;
         let name = image.name.clone();
         let policy = self.state.scheduler.isolates_image(c.id, &name);
         let vm_name = |vm| self.vm_name_for(&self.actor.project, vm);
@@ -121,6 +129,13 @@ impl Cx<'_> {
         self.state.images.remove(&c.id);
         Ok(Outcome::Image(c.id))
     }
+}
+
+pub(super) fn check_properties(properties: &BTreeMap<String, String>) -> Result<(), Reason> {
+    limits::map("properties", properties)?;
+    properties.iter().try_for_each(|(key, value)| limits::trait_demand("properties", key, value))?;
+    let mut traits = properties.keys().filter_map(|key| key.strip_prefix(extra_specs::TRAIT));
+    traits.try_for_each(|name| limits::trait_name("properties", name))
 }
 
 pub(super) fn check_sha256(field: &str, sha256: &str) -> Result<(), Reason> {

@@ -7,7 +7,7 @@ use crate::records::operation::{
     Arrival, MAX_PAUSE_MS_MAX, Migration, MigrationRequest, Operation, OperationResult, RATE_BYTES_PER_S_MIN,
     Work,
 };
-use crate::records::vm::{Claim, TaskState, Vm, WantPower};
+use crate::records::vm::{Claim, TaskState, Unconfirmed, Vm, WantPower};
 use crate::rules::actions::VmAction;
 use crate::rules::feasible::devices_for;
 use crate::rules::migration::{check_destination, check_source, interruption, is_live, reservation_of};
@@ -101,6 +101,11 @@ impl Cx<'_> {
         let operation = self.change_operation(id);
         operation.is_committing = true;
         operation.starts_vm |= was_stopped_by_drain;
+        // A resize can still be reverted on the new node, but the way back from an earlier migration is outdated.
+        vm.unconfirmed.take_if(|earlier| matches!(**earlier, Unconfirmed::Migration { .. }));
+        if operation.migration().is_some_and(|migration| migration.request.needs_confirmation) {
+            vm.unconfirmed = Some(Box::new(Unconfirmed::Migration { from }));
+        }
         let message = codes::handed_over(&self.name_of(from), &self.name_of(to), &c.to);
         self.event(Kind::Vm, vm.id, &vm.name, "migrated", message);
         self.put_vm(vm);

@@ -44,12 +44,7 @@ impl Cx<'_> {
             NetworkKind::Bridge(bridge) => self.check_bridge(bridge)?,
         }
         self.check_network_settings(c.id, &c.kind, &c.settings)?;
-        if self.state.networks_of(&self.actor.project).any(|other| other.name == c.name) {
-            return Err(Reason::NameTaken { kind: Kind::Network, name: c.name.clone() });
-        }
-        if self.state.networks.contains_key(&c.id) {
-            return Err(invalid("id", codes::id_taken()));
-        }
+        self.check_new_network(c.id, &c.name)?;
         let taken = |number: &u16| self.state.networks.values().any(|network| network.number == *number);
         let Some(number) = (1..=limits::NETWORKS_MAX).find(|number| !taken(number)) else {
             return Err(Reason::Limit { message: codes::too_many_networks(&limits::NETWORKS_MAX) });
@@ -70,7 +65,21 @@ impl Cx<'_> {
         Ok(Outcome::Network(c.id))
     }
 
+    pub(super) fn check_new_network(&self, id: NetworkId, name: &str) -> Result<(), Reason> {
+        let (state, project) = (&self.state, &self.actor.project);
+        if state.find_network(project, name).is_some() || state.find_empty_network(project, name).is_some() {
+            return Err(Reason::NameTaken { kind: Kind::Network, name: name.to_owned() });
+        }
+        if state.networks.contains_key(&id) || state.empty_networks.contains_key(&id) {
+            return Err(invalid("id", codes::id_taken()));
+        }
+        Ok(())
+    }
+
     pub(super) fn delete_network(&mut self, c: &DeleteNetwork) -> Result<Outcome, Reason> {
+        if let Some(empty) = self.state.empty_networks.get(&c.id) {
+            return self.delete_empty_network(c, empty.clone());
+        }
         let network = self.state.networks.get(&c.id).ok_or_else(|| not_found(Kind::Network, c.id))?;
         check_expected(c.expected, network.revision)?;
         let name = network.name.clone();

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use ipnet::Ipv6Net;
 
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
+use crate::apply::empty_network::check_labels;
 use crate::command::UpdateNetwork;
 use crate::records::network::{Network, NetworkKind, NetworkSettings};
 use crate::rules::firewall;
@@ -51,6 +52,7 @@ impl Cx<'_> {
         kind: &NetworkKind,
         settings: &NetworkSettings,
     ) -> Result<(), Reason> {
+        check_labels(&settings.labels)?;
         if let NetworkKind::Bridge(bridge) = kind {
             if settings.subnet6.is_some() {
                 return Err(invalid("ipv6", codes::ipv6_of_lan()));

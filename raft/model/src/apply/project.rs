@@ -86,13 +86,20 @@ impl Cx<'_> {
         let vms = vms.chain(self.state.cells.vms_of(name).map(|vm| codes::user_vm(&vm.name())));
         let groups = self.state.groups_of(name).map(|group| codes::user_group(&group.name));
         let images = self.state.images_of(name).map(|image| codes::user_image(&image.name));
+        let queued = self.state.queued_images.values().filter(|image| image.project == name);
+        let images = images.chain(queued.map(|image| codes::user_image(&image.name)));
         let volumes = self.state.volumes_of(name).map(|volume| codes::user_volume(&volume.name));
         let networks = self.state.networks_of(name).map(|network| codes::user_network(&network.name));
+        let empty = self.state.empty_networks.values().filter(|network| network.project == name);
+        let networks = networks.chain(empty.map(|network| codes::user_network(&network.name)));
         let security =
             self.state.security_groups_of(name).map(|group| codes::user_security_group(&group.name));
         let keypairs = self.state.keypairs_of(name).map(|keypair| codes::user_keypair(&keypair.name));
         let tokens = self.state.access.access_tokens.values();
-        let tokens = tokens.filter(|token| token.project.as_deref() == Some(name));
+        let tokens = tokens.filter(|token| {
+            token.project.as_deref() == Some(name)
+                || token.delegation.as_ref().is_some_and(|it| it.project == name)
+        });
         let tokens = tokens.map(|token| codes::user_access_token(&token.name));
         let quota = self.state.quotas.contains_key(name).then(codes::user_quota);
         let records =

@@ -4,7 +4,7 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found};
 use crate::apply::guest::check_seed;
 use crate::command::RebuildVm;
 use crate::records::image::{Image, ImageKind};
-use crate::records::operation::{Job, Operation, OperationResult, RebuildRoot};
+use crate::records::operation::{Job, Operation, OperationResult, OperationState, RebuildRoot};
 use crate::records::vm::Vm;
 use crate::rules::actions::VmAction;
 use crate::values::codes;
@@ -19,6 +19,7 @@ impl Cx<'_> {
         let image = self.image_for(&vm, c.image)?;
         self.check_can_boot(&vm, image)?;
         let job = RebuildRoot { image: image.id, image_name: image.name.clone() };
+        vm.has_failed_rebuild = false;
         let operation = self.begin_job(&mut vm, Job::Rebuild(job));
         self.put_vm(vm);
         Ok(Outcome::Operation(operation))
@@ -44,11 +45,12 @@ impl Cx<'_> {
         if !is_kernel && !has_kernel && vm.spec.cmdline.is_some() {
             return Err(invalid("image", codes::rebuild_needs_kernel_image(&image.name, &vm.name)));
         }
-        self.state.seeds.get(&vm.id).map_or(Ok(()), |seed| check_seed(seed, image))
+        self.state.seeds.get(&vm.id).map_or(Ok(()), |seed| check_seed(seed, image, self.rules))
     }
 
     /// Records the end of a rebuild. The caller stores the VM.
     pub(super) fn end_rebuild_job(&mut self, vm: &mut Vm, job: &RebuildRoot, result: &OperationResult) {
+        vm.has_failed_rebuild = matches!(result.state(), OperationState::Failed | OperationState::Cancelled);
         if *result != OperationResult::Succeeded {
             return;
         }

@@ -3,10 +3,10 @@
 
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::apply::policy::{add, subtract};
-use crate::command::{ResizeCellVm, ResizeVm};
+use crate::command::{ConfirmVm, ResizeCellVm, ResizeVm};
 use crate::records::cell_vm::CellVm;
 use crate::records::device_request::Wanted;
-use crate::records::vm::{Claim, GuestProfile, Vm, VmSpec, WantPower};
+use crate::records::vm::{Claim, GuestProfile, Unconfirmed, Vm, VmSpec, WantPower};
 use crate::rules::actions::VmAction;
 use crate::rules::device_choice::choose_cpus;
 use crate::rules::feasible::{capacity, claim_of};
@@ -25,8 +25,10 @@ impl Cx<'_> {
         check_expected(c.expected, vm.revision)?;
         self.check_action(VmAction::Resize, &vm)?;
         let spec = self.resized_spec(c, &vm)?;
+        let way_back = Unconfirmed::Resize { flavor: vm.spec.flavor, size: vm.spec.size };
+        vm.unconfirmed = c.needs_confirmation.then(|| Box::new(way_back));
         if spec.size == vm.spec.size && vm.pending.is_none() {
-            if spec != vm.spec {
+            if spec != vm.spec || vm.unconfirmed != self.state.vms[&vm.id].unconfirmed {
                 vm.spec = spec;
                 self.put_vm(vm);
             }
@@ -64,6 +66,16 @@ impl Cx<'_> {
         let size = vm.spec.size;
         let message = codes::resized_to(&size.vcpus, &size.memory_mib, &size.disk_gib);
         self.event(Kind::Vm, vm.id, &vm.name, "resized", message);
+        self.put_vm(vm);
+        Ok(Outcome::Vm(c.vm))
+    }
+
+    pub(super) fn confirm_vm(&mut self, c: &ConfirmVm) -> Result<Outcome, Reason> {
+        let mut vm = self.vm(c.vm)?;
+        if vm.unconfirmed.take().is_none() {
+            return Err(wrong_state(codes::nothing_to_confirm(&vm.name)));
+        }
+        self.event(Kind::Vm, vm.id, &vm.name, "confirmed", "");
         self.put_vm(vm);
         Ok(Outcome::Vm(c.vm))
     }

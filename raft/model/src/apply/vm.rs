@@ -44,7 +44,7 @@ impl Cx<'_> {
         let ports = self.new_ports(c.id, &self.actor.project, &guest.ports)?;
         spec.scheduling.network_needs = self.state.network_needs(&ports);
         if let Some(seed) = &guest.seed {
-            check_seed(seed, self.image(c.image)?)?;
+            check_seed(seed, self.image(c.image)?, self.rules)?;
             self.check_seeds_fit(seed)?;
         }
         let restore = guest.restore.filter(|_| self.knows(7));
@@ -90,6 +90,8 @@ impl Cx<'_> {
             handed_over: None,
             rescue: None,
             mirror: None,
+            unconfirmed: None,
+            has_failed_rebuild: false,
             created_at: self.at,
             updated_at: self.at,
             revision: self.revision,
@@ -232,6 +234,7 @@ impl Cx<'_> {
         if c.want == WantPower::On {
             self.check_has_restored_data(&vm)?;
         }
+        vm.has_failed_rebuild = false;
         let what = match (c.want, c.reboot) {
             (WantPower::On, false) => self.power_on(&mut vm, c.admitted)?,
             (WantPower::On, true) => power_cycle(&mut vm, c.stop)?,

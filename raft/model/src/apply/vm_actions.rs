@@ -1,5 +1,6 @@
 //! Pausing and renaming a VM, and changes of its tags, description and protection.
 
+use crate::apply::aggregate;
 use crate::apply::context::{Cx, check_expected, invalid};
 use crate::command::{MetadataChange, RenameVm, SetVmPaused};
 use crate::records::vm::{Vm, VmMetadata, check_tag};
@@ -61,18 +62,24 @@ impl Cx<'_> {
 }
 
 /// The metadata after `change`, if it is within the limits.
-pub(super) fn changed_metadata(before: &VmMetadata, change: &MetadataChange) -> Result<VmMetadata, Reason> {
+/// The metadata after a change.
+///
+/// # Errors
+/// [`Reason::Invalid`], if the result would exceed a limit.
+pub fn changed_metadata(before: &VmMetadata, change: &MetadataChange) -> Result<VmMetadata, Reason> {
     change.add_tags.iter().try_for_each(|tag| check_tag("add_tags", tag))?;
     change.remove_tags.iter().try_for_each(|tag| check_tag("remove_tags", tag))?;
     if let Some(tag) = change.add_tags.intersection(&change.remove_tags).next() {
         return Err(invalid("remove_tags", codes::tag_added_and_removed(tag)));
     }
     let tags = change.tags.as_ref().unwrap_or(&before.tags).union(&change.add_tags);
-    let after = VmMetadata {
+    let mut after = VmMetadata {
         description: change.description.as_ref().unwrap_or(&before.description).clone(),
         tags: tags.filter(|tag| !change.remove_tags.contains(*tag)).cloned().collect(),
         protected: change.protected.unwrap_or(before.protected),
+        pairs: before.pairs.clone(),
     };
+    aggregate::change(&mut after.pairs, &change.pairs);
     after.check()?;
     Ok(after)
 }

@@ -23,8 +23,15 @@ impl Cx<'_> {
         if vm.spec.size.disk_gib == 0 {
             return Err(wrong_state(codes::image_without_root_disk(&vm.name)));
         }
+        let parent = &self.state.images[&snapshot.as_ref().map_or(vm.spec.image, |snapshot| snapshot.image)];
+        self.check_properties(&parent.properties_of_copy(&c.properties))?;
         let snapshot = snapshot.map(|Snapshot { id, name, .. }| SourceSnapshot { id, name });
-        let job = CaptureImage { image: c.id, image_name: c.name.clone(), snapshot };
+        let job = CaptureImage {
+            image: c.id,
+            image_name: c.name.clone(),
+            snapshot,
+            properties: c.properties.clone(),
+        };
         let operation = self.begin_job(&mut vm, Job::Image(job));
         self.put_vm(vm);
         Ok(Outcome::Operation(operation))
@@ -53,7 +60,7 @@ impl Cx<'_> {
             kind: if is_qcow2 { ImageKind::Qcow2Disk } else { ImageKind::RawDisk },
             size_bytes,
             sha256,
-            properties: parent.properties.clone(),
+            properties: parent.properties_of_copy(&job.properties),
             disk: (!is_qcow2).then_some(raw),
             holders: OrdSet::unit(c.node),
             created_at: self.at,

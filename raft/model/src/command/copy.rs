@@ -1,5 +1,7 @@
 //! Commands that copy a VM, replace its root disk, or boot it from another image.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::{ImageId, NodeId, OperationId, Revision, SnapshotId, VmId};
@@ -29,6 +31,9 @@ pub struct CreateVmImage {
     pub vm: VmId,
     pub snapshot: Option<SnapshotId>,
     pub expected: Option<Revision>,
+    /// Properties in addition to those of the VM's image.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub properties: BTreeMap<String, String>,
 }
 
 /// Reports that a node has stored the bytes of a new image. This creates the image and ends its job.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::records::image::{ImageDisk, ImageKind};
-use crate::values::id::{ImageId, NodeId};
+use crate::values::id::{ImageId, NodeId, Revision};
 
 /// Makes an image known whose bytes are complete on `holder`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,4 +30,22 @@ pub struct ReportImage {
     pub node: NodeId,
     pub image: ImageId,
     pub held: bool,
+}
+
+/// Creates an image without its file. `FillImage` adds the file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueImage {
+    pub id: ImageId,
+    pub name: String,
+    pub properties: BTreeMap<String, String>,
+}
+
+/// Changes an image or a queued image. Existing VMs keep the properties that they were created with.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateImage {
+    pub id: ImageId,
+    pub name: Option<String>,
+    /// A key without a value is removed.
+    pub properties: BTreeMap<String, Option<String>>,
+    pub expected: Option<Revision>,
 }

@@ -148,6 +148,17 @@ impl Command {
             Self::UpdateSecurityGroup(_) => "UpdateSecurityGroup",
             Self::DeleteSecurityGroup(_) => "DeleteSecurityGroup",
             Self::UpdateNetwork(_) => "UpdateNetwork",
+            Self::SetOpenStack(_) => "SetOpenStack",
+            Self::RevokeSession(_) => "RevokeSession",
+            Self::CreateCredential(_) => "CreateCredential",
+            Self::UpdateFlavor(_) => "UpdateFlavor",
+            Self::QueueImage(_) => "QueueImage",
+            Self::FillImage(_) => "FillImage",
+            Self::UpdateImage(_) => "UpdateImage",
+            Self::PutEmptyNetwork(_) => "PutEmptyNetwork",
+            Self::AddSubnet(_) => "AddSubnet",
+            Self::RemoveSubnet(_) => "RemoveSubnet",
+            Self::ConfirmVm(_) => "ConfirmVm",
         }
     }
 }

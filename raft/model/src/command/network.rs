@@ -111,3 +111,13 @@ pub struct DeleteKeypair {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected: Option<Revision>,
 }
+
+/// Creates a network without a subnet, or changes its description. `AddSubnet` completes it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PutEmptyNetwork {
+    pub id: NetworkId,
+    pub name: String,
+    pub description: String,
+    /// The revision of the existing record, or none for a new one.
+    pub expected: Option<Revision>,
+}

@@ -21,6 +21,9 @@ pub struct ResizeVm {
     /// The revision at which N+1 was checked.
     pub admitted: Option<Revision>,
     pub expected: Option<Revision>,
+    /// Whether the VM remembers its former size until a user confirms the resize.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_confirmation: bool,
 }
 
 /// Sets the size that a top counts for a VM of a cell, until the cell next reports the VM. The top reserves quota in this way
@@ -45,4 +48,10 @@ pub struct ReportHardware {
     pub obstacle: Option<Obstacle>,
     /// With an obstacle, the hardware that the guest has. None if the node could not determine it.
     pub has: Option<Hardware>,
+}
+
+/// Forgets the way back from a VM's latest resize or migration.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConfirmVm {
+    pub vm: VmId,
 }

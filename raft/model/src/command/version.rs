@@ -23,6 +23,12 @@ impl Command {
             Self::RecordBackup(_) => 6,
             Self::CreateSecurityGroup(_) | Self::UpdateSecurityGroup(_) | Self::DeleteSecurityGroup(_) => 6,
             Self::UpdateNetwork(_) => 6,
+            Self::SetOpenStack(_)
+            | Self::RevokeSession(_)
+            | Self::CreateCredential(_)
+            | Self::ConfirmVm(_) => 6,
+            Self::UpdateFlavor(_) | Self::QueueImage(_) | Self::FillImage(_) | Self::UpdateImage(_) => 6,
+            Self::PutEmptyNetwork(_) | Self::AddSubnet(_) | Self::RemoveSubnet(_) => 6,
             Self::CreateNetwork(network) if !is_default(&network.settings) => 6,
             Self::SetVmPorts(change) if change.is_live || has_options(&change.ports) => 6,
             Self::CreateVm(vm) if has_options(&vm.guest.ports) => 6,

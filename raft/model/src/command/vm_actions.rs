@@ -1,6 +1,6 @@
 //! Commands that pause, rename and describe a VM.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +24,7 @@ pub struct RenameVm {
     pub expected: Option<Revision>,
 }
 
-/// A change of a VM's tags, description or protection.
+/// A change of a VM's tags, key-value pairs, description or protection.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MetadataChange {
@@ -34,4 +34,7 @@ pub struct MetadataChange {
     pub add_tags: BTreeSet<String>,
     pub remove_tags: BTreeSet<String>,
     pub protected: Option<bool>,
+    /// A key without a value is removed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pairs: BTreeMap<String, Option<String>>,
 }

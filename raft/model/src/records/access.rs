@@ -42,6 +42,13 @@ impl Access {
         self.access_tokens.values().find(|token| token.secret == secret)
     }
 
+    /// The application credentials of the token with this secret.
+    pub fn credentials_of(&self, owner: Digest) -> impl Iterator<Item = (&AccessToken, &Delegation)> {
+        let delegated =
+            self.access_tokens.values().filter_map(|token| Some((token, token.delegation.as_deref()?)));
+        delegated.filter(move |(_, delegation)| delegation.owner == owner)
+    }
+
     /// The expiry of each access token and join token that has one, with the digest of its secret.
     pub fn expiries(&self) -> impl Iterator<Item = (Digest, Expiry)> {
         let access = self.access_tokens.values().filter_map(|token| Some((token.secret, token.expires_at?)));
@@ -149,6 +156,22 @@ pub struct AccessToken {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Timestamp>,
     pub revision: Revision,
+    /// Present if the holder of another token has created this one for a program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delegation: Option<Box<Delegation>>,
+}
+
+/// Makes a token an application credential. It has at most the rights and the lifetime of its owner, and is deleted with it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Delegation {
+    pub id: uuid::Uuid,
+    /// The digest of the owner's secret.
+    pub owner: Digest,
+    /// The name that the owner chose. It is unique among the owner's credentials.
+    pub label: String,
+    pub description: String,
+    /// The project that OpenStack clients work in.
+    pub project: String,
 }
 
 impl AccessToken {

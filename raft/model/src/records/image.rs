@@ -7,8 +7,27 @@ use std::fmt;
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
+use crate::records::openstack;
 use crate::records::project::DEFAULT;
 use crate::values::id::{ImageId, NodeId, Revision, Timestamp};
+
+/// The property with the least memory of a new VM, in MiB.
+pub const MIN_MEMORY_MIB: &str = "holm:min_memory_mib";
+/// The property with the smallest root disk of a new VM, in GiB.
+pub const MIN_DISK_GIB: &str = "holm:min_disk_gib";
+/// The property that refuses the deletion of the image while it is `true`.
+pub const PROTECTED: &str = "holm:protected";
+
+/// An image whose file has not arrived. It reserves the id and the name, and no VM can use it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueuedImage {
+    pub id: ImageId,
+    pub project: String,
+    pub name: String,
+    pub properties: BTreeMap<String, String>,
+    pub created_at: Timestamp,
+    pub revision: Revision,
+}
 
 /// One image.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +57,15 @@ impl Image {
     /// Whether VMs of `project` may boot from the image: images of `default` are usable by all.
     pub fn is_usable_by(&self, project: &str) -> bool {
         self.project == project || self.project == DEFAULT
+    }
+
+    /// The properties of an image that is made from a VM of this one, with those that the request adds.
+    pub fn properties_of_copy(&self, added: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+        let inherited = self
+            .properties
+            .iter()
+            .filter(|(key, _)| *key != PROTECTED && !key.starts_with(openstack::KEY_PREFIX));
+        inherited.chain(added).map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 
     /// Smallest disk that a VM needs for this image, in bytes; 0 for a kernel.

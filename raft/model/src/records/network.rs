@@ -49,6 +49,35 @@ pub struct NetworkSettings {
     pub domain: Option<String>,
     /// Whether the traffic of a `nat` network passes between nodes through WireGuard.
     pub is_encrypted: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub labels: NetworkLabels,
+}
+
+/// Texts about a network and its subnets. Nodes and guests never see them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NetworkLabels {
+    pub description: String,
+    /// None if the subnet has the name of the network.
+    pub subnet: Option<SubnetLabel>,
+    pub subnet6: Option<SubnetLabel>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SubnetLabel {
+    pub name: String,
+    pub description: String,
+}
+
+/// A network that has no subnet yet. It reserves the id and the name, and no VM can use it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EmptyNetwork {
+    pub id: NetworkId,
+    pub project: String,
+    pub name: String,
+    pub description: String,
+    pub created_at: Timestamp,
+    pub revision: Revision,
 }
 
 /// How VMs on a network reach other machines.

@@ -25,6 +25,7 @@ mod recovery;
 mod rescue;
 mod restore;
 mod spec;
+mod unconfirmed;
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -49,6 +50,7 @@ pub use self::restore::{
     Origin, PREDECESSORS_MAX, Predecessor, Restore, RestoreRequest, Restored, RestoredVolume, UNKNOWN_DIGEST,
 };
 pub use self::spec::{Availability, DiskLoss, OnNoHost, RestartPolicy, VmPolicies, VmSpec};
+pub use self::unconfirmed::Unconfirmed;
 
 /// One VM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,6 +124,11 @@ pub struct Vm {
     pub rescue: Option<Rescue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Box<Mirror>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unconfirmed: Option<Box<Unconfirmed>>,
+    /// The latest rebuild did not succeed, and nobody has started, stopped or rebooted the VM since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed_rebuild: bool,
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub revision: Revision,

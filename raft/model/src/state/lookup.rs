@@ -129,10 +129,16 @@ impl State {
                 let of_cell = || self.cells.vms().get(&id).map(|vm| &vm.name.0);
                 self.vms.get(&id).map(|vm| &vm.project).or_else(of_cell)
             }
-            Kind::Image => self.images.get(&id.parse::<ImageId>().ok()?).map(|image| &image.project),
+            Kind::Image => {
+                let id = id.parse::<ImageId>().ok()?;
+                let queued = || self.queued_images.get(&id).map(|image| &image.project);
+                self.images.get(&id).map(|image| &image.project).or_else(queued)
+            }
             Kind::Volume => self.volumes.get(&id.parse::<VolumeId>().ok()?).map(|volume| &volume.project),
             Kind::Network => {
-                self.networks.get(&id.parse::<NetworkId>().ok()?).map(|network| &network.project)
+                let id = id.parse::<NetworkId>().ok()?;
+                let empty = || self.empty_networks.get(&id).map(|network| &network.project);
+                self.networks.get(&id).map(|network| &network.project).or_else(empty)
             }
             Kind::SecurityGroup => self.security_groups.get(&id.parse().ok()?).map(|group| &group.project),
             Kind::Operation => {

@@ -15,8 +15,9 @@ use crate::records::disk_snapshot::Snapshot;
 use crate::records::flavor::Flavor;
 use crate::records::group::ServerGroup;
 use crate::records::guest::{GuestSeed, Keypair};
-use crate::records::image::Image;
-use crate::records::network::Network;
+use crate::records::image::{Image, QueuedImage};
+use crate::records::network::{EmptyNetwork, Network};
+use crate::records::openstack::OpenStack;
 use crate::records::operation::Operation;
 use crate::records::policy::SchedulerPolicy;
 use crate::records::port::Port;
@@ -64,6 +65,8 @@ pub struct State {
     #[serde(skip)]
     pub flavor_names: OrdSet<(Arc<str>, FlavorId)>,
     pub images: Table<ImageId, Image>,
+    #[serde(default, skip_serializing_if = "Table::is_empty")]
+    pub queued_images: Table<ImageId, QueuedImage>,
     pub vms: Table<VmId, Vm>,
     /// VMs without a claim in BUILD: the scheduler's queue.
     pub waiting: OrdSet<VmId>,
@@ -100,6 +103,8 @@ pub struct State {
     pub snapshots: Table<SnapshotId, Snapshot>,
     #[serde(default, skip_serializing_if = "Table::is_empty")]
     pub networks: Table<NetworkId, Network>,
+    #[serde(default, skip_serializing_if = "Table::is_empty")]
+    pub empty_networks: Table<NetworkId, EmptyNetwork>,
     #[serde(default, skip_serializing_if = "Table::is_empty")]
     pub security_groups: Table<SecurityGroupId, SecurityGroup>,
     /// The interfaces of each VM that has any.
@@ -139,6 +144,8 @@ pub struct State {
     /// Authority, access mode and tokens.
     #[serde(default, skip_serializing_if = "Access::is_default")]
     pub access: Access,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub openstack: Option<OpenStack>,
     /// Clusters that have joined this one, and their VMs.
     #[serde(default, skip_serializing_if = "Cells::is_empty")]
     pub cells: Cells,

@@ -51,6 +51,8 @@ pub const MESSAGE_MAX: usize = TEXT_MAX;
 pub const STOP_TIMEOUT_S_MAX: u32 = 3600;
 /// Most join tokens and most access tokens a cluster holds.
 pub const TOKENS_MAX: usize = 1_000;
+/// Most application credentials of one access token.
+pub const CREDENTIALS_OF_TOKEN_MAX: usize = 50;
 /// Longest validity of a join token: 30 days.
 pub const JOIN_TOKEN_TTL_MS_MAX: u64 = 30 * 24 * 3_600 * 1_000;
 /// Longest validity of an access token that expires: ten years.

@@ -170,6 +170,7 @@ fn copied() -> CopyCommon {
             created_at,
             expires_at: None,
             revision,
+            delegation: None,
         }],
         lent: BTreeMap::from([("shop".into(), [(ResourceClass::Vcpu, 4)].into_iter().collect())]),
     }

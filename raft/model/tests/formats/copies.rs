@@ -25,6 +25,7 @@ pub fn commands() -> Vec<Command> {
             vm: vm(),
             snapshot,
             expected,
+            properties: Default::default(),
         }),
         Command::VmImageStored(VmImageStored {
             operation: OperationId(uuid(91)),

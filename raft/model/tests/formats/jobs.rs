@@ -29,7 +29,12 @@ fn jobs(disks: &[SnapshotDisk]) -> Vec<Job> {
             disks: vec![copied],
         }),
         Job::Rebuild(RebuildRoot { image, image_name: name() }),
-        Job::Image(CaptureImage { image, image_name: name(), snapshot: source }),
+        Job::Image(CaptureImage {
+            image,
+            image_name: name(),
+            snapshot: source,
+            properties: Default::default(),
+        }),
     ]
 }
 

@@ -18,6 +18,7 @@ mod migrating_drains;
 mod migrations;
 mod mirrors;
 mod networks;
+mod openstack;
 mod projects;
 mod resizes;
 mod restores;
@@ -177,6 +178,7 @@ fn snapshots_are_read_and_written_unchanged() {
         restores::commands(),
         alerts::commands(),
         security_groups::commands(),
+        openstack::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

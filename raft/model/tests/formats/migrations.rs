@@ -16,6 +16,7 @@ fn request(cause: MigrationCause) -> MigrationRequest {
         max_pause_ms: 500,
         rate_bytes_per_s: Some(1 << 20),
         cause,
+        needs_confirmation: false,
     }
 }
 

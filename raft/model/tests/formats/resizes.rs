@@ -37,6 +37,7 @@ pub fn commands() -> Vec<Command> {
             through_top: true,
             admitted: Some(Revision(2)),
             expected,
+            needs_confirmation: false,
         }),
         Command::ResizeCellVm(ResizeCellVm {
             vm: vm(),

@@ -142,6 +142,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::rolling_reboot::commands());
     samples.extend(super::alerts::commands());
     samples.extend(super::security_groups::commands());
+    samples.extend(super::openstack::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -286,6 +287,17 @@ pub fn samples() -> Vec<Command> {
             | Command::UpdateSecurityGroup(_)
             | Command::DeleteSecurityGroup(_)
             | Command::UpdateNetwork(_)
+            | Command::SetOpenStack(_)
+            | Command::RevokeSession(_)
+            | Command::CreateCredential(_)
+            | Command::UpdateFlavor(_)
+            | Command::QueueImage(_)
+            | Command::FillImage(_)
+            | Command::UpdateImage(_)
+            | Command::PutEmptyNetwork(_)
+            | Command::AddSubnet(_)
+            | Command::RemoveSubnet(_)
+            | Command::ConfirmVm(_)
             | Command::CreateAlertTarget(_)
             | Command::DeleteAlertTarget(_)
             | Command::SetAlertPolicy(_)

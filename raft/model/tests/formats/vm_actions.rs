@@ -9,7 +9,12 @@ use super::cells::{check, state_under};
 use super::{networks, steered, uuid, vm};
 
 pub fn metadata() -> VmMetadata {
-    VmMetadata { description: "The till".into(), tags: ["shop".to_owned()].into(), protected: true }
+    VmMetadata {
+        description: "The till".into(),
+        tags: ["shop".to_owned()].into(),
+        protected: true,
+        pairs: Default::default(),
+    }
 }
 
 pub fn commands() -> Vec<Command> {
@@ -40,6 +45,7 @@ pub fn full() -> Vec<(&'static str, Command)> {
         add_tags: ["new".to_owned()].into(),
         remove_tags: ["old".to_owned()].into(),
         protected: Some(true),
+        pairs: Default::default(),
     };
     let set = SetVmPolicies {
         vm: vm(),

@@ -46,6 +46,7 @@ pub fn command(step: CopyStep, state: &State) -> Command {
             vm,
             snapshot,
             expected,
+            properties: Default::default(),
         }),
         3 => Command::VmImageStored(VmImageStored {
             operation,

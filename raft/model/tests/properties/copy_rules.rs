@@ -269,6 +269,7 @@ fn image_of_a_vm_reserves_its_name_and_keeps_the_properties() {
         vm: vm_id(0),
         snapshot: None,
         expected: None,
+        properties: Default::default(),
     }));
     assert!(matches!(site.apply(import(2, 1)), Err(Reason::NameTaken { .. })));
     let operation = site.vm().operation.unwrap();

@@ -25,8 +25,7 @@ pub fn step() -> impl Strategy<Value = Step> {
             restart,
             through_top: restart,
             admitted: judged(vm),
-            expected: None,
-        }))),
+            expected: None, needs_confirmation: false }))),
         3 => (0..8u8, any::<bool>(), any::<bool>()).prop_map(|(vm, is_complete, stale)| Step::Hardware { vm, is_complete, stale }),
         1 => (0..8u8, 1..4u32).prop_map(|(vm, vcpus)| Step::Command(Command::ResizeCellVm(ResizeCellVm {
             vm: vm_id(vm),

@@ -40,8 +40,8 @@ pub async fn run(
     let mut is_on_default = false;
     let vm: Vm = loop {
         // Like volumes and the tracking of restores, tags and descriptions need cluster version 6.
-        (body.description, body.tags) = match is_tracked {
-            true => (backup.description.clone(), backup.tags.clone()),
+        (body.description, body.tags, body.metadata) = match is_tracked {
+            true => (backup.description.clone(), backup.tags.clone(), backup.metadata.clone()),
             false => volumes::refuse_untracked(backup).map(|()| Default::default())?,
         };
         if !is_tracked && body.copies.is_some() {
@@ -97,8 +97,12 @@ pub async fn run(
         warn(&format!(
             "{UNTRACKED} If this command is interrupted, run `holm vm delete {name}` and restore again"
         ));
-        if backup.protected || !backup.description.is_empty() || !backup.tags.is_empty() {
-            warn(&format!("VM {name} is restored without its description, tags and protection"));
+        if backup.protected
+            || !backup.description.is_empty()
+            || !backup.tags.is_empty()
+            || !backup.metadata.is_empty()
+        {
+            warn(&format!("VM {name} is restored without its description, tags, metadata and protection"));
         }
         if backup.profile.unwrap_or_default() != Default::default() {
             warn(&format!("VM {name} gets the virtual hardware of the earlier release"));

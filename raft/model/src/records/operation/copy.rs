@@ -2,6 +2,8 @@
 //!
 //! Each job also stores the names of its records, which may be deleted before the operation's record is.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::{DiskId, ImageId, SnapshotId, VmId};
@@ -43,4 +45,7 @@ pub struct CaptureImage {
     pub image: ImageId,
     pub image_name: String,
     pub snapshot: Option<SourceSnapshot>,
+    /// Properties in addition to those of the VM's image.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub properties: BTreeMap<String, String>,
 }

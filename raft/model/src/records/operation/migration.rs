@@ -43,6 +43,9 @@ pub struct MigrationRequest {
     /// Replaces the bandwidth limit of the cluster policy.
     pub rate_bytes_per_s: Option<u64>,
     pub cause: MigrationCause,
+    /// Whether the VM remembers its former node until a user confirms the migration.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_confirmation: bool,
 }
 
 impl Default for MigrationRequest {
@@ -53,6 +56,7 @@ impl Default for MigrationRequest {
             max_pause_ms: DEFAULT_MAX_PAUSE_MS,
             rate_bytes_per_s: None,
             cause: MigrationCause::Operator,
+            needs_confirmation: false,
         }
     }
 }

@@ -1,6 +1,6 @@
-//! The tags, the description and the protection of a VM. Nodes and guests never see them.
+//! The tags, the key-value pairs, the description and the protection of a VM. Nodes and guests never see them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +28,8 @@ pub struct VmMetadata {
     /// Whether requests that delete the VM or overwrite its disks are refused.
     #[serde(skip_serializing_if = "is_default")]
     pub protected: bool,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub pairs: BTreeMap<String, String>,
 }
 
 impl VmMetadata {
@@ -47,8 +49,23 @@ impl VmMetadata {
         if self.tags.len() > TAGS_MAX {
             return Err(invalid("tags", codes::too_many_entries(&self.tags.len(), &TAGS_MAX)));
         }
+        limits::count("metadata", self.pairs.len())?;
+        self.pairs.iter().try_for_each(|(key, value)| check_pair(key, value))?;
         self.tags.iter().try_for_each(|tag| check_tag("tags", tag))
     }
+}
+
+/// Keys can have spaces, unlike those of labels, because Nova allows them.
+fn check_pair(key: &str, value: &str) -> Result<(), Reason> {
+    limits::text("metadata", key, limits::KEY_BYTES_MAX)?;
+    if key.is_empty() || !key.chars().all(|c| c.is_ascii_alphanumeric() || "-_./: ".contains(c)) {
+        return Err(invalid("metadata", codes::invalid_metadata_key(&key)));
+    }
+    limits::text("metadata", value, limits::KEY_BYTES_MAX)?;
+    if value.contains(changes_layout) {
+        return Err(invalid("metadata", codes::control_characters()));
+    }
+    Ok(())
 }
 
 /// Checks that `tag` is one visible word.
