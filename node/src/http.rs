@@ -10,6 +10,7 @@ mod images;
 mod incoming;
 mod networks;
 mod nodes;
+mod openstack;
 mod operations;
 mod placement;
 mod server;
@@ -65,7 +66,8 @@ async fn around(State(server): State<Arc<Server>>, mut request: Request, next: N
             false => Box::pin(cells::to_cells(app.clone(), request, next)).right_future(),
         }
     };
-    edge::edge(traffic, request, |request| Box::pin(gate::gate(app, rights, request, handle))).await
+    let gate = |request| Box::pin(gate::gate(app, rights, request, handle));
+    edge::edge(traffic, request, |request| openstack::around(request, gate)).await
 }
 
 /// The OpenAPI document of [`router`].
@@ -101,6 +103,7 @@ fn routes() -> Vec<Route> {
         alerts::routes(),
         access::routes(),
         cells::routes(),
+        openstack::routes(),
         web_page::routes(),
         vec![route!(GET, "/openapi.json", serve_document, Reader, Project)],
     ]

@@ -11,6 +11,7 @@ pub mod framing;
 pub mod gate;
 mod intent;
 pub mod openapi;
+pub mod openstack;
 pub mod page;
 pub mod problem;
 mod project;

@@ -128,7 +128,7 @@ pub const PLANS: &[Plan] = &[
             &["alerts", "images", "incoming", "networks", "operations", "placement", "volumes", "web_page"],
             &["nodes"],
             &["access", "cluster", "vms"],
-            &["cells", "check", "usage"],
+            &["cells", "check", "openstack", "usage"],
         ],
     },
 ];

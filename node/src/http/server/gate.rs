@@ -19,7 +19,7 @@ use super::problem::{method_not_allowed, no_such_route};
 use super::rights::{Rights, Scope};
 use super::route::RightsTable;
 use super::session::Session;
-use super::{browser, cross_site};
+use super::{browser, cross_site, openstack};
 use crate::app::{App, REQUESTS_A_SECOND};
 use crate::audit::{Audit, Record};
 use crate::listen::Origin;
@@ -59,6 +59,14 @@ pub async fn gate<F: Future<Output = Response>>(
         Err(failure)
     } else if is_public {
         Ok(Caller::anonymous())
+    } else if openstack::Service::of(request.uri().path()).is_some() {
+        match openstack::authenticate(app, &mut request).await {
+            Ok(found) => {
+                credential = found;
+                identify(app, credential, &origin, request.headers()).await
+            }
+            Err(failure) => Err(failure),
+        }
     } else {
         match browser::credential(app, &origin, &request) {
             Ok(found) => {
@@ -151,6 +159,15 @@ fn changes_something(method: &Method, rights: Option<Rights>) -> bool {
         || rights.is_some_and(|rights| rights.role == AccessRole::Operator)
 }
 
+/// An extension of a response that adds to the audit record what only the body of the request has shown.
+#[derive(Clone, Default)]
+pub struct Audited {
+    /// The caller who has logged in.
+    pub caller: Option<Caller>,
+    /// The action, if one path serves several.
+    pub action: Option<&'static str>,
+}
+
 /// A request that may have to be recorded. Its record is written when it is dropped, however the request ends.
 struct Entry {
     audit: Audit,
@@ -166,6 +183,7 @@ struct Entry {
     is_write: bool,
     status: Option<StatusCode>,
     reason: Option<String>,
+    action: Option<&'static str>,
 }
 
 impl Entry {
@@ -185,12 +203,16 @@ impl Entry {
             is_write,
             status: None,
             reason: None,
+            action: None,
         }
     }
 
     fn end(mut self, response: &Response) {
         self.status = Some(response.status());
         self.reason = response.extensions().get::<Failure>().map(reason);
+        if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
+            (self.caller, self.action) = (caller.or(self.caller.take()), action);
+        }
     }
 
     /// Whether the answer refuses the request. For a caller of one project, "not found" may mean another project's.
@@ -230,7 +252,10 @@ impl Drop for Entry {
                 Origin::Remote { address, .. } => address.to_string(),
             },
             method: self.method.to_string(),
-            path: self.uri.path().to_owned(),
+            path: match self.action {
+                Some(action) => format!("{}#{action}", self.uri.path()),
+                None => self.uri.path().to_owned(),
+            },
             project: self.project.take().or(only),
             status: self.status.map(|status| status.as_u16()),
             request_id: std::mem::take(&mut self.request_id),

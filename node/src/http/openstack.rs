@@ -1,0 +1,45 @@
+//! The OpenStack API: a translation of Keystone, Nova, Glance, Neutron and Cinder onto [`crate::ops`]. See
+//! `openstack/README.md`.
+
+/// Declares a route as [`route!`](super::server::route) does, for a handler that takes a [`call::Call`].
+macro_rules! endpoint {
+    ($method:ident, $path:expr, $handler:expr, $role:ident, $scope:ident) => {
+        $crate::http::server::Route::undocumented(
+            axum::http::Method::$method,
+            $path,
+            $crate::http::server::route!(@rights $role, $scope),
+            |request, app| $crate::http::openstack::call::serve(request, app, |call| Box::pin($handler(call))),
+        )
+    };
+}
+
+mod call;
+mod compute;
+mod errors;
+mod fields;
+mod formats;
+mod identity;
+mod image;
+mod listing;
+mod microversion;
+mod network;
+mod refused;
+mod switch;
+mod versions;
+mod volume;
+
+pub use self::errors::around;
+use super::server::Route;
+use super::server::openstack::Service;
+
+pub fn routes() -> Vec<Route> {
+    let below = |service: Service, routes: Vec<Route>| {
+        routes.into_iter().map(move |route| Route { path: service.root() + &route.path, ..route })
+    };
+    let services = below(Service::Identity, identity::routes())
+        .chain(below(Service::Compute, compute::routes()))
+        .chain(below(Service::Image, image::routes()))
+        .chain(below(Service::Network, network::routes()))
+        .chain(below(Service::Volume, volume::routes()));
+    services.chain(versions::routes()).chain(switch::routes()).collect()
+}

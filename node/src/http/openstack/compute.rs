@@ -1,0 +1,41 @@
+//! Nova. Responses follow the microversion that the client asks for.
+
+mod actions;
+mod aggregates;
+mod attachments;
+mod console;
+mod create;
+mod flavors;
+mod history;
+mod hosts;
+mod keypairs;
+mod metadata;
+mod quotas;
+mod search;
+mod security_groups;
+mod server_groups;
+mod server_record;
+mod servers;
+mod status;
+
+pub use self::quotas::{QUOTAS, amounts, read_limit, set as set_quotas};
+use crate::http::server::Route;
+
+pub fn routes() -> Vec<Route> {
+    [
+        actions::routes(),
+        aggregates::routes(),
+        attachments::routes(),
+        create::routes(),
+        flavors::routes(),
+        history::routes(),
+        hosts::routes(),
+        keypairs::routes(),
+        metadata::routes(),
+        quotas::routes(),
+        security_groups::routes(),
+        server_groups::routes(),
+        servers::routes(),
+    ]
+    .concat()
+}
