@@ -19,6 +19,7 @@ pub mod keypair;
 pub mod login;
 pub mod network;
 pub mod node;
+pub mod openstack;
 pub mod operation;
 pub mod policy;
 pub mod project;
@@ -217,6 +218,9 @@ pub enum Noun {
     /// Manage access tokens, TLS and the audit log.
     #[command(subcommand)]
     Access(access::Verb),
+    /// Let OpenStack clients, such as `openstack`, Ansible and Terraform, use this cluster.
+    #[command(subcommand)]
+    Openstack(openstack::Verb),
     /// Log in to a cluster with the login that `holm access token create` prints.
     ///
     /// The login is stored as a context, and later commands use it. The context has the name of the cluster, unless
@@ -295,6 +299,7 @@ impl Noun {
             Self::Keypair(verb) => matches!(verb, keypair::Verb::List(_) | keypair::Verb::Show(_)),
             Self::Volume(verb) => matches!(verb, volume::Verb::List(_) | volume::Verb::Show(_)),
             Self::Disk(_) => true,
+            Self::Openstack(verb) => matches!(verb, openstack::Verb::Show),
             Self::Aggregate(verb) => matches!(verb, aggregate::Verb::List | aggregate::Verb::Show(_)),
             Self::Group(verb) => matches!(verb, group::Verb::List(_) | group::Verb::Show(_)),
             Self::Operation(verb) => matches!(verb, operation::Verb::List(_) | operation::Verb::Show(_)),

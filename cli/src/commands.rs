@@ -24,6 +24,7 @@ mod login;
 mod named;
 mod network;
 mod node;
+mod openstack;
 mod operation;
 mod project;
 mod quota;
@@ -187,6 +188,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Events(typed) => events::run(cx, &typed).await,
         Noun::Cell(verb) => cell::run(cx, verb).await,
         Noun::Access(verb) => access::run(cx, verb).await,
+        Noun::Openstack(verb) => Box::pin(openstack::run(cx, verb)).await,
         Noun::Whoami => cx.output.one(&cx.client.get::<WhoAmI>("/v1/whoami").await?),
         Noun::Ui(typed) => Box::pin(ui::run(cx, &typed)).await,
         Noun::Check => check::run(cx).await,
