@@ -18,6 +18,7 @@ mod images;
 mod load;
 mod memory;
 mod migration;
+mod openstack;
 mod placement;
 mod report;
 mod tls;
@@ -71,6 +72,8 @@ enum Part {
     Growth,
     /// The web page's list with 10,000 VMs in Chromium, compared with 100 VMs.
     Web,
+    /// A list of 1,000 servers and a creation through the OpenStack API, compared with the REST API.
+    Openstack,
     /// Backup and restore of a cluster with 10,000 VMs: time and size.
     Backup,
     /// A top with 50 cells and 500,000 VMs, beside one cell alone.
@@ -233,6 +236,14 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
     }
     if arguments.wants(Part::Web) {
         web::measure(programs, parent, extent.sizes[1], extent.page_loads, report)?;
+    }
+    if arguments.wants(Part::Openstack) {
+        eprintln!("three daemons with 1,000 VMs, through both APIs");
+        let cluster = DevCluster::up(programs, parent, 3, "simulated")?;
+        growth::make_room(&cluster)?;
+        prepare(programs, &cluster)?;
+        report.add(openstack::measure(&cluster, extent.creates)?);
+        cluster.down()?;
     }
     if arguments.wants(Part::Backup) {
         eprintln!("one daemon with many VMs, and its backup");
