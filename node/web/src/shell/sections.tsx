@@ -1,8 +1,6 @@
 import type { VNode } from 'preact';
-import { AccessPage } from '../access/access-page';
 import { CellsPage } from '../cells/cells-page';
 import { WhatIfPage } from '../failures/what-if-page';
-import { ImagesPage } from '../images/images-page';
 import { NodePage } from '../nodes/node-page';
 import { NodesPage } from '../nodes/nodes-page';
 import { OperationsPage } from '../operations/operations-page';
@@ -33,7 +31,15 @@ export const SECTIONS: Section[] = [
     group: 'Resources',
     page: ([vm, tab = '']) => (vm ? <VmPage key={vm} nameOrId={vm} tab={tab} /> : <VmsPage />),
   },
-  { path: 'images', label: 'Images', icon: 'image', group: 'Resources', page: () => <ImagesPage /> },
+  {
+    path: 'images',
+    label: 'Images',
+    icon: 'image',
+    group: 'Resources',
+    page: () => (
+      <LazyPage key="images" title="Images" load={async () => (await import('../images/images-page')).ImagesPage} />
+    ),
+  },
   { path: 'volumes', label: 'Volumes', icon: 'volume', group: 'Resources', page: () => <VolumesPage /> },
   {
     path: 'networks',
@@ -96,5 +102,13 @@ export const SECTIONS: Section[] = [
     page: () => <CellsPage />,
   },
   { path: 'operations', label: 'Operations', icon: 'activity', group: 'Cluster', page: () => <OperationsPage /> },
-  { path: 'access', label: 'Access', icon: 'key', group: 'Cluster', page: () => <AccessPage /> },
+  {
+    path: 'access',
+    label: 'Access',
+    icon: 'key',
+    group: 'Cluster',
+    page: () => (
+      <LazyPage key="access" title="Access" load={async () => (await import('../access/access-page')).AccessPage} />
+    ),
+  },
 ];
