@@ -7,6 +7,7 @@ import { isUnreachable, isWaiting } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { Facts, Section } from '../widgets/page';
 import { Time } from '../widgets/prose';
+import { Table } from '../widgets/table';
 
 function onNodeFailure(vm: Vm): string {
   if (vm.replication) {
@@ -18,6 +19,7 @@ function onNodeFailure(vm: Vm): string {
 
 export function SummaryTab({ vm }: { vm: Vm }): VNode {
   const ports = vm.ports ?? [];
+  const metadata = Object.entries(vm.metadata ?? {});
   return (
     <>
       <Attention vm={vm} />
@@ -64,6 +66,19 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
           />
         </Section>
       </div>
+      {metadata.length > 0 && (
+        <Section title="Metadata">
+          <Table
+            label="Metadata"
+            rows={metadata}
+            rowKey={([key]) => key}
+            columns={[
+              { title: 'Key', cell: ([key]) => <span class="lines mono">{key}</span> },
+              { title: 'Value', cell: ([, value]) => <span class="lines">{value}</span> },
+            ]}
+          />
+        </Section>
+      )}
     </>
   );
 }

@@ -12,17 +12,21 @@ interface FieldProps<T> {
 export function Field({
   id,
   label,
+  isLabelHidden,
   help,
   children,
 }: {
   id: string;
   label: string;
+  isLabelHidden?: boolean;
   help?: string;
   children: ComponentChildren;
 }): VNode {
   return (
     <div class="field">
-      <label for={id}>{label}</label>
+      <label for={id} class={isLabelHidden ? 'hidden' : undefined}>
+        {label}
+      </label>
       {children}
       <p id={`${id}-help`} class="help">
         {help && <Prose text={help} />}
@@ -40,6 +44,8 @@ interface TextFieldProps extends FieldProps<string> {
   error?: string;
   /** Whether the field gets the focus when its form opens. */
   isFirst?: boolean;
+  /** Whether only screen readers get the label. */
+  isLabelHidden?: boolean;
 }
 
 export function TextField({
@@ -49,6 +55,7 @@ export function TextField({
   help,
   error,
   isFirst,
+  isLabelHidden,
   type = 'text',
   ...rest
 }: TextFieldProps): VNode {
@@ -58,7 +65,7 @@ export function TextField({
   // Typing then replaces a suggested value.
   useLayoutEffect(() => (isFirst ? input.current?.setSelectionRange(0, value.length) : undefined), []);
   return (
-    <Field id={id} label={label} help={error ?? help}>
+    <Field id={id} label={label} isLabelHidden={isLabelHidden} help={error ?? help}>
       <input
         {...rest}
         // Preact's types list the attributes of each input type separately.
