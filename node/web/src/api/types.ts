@@ -31,6 +31,7 @@ export type Network = Schemas['Network'];
 export type ClusterNode = Schemas['Node'];
 export type Operation = Schemas['Operation'];
 export type Port = Schemas['Port'];
+export type QueuedImage = Schemas['QueuedImage'];
 export type SecurityGroup = Schemas['SecurityGroup'];
 export type SecurityRule = Schemas['SecurityRule'];
 export type SmtpTls = Schemas['SmtpTls'];

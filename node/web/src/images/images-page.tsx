@@ -10,17 +10,29 @@ import { DeletePanel } from '../widgets/delete-panel';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { projectColumn, RowAction, Table } from '../widgets/table';
+import { EditImagePanel } from './image-panels';
+import { QueuedImages } from './queued-images';
 import { UploadPanel } from './upload-panel';
 
 export function ImagesPage(): VNode {
   const query = useQuery('images', (signal) => list('/v1/images', { ...everyProject(), signal }));
   const canChange = may('POST /v1/images');
+  const edited = canChange && panelTarget('edit', query.data);
   const doomed = canChange && panelTarget('delete', query.data);
   return (
     <Page
       title="Images"
       summary="The disks and kernels that VMs boot from"
-      actions={canChange && <CreateLink href={panelHref('upload')} label="Upload image" />}
+      actions={
+        canChange && (
+          <>
+            <a class="button" href={panelHref('queue')}>
+              Queue image
+            </a>
+            <CreateLink href={panelHref('upload')} label="Upload image" />
+          </>
+        )
+      }
     >
       <Loaded query={query}>
         {(images) =>
@@ -59,7 +71,9 @@ export function ImagesPage(): VNode {
           )
         }
       </Loaded>
+      <QueuedImages />
       {canChange && param('do') === 'upload' && <UploadPanel />}
+      {edited && <EditImagePanel key={edited.id} image={edited} route="/v1/images/{image}" />}
       {doomed && (
         <DeletePanel
           noun="image"
@@ -80,6 +94,7 @@ function Actions({ image: { id, name, project } }: { image: Image }): VNode {
       <a class="button small" href={create} aria-label={`Create VM from ${name}`}>
         Create VM
       </a>
+      {ownsProject(project) && <RowAction verb="Edit" name={name} href={panelHref('edit', id)} />}
       {ownsProject(project) && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />}
     </>
   );

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useId, useMemo, useState } from 'preact/hooks';
 import { Problem } from '../api/problem';
+import type { QueuedImage } from '../api/types';
 import { homeProject } from '../session/session';
 import { notify } from '../shell/notices';
 import { holm } from '../text/command';
@@ -10,15 +11,16 @@ import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
 import { suggestedName, uploadImage } from './upload';
 
-export function UploadPanel(): VNode {
+/** With `queued`, the file completes that image. */
+export function UploadPanel({ queued }: { queued?: QueuedImage }): VNode {
   const id = useId();
   const [file, setFile] = useState<File>();
   const [typedName, setName] = useState<string>();
-  const [project, setProject] = useState(homeProject());
+  const [project, setProject] = useState(queued?.project ?? homeProject());
   const [sha256, setSha256] = useState('');
   const [sentBytes, setSentBytes] = useState<number>();
   const open = useMemo(() => new AbortController(), []);
-  const name = typedName ?? suggestedName(file?.name ?? '');
+  const name = queued?.name ?? typedName ?? suggestedName(file?.name ?? '');
   const isUploading = sentBytes !== undefined;
 
   useEffect(
@@ -53,7 +55,7 @@ export function UploadPanel(): VNode {
 
   return (
     <FormPanel
-      title="Upload image"
+      title={queued ? `Upload the file of ${name}` : 'Upload image'}
       command={holm('image import', [file ? `./${file.name}` : 'FILE'], { name, sha256, project })}
       submitLabel="Upload image"
       onSubmit={submit}
@@ -73,8 +75,12 @@ export function UploadPanel(): VNode {
           onChange={(event) => setFile(event.currentTarget.files?.[0])}
         />
       </Field>
-      <TextField label="Name" value={name} onChange={setName} error={nameError(name)} required />
-      <ProjectField value={project} onChange={setProject} />
+      {!queued && (
+        <>
+          <TextField label="Name" value={name} onChange={setName} error={nameError(name)} required />
+          <ProjectField value={project} onChange={setProject} />
+        </>
+      )}
       <TextField
         label="SHA-256"
         value={sha256}

@@ -24,6 +24,7 @@ export const RIGHTS = {
   'POST /v1/networks': ['operator', 'project'],
   'POST /v1/nodes/{node}/drain': ['administrator', 'cluster'],
   'POST /v1/operations/{operation}/cancel': ['operator', 'project'],
+  'POST /v1/queued-images': ['operator', 'project'],
   'POST /v1/security-groups': ['operator', 'project'],
   'POST /v1/vms': ['operator', 'project'],
   'POST /v1/volumes': ['operator', 'project'],
