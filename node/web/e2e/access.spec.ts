@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import type { Page } from '@playwright/test';
 import type { Cluster } from './fixtures/cluster';
-import { button, expectAccessible, field, link, pageHead, row, submit } from './fixtures/page';
+import { button, expectAccessible, expectLoaded, field, link, pageHead, row, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 // The nodes' certificates come from the cluster's own authority.
@@ -53,6 +53,15 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await link(page, 'Alerts').click();
   await expect(page.getByText('ask an administrator to add a webhook')).toBeVisible();
   await expect(page.getByRole('main').getByRole('link')).toHaveCount(0);
+  await cluster.sh('holm image queue next');
+  await link(page, 'Images').click();
+  await expect(row(page, 'next')).toBeVisible();
+  await expect(row(page, 'debian')).toBeVisible();
+  await expect(page.getByRole('main').getByRole('link')).toHaveCount(0);
+  await link(page, 'Access').click();
+  await expect(page.getByText('No SSH keys')).toBeVisible();
+  await expectLoaded(page);
+  await expect(page.getByRole('region', { name: 'OpenStack API' })).toHaveCount(0);
   await link(page, 'Overview').click();
 
   await cluster.sh('holm access token delete ruth');

@@ -29,6 +29,7 @@ const ROLES: Record<AccessRole, string> = {
 export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
   const query = useQuery('tokens', (signal) => list('/v1/access-tokens', { signal }));
   const doomed = panelTarget('delete-token', query.data);
+  const hasCredentials = doomed && query.data?.some((token) => token.owner === doomed.name);
   return (
     <Section
       title="Access tokens"
@@ -45,7 +46,15 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
             rows={tokens}
             rowKey={(token) => token.id}
             columns={[
-              { title: 'Name', cell: (token) => <span class="name">{token.name}</span> },
+              {
+                title: 'Name',
+                cell: ({ name, owner }) => (
+                  <>
+                    <span class="name">{name}</span>
+                    {owner && <span class="muted"> application credential of {owner}</span>}
+                  </>
+                ),
+              },
               { title: 'Role', cell: (token) => token.role },
               { title: 'Project', cell: (token) => token.project ?? 'All' },
               { title: 'Expires', cell: (token) => (token.expires_at ? <Time at={token.expires_at} /> : 'Never') },
@@ -62,7 +71,7 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
         <DeletePanel
           noun="token"
           name={doomed.name}
-          cost={`Every session, console and program that uses this token loses access within seconds.${doomed.name === currentUser().name ? ' This is your own token, so you will be signed out.' : ''}`}
+          cost={`Every session, console and program that uses this token loses access within seconds.${hasCredentials ? ' Its application credentials are deleted too.' : ''}${doomed.name === currentUser().name ? ' This is your own token, so you will be signed out.' : ''}`}
           command={holm('access token delete', [doomed.name])}
           request={() => write('delete', '/v1/access-tokens/{token}', { path: { token: doomed.id } })}
         />

@@ -28,6 +28,7 @@ export const RIGHTS = {
   'POST /v1/security-groups': ['operator', 'project'],
   'POST /v1/vms': ['operator', 'project'],
   'POST /v1/volumes': ['operator', 'project'],
+  'PUT /v1/openstack': ['administrator', 'cluster'],
 } as const satisfies Record<string, [AccessRole, Scope]>;
 
 export type Guarded = keyof typeof RIGHTS;
