@@ -161,3 +161,33 @@ fn entries_of_earlier_versions_still_move_tokens() {
     assert_eq!(cluster.guess(NOON + HOUR).expiry(), NOON + 11 * HOUR);
     assert!(cluster.state.access.token_dates.is_empty());
 }
+
+#[test]
+fn credential_created_under_a_wrong_clock_expires_with_its_owner() {
+    let mut cluster = Cluster::at(NOON);
+    cluster.guess(NOON + 5 * HOUR).apply(Command::CreateCredential(CreateCredential {
+        name: "ci-app".into(),
+        secret: Digest([3; 32]),
+        role: AccessRole::Reader,
+        expires_at: None,
+        delegation: access::Delegation {
+            id: Uuid::from_u128(8),
+            owner: Digest([1; 32]),
+            label: "app".into(),
+            description: String::new(),
+            project: "default".into(),
+        },
+    }));
+    let tokens = &cluster.agree_on(NOON + 5 * HOUR).state.access.access_tokens;
+    assert_eq!(tokens["ci-app"].expires_at, Some(Timestamp(NOON + 10 * HOUR)));
+}
+
+#[test]
+fn only_a_real_step_ends_openstack_sessions() {
+    let mut cluster = Cluster::at(NOON);
+    cluster.apply(Command::SetOpenStack(SetOpenStack { key: Some(secret::Secret::new(vec![7; 32])) }));
+    let revision = |cluster: &Cluster| cluster.state.openstack.as_ref().unwrap().revision;
+    let before = revision(&cluster);
+    assert_eq!(revision(cluster.agree_on(NOON)), before);
+    assert!(revision(cluster.agree_on(NOON - HOUR)) > before);
+}
