@@ -1,5 +1,7 @@
 """Projects, roles, tokens and the audit log apply as they do in the REST API."""
 
+import subprocess
+
 import openstack
 import pytest
 import requests
@@ -147,3 +149,12 @@ def test_api_is_off_until_it_is_enabled_and_disabling_ends_sessions(site, operat
         site.holm("openstack", "enable")
     assert operator.send("GET", SERVERS, token=token).status_code == 401
     assert operator.log_in().status_code == 201
+
+
+def test_config_warns_when_it_replaces_another_certificate(site, tmp_path):
+    file = tmp_path / "ca.pem"
+    file.write_text("the certificate of another cluster")
+    for name, warns in [("replacing", True), ("repeating", False)]:
+        command = [site.program, "openstack", "config", name, "--ca-file", file]
+        done = subprocess.run(command, env=site.env, capture_output=True, text=True, check=True)
+        assert ("had other content" in done.stderr) == warns
