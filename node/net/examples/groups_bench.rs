@@ -99,7 +99,7 @@ impl Bench {
             self.guests[1].namespace.run(|| TcpListener::bind(("0.0.0.0", SERVER_PORT))).expect("a server");
         let client =
             self.guests[0].namespace.run(|| TcpStream::connect(("10.86.0.3", SERVER_PORT))).expect("a call");
-        client.set_nodelay(true).expect("a socket option");
+        client.set_nodelay(true).expect("Linux includes the cubic algorithm");
         // The default of most guests. BBR limits its rate by its own estimates, which differ between connections.
         setsockopt(&client, TcpCongestion, &"cubic".into()).expect("a socket option");
         [client, server.accept().expect("the call").0]
@@ -131,15 +131,19 @@ impl Bench {
 fn on_one_cpu<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     let pinned = || {
         let this_thread = Pid::from_raw(0);
-        let allowed = sched_getaffinity(this_thread).expect("the CPUs");
+        let allowed = sched_getaffinity(this_thread).expect("a thread may read its own affinity");
         let mut one = CpuSet::new();
-        let last = (0..CpuSet::count()).rfind(|cpu| allowed.is_set(*cpu) == Ok(true)).expect("a CPU");
-        one.set(last).and_then(|()| sched_setaffinity(this_thread, &one)).expect("one CPU");
+        let last = (0..CpuSet::count())
+            .rfind(|cpu| allowed.is_set(*cpu) == Ok(true))
+            .expect("a running thread has at least one CPU");
+        one.set(last)
+            .and_then(|()| sched_setaffinity(this_thread, &one))
+            .expect("the CPU is one that this thread may use");
         // SAFETY: the call takes plain numbers. If it is refused, the results only vary more.
         unsafe { nix::libc::setpriority(nix::libc::PRIO_PROCESS, 0, -20) };
         work()
     };
-    std::thread::scope(|scope| scope.spawn(pinned).join().expect("the work ends"))
+    std::thread::scope(|scope| scope.spawn(pinned).join().expect("the measurement does not panic"))
 }
 
 /// The seconds that a transfer takes.
@@ -148,8 +152,10 @@ fn transfer([sender, receiver]: &[TcpStream; 2], blocks: usize) -> f64 {
     let (data, mut buffer) = (vec![1; BLOCK_BYTES], vec![1; BLOCK_BYTES]);
     let begun = Instant::now();
     std::thread::scope(|scope| {
-        scope.spawn(|| (0..blocks).for_each(|_| sender.write_all(&data).expect("the data is sent")));
-        (0..blocks).for_each(|_| receiver.read_exact(&mut buffer).expect("the data arrives"));
+        scope.spawn(|| {
+            (0..blocks).for_each(|_| sender.write_all(&data).expect("the receiver reads until the end"))
+        });
+        (0..blocks).for_each(|_| receiver.read_exact(&mut buffer).expect("the sender writes as many blocks"));
     });
     begun.elapsed().as_secs_f64()
 }

@@ -3,7 +3,6 @@
 import hashlib
 import subprocess
 import threading
-import time
 
 import pytest
 from openstack import exceptions
@@ -196,7 +195,6 @@ def test_lists_are_paged_and_filtered(operator):
     compute = operator.sdk.compute
     for name in ("a1", "a2", "b3"):
         operator.server(name, tags=[name[0]])
-        time.sleep(0.002)  # Ids are ordered by the millisecond.
     assert [server.name for server in compute.servers(limit=2)] == ["b3", "a2", "a1"]
     assert [server.name for server in compute.servers(name="^a", limit=1)] == ["a2", "a1"]
     assert [server.name for server in compute.servers(tags="b")] == ["b3"]

@@ -142,7 +142,7 @@ fn catalog(call: &Call) -> Vec<Value> {
     services.map(entry).into()
 }
 
-/// The session in `X-Subject-Token`. Whoever has it could also use it, so any caller may ask about it.
+/// Opens the session in `X-Subject-Token`. This needs no role, because a caller that has the token could use it directly.
 async fn subject(call: &Call) -> Result<(&str, Login)> {
     let text = call.parts.headers.get(SUBJECT).and_then(|value| value.to_str().ok());
     let text = text.ok_or_else(|| Failure::invalid_header("X-Subject-Token", "is required"))?;
