@@ -67,7 +67,7 @@ impl Cli {
     /// # Errors
     /// A mistake in the arguments, or the requested help, in clap's words.
     pub fn typed() -> Result<Self, clap::Error> {
-        let mut command = with_brief_help(Self::command());
+        let mut command = with_brief_help(with_negative_values(Self::command()));
         let matches = command.try_get_matches_from_mut(std::env::args_os())?;
         let words: Vec<String> =
             std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
@@ -78,6 +78,19 @@ impl Cli {
         invocation.install();
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
     }
+}
+
+/// Passes a negative number, size or duration to the parser of its option. clap would take `-1G` for an unknown option.
+fn with_negative_values(command: Command) -> Command {
+    let allow = |arg: clap::Arg| match arg.get_value_names().and_then(<[_]>::first).map(|name| name.as_str())
+    {
+        Some("SIZE" | "DURATION") if arg.get_num_args().is_none() => arg.allow_hyphen_values(true),
+        Some(_) if !arg.is_positional() && arg.get_action().takes_values() => {
+            arg.allow_negative_numbers(true)
+        }
+        _ => arg,
+    };
+    command.mut_args(allow).mut_subcommands(with_negative_values)
 }
 
 /// The command line with shorter help: commands leave the options of every command to the help of `holm` itself, and
@@ -406,7 +419,7 @@ pub struct Events {
     #[arg(short, long)]
     pub follow: bool,
     /// Show only events after this revision [default: all events that the node still stores].
-    #[arg(long, value_name = "REVISION")]
+    #[arg(long, value_name = "REVISION", value_parser = value::whole::<u64>)]
     pub since: Option<u64>,
 }
 
@@ -421,3 +434,7 @@ mod advice_tests;
 #[cfg(test)]
 #[path = "args/manual_tests.rs"]
 mod manual_tests;
+
+#[cfg(test)]
+#[path = "args/number_tests.rs"]
+mod number_tests;

@@ -38,6 +38,7 @@ mod vm;
 mod volume;
 
 use clap::CommandFactory;
+use futures::FutureExt;
 use holm_api::{ProjectListQuery, WhoAmI};
 use serde::de::DeserializeOwned;
 
@@ -152,46 +153,56 @@ pub async fn run(cli: Cli) -> Result<(), Error> {
     }
 }
 
+/// Each command is boxed as a trait object. Otherwise the compiler would merge all commands into this future, and copy the code
+/// that drops it into several units.
 async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
     match noun {
-        Noun::Vm(verb) => Box::pin(vm::run(cx, verb)).await,
-        Noun::Node(verb) => node::run(cx, verb).await,
-        Noun::Flavor(verb) => flavor::run(cx, verb).await,
-        Noun::Image(verb) => Box::pin(image::run(cx, verb)).await,
-        Noun::Network(verb) => Box::pin(network::run(cx, verb)).await,
-        Noun::SecurityGroup(verb) => Box::pin(security_group::run(cx, verb)).await,
-        Noun::Keypair(verb) => keypair::run(cx, verb).await,
-        Noun::Volume(verb) => Box::pin(volume::run(cx, verb)).await,
-        Noun::Disk(verb) => disk::run(cx, verb).await,
-        Noun::Snapshot(verb) => Box::pin(snapshot::run(cx, verb)).await,
-        Noun::Operation(verb) => Box::pin(operation::run(cx, verb)).await,
-        Noun::Aggregate(verb) => aggregate::run(cx, verb).await,
-        Noun::Group(verb) => group::run(cx, verb).await,
-        Noun::Az(AzVerb::List) => az::list(cx).await,
-        Noun::Az(AzVerb::Show { zone }) => az::show(cx, &zone).await,
-        Noun::Scheduler(verb) => scheduler::run(cx, verb).await,
-        Noun::Quota(verb) => quota::run(cx, verb).await,
-        Noun::Project(verb) => project::run(cx, verb).await,
-        Noun::Cluster(ClusterVerb::Rebalance(typed)) => cluster::rebalance::run(cx, &typed).await,
-        Noun::Cluster(ClusterVerb::WhatIf { lose, drain }) => cluster::what_if::run(cx, &lose, &drain).await,
-        Noun::Cluster(ClusterVerb::Candidates(typed)) => cluster::candidates::run(cx, &typed).await,
-        Noun::Cluster(ClusterVerb::Reboot(typed)) => Box::pin(cluster::reboot::run(cx, &typed)).await,
-        Noun::Cluster(ClusterVerb::Status) => cluster::status::run(cx).await,
-        Noun::Cluster(ClusterVerb::Backup(typed)) => cluster::backup::save(cx, &typed).await,
-        Noun::Cluster(ClusterVerb::Upgrade { settled }) => cluster::upgrade::run(cx, settled).await,
-        Noun::Cluster(ClusterVerb::Freeze { time: Some(time), reason, .. }) => {
-            cluster::freeze::begin(cx, time, reason).await
+        Noun::Vm(verb) => vm::run(cx, verb).boxed_local().await,
+        Noun::Node(verb) => node::run(cx, verb).boxed_local().await,
+        Noun::Flavor(verb) => flavor::run(cx, verb).boxed_local().await,
+        Noun::Image(verb) => image::run(cx, verb).boxed_local().await,
+        Noun::Network(verb) => network::run(cx, verb).boxed_local().await,
+        Noun::SecurityGroup(verb) => security_group::run(cx, verb).boxed_local().await,
+        Noun::Keypair(verb) => keypair::run(cx, verb).boxed_local().await,
+        Noun::Volume(verb) => volume::run(cx, verb).boxed_local().await,
+        Noun::Disk(verb) => disk::run(cx, verb).boxed_local().await,
+        Noun::Snapshot(verb) => snapshot::run(cx, verb).boxed_local().await,
+        Noun::Operation(verb) => operation::run(cx, verb).boxed_local().await,
+        Noun::Aggregate(verb) => aggregate::run(cx, verb).boxed_local().await,
+        Noun::Group(verb) => group::run(cx, verb).boxed_local().await,
+        Noun::Az(AzVerb::List) => az::list(cx).boxed_local().await,
+        Noun::Az(AzVerb::Show { zone }) => az::show(cx, &zone).boxed_local().await,
+        Noun::Scheduler(verb) => scheduler::run(cx, verb).boxed_local().await,
+        Noun::Quota(verb) => quota::run(cx, verb).boxed_local().await,
+        Noun::Project(verb) => project::run(cx, verb).boxed_local().await,
+        Noun::Cluster(ClusterVerb::Rebalance(typed)) => {
+            cluster::rebalance::run(cx, &typed).boxed_local().await
         }
-        Noun::Cluster(ClusterVerb::Freeze { .. }) => cluster::freeze::end(cx).await,
-        Noun::Cluster(ClusterVerb::Policy(verb)) => cluster::policy::run(cx, &verb).await,
-        Noun::Alert(verb) => Box::pin(alert::run(cx, verb)).await,
-        Noun::Events(typed) => events::run(cx, &typed).await,
-        Noun::Cell(verb) => cell::run(cx, verb).await,
-        Noun::Access(verb) => access::run(cx, verb).await,
-        Noun::Openstack(verb) => Box::pin(openstack::run(cx, verb)).await,
+        Noun::Cluster(ClusterVerb::WhatIf { lose, drain }) => {
+            cluster::what_if::run(cx, &lose, &drain).boxed_local().await
+        }
+        Noun::Cluster(ClusterVerb::Candidates(typed)) => {
+            cluster::candidates::run(cx, &typed).boxed_local().await
+        }
+        Noun::Cluster(ClusterVerb::Reboot(typed)) => cluster::reboot::run(cx, &typed).boxed_local().await,
+        Noun::Cluster(ClusterVerb::Status) => cluster::status::run(cx).boxed_local().await,
+        Noun::Cluster(ClusterVerb::Backup(typed)) => cluster::backup::save(cx, &typed).boxed_local().await,
+        Noun::Cluster(ClusterVerb::Upgrade { settled }) => {
+            cluster::upgrade::run(cx, settled).boxed_local().await
+        }
+        Noun::Cluster(ClusterVerb::Freeze { time: Some(time), reason, .. }) => {
+            cluster::freeze::begin(cx, time, reason).boxed_local().await
+        }
+        Noun::Cluster(ClusterVerb::Freeze { .. }) => cluster::freeze::end(cx).boxed_local().await,
+        Noun::Cluster(ClusterVerb::Policy(verb)) => cluster::policy::run(cx, &verb).boxed_local().await,
+        Noun::Alert(verb) => alert::run(cx, verb).boxed_local().await,
+        Noun::Events(typed) => events::run(cx, &typed).boxed_local().await,
+        Noun::Cell(verb) => cell::run(cx, verb).boxed_local().await,
+        Noun::Access(verb) => access::run(cx, verb).boxed_local().await,
+        Noun::Openstack(verb) => openstack::run(cx, verb).boxed_local().await,
         Noun::Whoami => cx.output.one(&cx.client.get::<WhoAmI>("/v1/whoami").await?),
-        Noun::Ui(typed) => Box::pin(ui::run(cx, &typed)).await,
-        Noun::Check => check::run(cx).await,
+        Noun::Ui(typed) => ui::run(cx, &typed).boxed_local().await,
+        Noun::Check => check::run(cx).boxed_local().await,
         Noun::Completion { .. }
         | Noun::Manual { .. }
         | Noun::Dev(_)

@@ -57,7 +57,7 @@ struct Report<'a> {
     detail: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     field: Option<&'a str>,
-    /// The option or argument that sets `field`.
+    /// The option or argument that sets `field`, or that names the unusable file.
     #[serde(skip_serializing_if = "Option::is_none")]
     option: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -182,10 +182,35 @@ impl Error {
             Self::OutcomeUnknown { hint, .. } => {
                 own("outcome_unknown", "The outcome is not known", hint.clone())
             }
-            Self::File { .. } => own("file", "A file cannot be used", None),
+            Self::File { what, path, source } => {
+                // The hints are about a path that the user chose, which a program's path never is.
+                let is_program = matches!(*what, "run" | "find");
+                let argument = Invocation::current().argument_with_path(path).filter(|_| !is_program);
+                let hint = argument.and(file_hint(source)).map(str::to_owned);
+                let option = argument.map(|argument| argument.name.as_str());
+                Report { option, ..own("file", "A file cannot be used", hint) }
+            }
             Self::Output(_) => own("output", "The output cannot be written", None),
         }
     }
+}
+
+/// The next step after a failure to use a path that the user gave.
+pub fn file_hint(error: &io::Error) -> Option<&'static str> {
+    Some(match error.kind() {
+        io::ErrorKind::NotFound => "check the spelling of the path, and that its disk is mounted",
+        io::ErrorKind::PermissionDenied => {
+            "run the command as a user who may use this path, or choose another path"
+        }
+        io::ErrorKind::IsADirectory => "give the path of a file, not of a directory",
+        io::ErrorKind::NotADirectory => "a part of this path is a file, not a directory. Check the path",
+        io::ErrorKind::AlreadyExists => "a file already has this name. Choose another path",
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+            "free some space on that disk, or choose another path"
+        }
+        io::ErrorKind::ReadOnlyFilesystem => "mount that disk for writing, or choose another path",
+        _ => return None,
+    })
 }
 
 #[cfg(test)]
@@ -230,6 +255,12 @@ mod tests {
         let full = Error::Output(io::Error::from(io::ErrorKind::StorageFull));
         let codes = [name_taken(), Error::usage("", ""), unreachable, unknown, pipe, full];
         assert_eq!(codes.map(|error| error.exit_code()), [1, 2, 3, 3, 0, 1]);
+    }
+
+    #[test]
+    fn a_path_that_the_user_did_not_type_gets_no_advice_about_spelling() {
+        let error = Error::file("read", "/etc/holm/contexts")(io::ErrorKind::NotFound.into());
+        assert_eq!(error.report().hint, None);
     }
 
     #[test]

@@ -120,7 +120,7 @@ impl Audit {
     pub async fn read(&self, selection: Selection) -> (Vec<Record>, bool) {
         let _turn = self.0.reading.lock().await;
         let audit = self.clone();
-        let read = tokio::task::spawn_blocking(move || {
+        let read = holm_vmm::task::spawn_blocking(move || {
             audit.flush(FLUSH_TIMEOUT);
             let files = [WRITES.0, REFUSALS.0].map(|file| audit.0.dir.join(file));
             read::newest(&files, &selection)

@@ -1,6 +1,9 @@
 //! REST, version 1: a module for each resource, and `server`, which they share. Handlers parse a request, call an operation in
 //! [`crate::ops`] and render its result.
 
+// `#[documented]` uses the types that it names only in tests, so only that build can tell which imports are unused.
+#![cfg_attr(not(test), allow(unused_imports))]
+
 mod access;
 mod alerts;
 mod cells;
@@ -13,13 +16,15 @@ mod nodes;
 mod openstack;
 mod operations;
 mod placement;
+#[cfg(test)]
+mod route_tests;
 mod server;
 mod usage;
 mod vms;
 mod volumes;
 mod web_page;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
@@ -30,8 +35,11 @@ use axum::routing::{MethodFilter, on};
 use futures::FutureExt;
 
 use self::server::route::RightsTable;
-use self::server::{Route, Traffic, edge, gate, openapi, route};
+use self::server::{Route, Traffic, edge, gate, route};
 use crate::app::Shared;
+
+/// The OpenAPI document of [`router`]. A test generates it from the handlers.
+const DOCUMENT: &str = include_str!("../openapi.json");
 
 /// Every path of the REST API.
 pub fn router(app: Shared) -> Router {
@@ -70,21 +78,8 @@ async fn around(State(server): State<Arc<Server>>, mut request: Request, next: N
     edge::edge(traffic, request, |request| openstack::around(request, gate)).await
 }
 
-/// The OpenAPI document of [`router`].
-pub fn document() -> utoipa::openapi::OpenApi {
-    openapi::document(&routes())
-}
-
-/// Lists every route as its method, its path and its rights, such as `GET /v1/vms reader project`.
-pub fn declared_rights() -> Vec<String> {
-    routes().iter().map(|route| format!("{} {} {}", route.method, route.path, route.rights)).collect()
-}
-
-/// Few clients request the document, so it is built for the first of them.
 async fn serve_document() -> Response {
-    static JSON: LazyLock<String> =
-        LazyLock::new(|| document().to_pretty_json().expect("the document is plain data"));
-    ([(header::CONTENT_TYPE, "application/json")], JSON.as_str()).into_response()
+    ([(header::CONTENT_TYPE, "application/json")], DOCUMENT).into_response()
 }
 
 fn routes() -> Vec<Route> {

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use holm_model::message_pack;
 use holm_model::{ClusterId, State};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -48,7 +49,7 @@ pub enum Error {
     )]
     Format(u32),
     #[error("cannot decode the header")]
-    Header(#[source] rmp_serde::decode::Error),
+    Header(#[source] message_pack::Error),
     #[error(transparent)]
     State(#[from] holm_model::snapshot::Error),
     #[error("the snapshot {} is damaged ({source}). {REJOIN}", path.display())]
@@ -66,7 +67,7 @@ pub enum Error {
 /// The bytes of a snapshot file.
 pub(crate) fn encode(last_log_id: Option<LogId>, membership: &Membership, state: &State) -> Bytes {
     let header = Header { format: FORMAT, last_log_id, membership: membership.clone() };
-    let header = rmp_serde::to_vec_named(&header).expect("plain data always encodes into memory");
+    let header = message_pack::encode(&header);
     let length = u32::try_from(header.len()).expect("a membership is far below 4 GiB");
     let mut bytes = MAGIC.to_vec();
     bytes.extend_from_slice(&length.to_be_bytes());
@@ -86,7 +87,7 @@ fn split(bytes: &[u8]) -> Result<(Header, &[u8]), Error> {
     }
     let (length, rest) = rest.split_first_chunk::<LENGTH_BYTES>().ok_or(Error::Shape)?;
     let (header, state) = rest.split_at_checked(u32::from_be_bytes(*length) as usize).ok_or(Error::Shape)?;
-    let header: Header = rmp_serde::from_slice(header).map_err(Error::Header)?;
+    let header: Header = message_pack::decode(header).map_err(Error::Header)?;
     if header.format > FORMAT {
         return Err(Error::Format(header.format));
     }

@@ -168,7 +168,7 @@ async fn give_up_volumes(dir: &VmDir, kept: &Hardware) {
     }
     let give_up = move || volume::release(&volumes, epoch);
     // The next epoch takes over a lock that was not given up, so unreachable storage holds up nothing.
-    let _ = tokio::time::timeout(GIVE_UP_PATIENCE, tokio::task::spawn_blocking(give_up)).await;
+    let _ = tokio::time::timeout(GIVE_UP_PATIENCE, crate::task::spawn_blocking(give_up)).await;
 }
 
 impl Hypervisor for CloudHypervisor {

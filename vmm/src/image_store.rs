@@ -239,7 +239,7 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, Error> {
     let cut_short =
         |e: tokio::task::JoinError| io_error("an operation was interrupted on", path)(io::Error::other(e));
-    tokio::task::spawn_blocking(work).await.map_err(cut_short)?
+    crate::task::spawn_blocking(work).await.map_err(cut_short)?
 }
 
 fn hex(hash: Sha256) -> String {

@@ -28,6 +28,7 @@ pub mod seed;
 pub mod shim;
 pub mod simulated;
 pub mod storage;
+pub mod task;
 pub mod test_guest;
 pub mod transfer;
 pub mod usage;

@@ -24,7 +24,7 @@ pub fn require(dir: &VmDir, epoch: Epoch) -> Result<(), Error> {
 /// The guest is paused meanwhile, so a disk that hangs must not keep the caller from giving up.
 pub async fn write(dir: VmDir, epoch: Epoch, to: Epoch) -> Result<(), Error> {
     let writing = WRITING.lock().await;
-    let written = tokio::task::spawn_blocking(move || {
+    let written = crate::task::spawn_blocking(move || {
         let _writing = writing;
         write_now(&dir, epoch, to)
     });

@@ -54,7 +54,7 @@ pub struct Audit {
     #[arg(long)]
     pub refused: bool,
     /// The maximum number of requests to show.
-    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = super::value::count)]
     pub limit: u32,
 }
 
@@ -151,7 +151,7 @@ pub struct CreateJoinToken {
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration)]
     pub ttl: Duration,
     /// The number of nodes that can join with the token.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = super::value::count)]
     pub uses: u32,
 }
 

@@ -12,7 +12,7 @@ pub struct Backup {
     #[arg(required = true)]
     pub file: Option<PathBuf>,
     /// Keep this many backups of the cluster in the directory, and delete older ones.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = super::value::count)]
     pub keep: Option<u32>,
     /// Read the passphrase from this file.
     #[arg(long, value_name = "FILE")]

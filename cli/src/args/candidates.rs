@@ -21,6 +21,6 @@ pub struct Candidates {
     #[arg(long, value_name = "AGGREGATE")]
     pub member_of: Vec<String>,
     /// The maximum number of candidates to list, and of refusals to explain [default: 100].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(long, value_name = "N", value_parser = super::value::between(1, 1000_u32))]
     pub limit: Option<u32>,
 }

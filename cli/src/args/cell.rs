@@ -58,7 +58,7 @@ pub struct CreateToken {
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration)]
     pub ttl: Duration,
     /// The number of clusters that can join with the token.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = super::value::count)]
     pub uses: u32,
 }
 

@@ -20,7 +20,7 @@ pub struct Ssh {
     #[arg(short, long, value_name = "FILE")]
     pub identity: Option<PathBuf>,
     /// The port of the guest's SSH server.
-    #[arg(short, long, default_value_t = 22, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(short, long, default_value_t = 22, value_parser = super::value::between(1, u16::MAX))]
     pub port: u16,
     /// How long to wait for a guest that is still booting.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m")]
@@ -47,7 +47,7 @@ pub struct Tunnel {
     /// The name or id of the VM.
     pub vm: String,
     /// A TCP port of the guest.
-    #[arg(default_value_t = 22, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(default_value_t = 22, value_parser = super::value::between(1, u16::MAX))]
     pub port: u16,
     /// How long to wait for a guest that is still booting.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "0s")]

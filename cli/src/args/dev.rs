@@ -31,7 +31,7 @@ pub struct Dir {
 #[derive(Debug, Args)]
 pub struct Up {
     /// The number of nodes [default: the current number, or 3 for a new cluster].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
+    #[arg(long, value_name = "N", value_parser = super::value::between(1, 32_u16))]
     pub nodes: Option<u16>,
     #[command(flatten)]
     pub dir: Dir,

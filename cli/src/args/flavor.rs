@@ -36,7 +36,7 @@ pub struct Create {
     pub name: String,
     /// The number of virtual CPUs.
     #[arg(long, value_name = "N", default_value_t = 1, allow_negative_numbers = true)]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=254))]
+    #[arg(value_parser = super::value::between(1, 254_u32))]
     pub vcpus: u32,
     /// The memory, for example `512M` or `2G`. A number without a unit means MiB.
     #[arg(long = "memory", visible_alias = "memory-mib", value_name = "SIZE", value_parser = memory_mib)]

@@ -35,7 +35,7 @@ pub struct Create {
     #[arg(long, value_enum)]
     pub policy: Policy,
     /// The maximum number of members per node, for the anti-affinity policy [default: 1].
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = super::value::whole::<u32>)]
     pub max_per_host: Option<u32>,
 }
 
@@ -48,7 +48,7 @@ pub struct Set {
     #[arg(long, group = "change")]
     pub name: Option<String>,
     /// The maximum number of members per node, for the anti-affinity policy. Lowering it does not move any VM.
-    #[arg(long, value_name = "N", group = "change")]
+    #[arg(long, value_name = "N", group = "change", value_parser = super::value::whole::<u32>)]
     pub max_per_host: Option<u32>,
 }
 

@@ -3,10 +3,11 @@
 //! A field belongs to the argument with the same id or long name, apart from a unit such as `_s`. [`RENAMED`] lists the
 //! exceptions.
 
+use std::path::Path;
 use std::sync::OnceLock;
 
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command};
 
 /// The command or its first words, a field of its requests, and the id of an argument that sets the field.
 const RENAMED: &[(&str, &str, &str)] = &[
@@ -50,6 +51,7 @@ const RENAMED: &[(&str, &str, &str)] = &[
 
 /// Fields whose members have their own options. The members of other fields are keys that the user chose.
 const NESTED: [&str; 2] = ["networks", "inventory"];
+const PATH_WORDS: [&str; 5] = ["BACKUP", "FILE", "DIR", "PLACE", "URL"];
 const UNIT_SUFFIXES: [&str; 5] = ["_bytes_per_s", "_s", "_ms", "_mib", "_gib"];
 
 static CURRENT: OnceLock<Invocation> = OnceLock::new();
@@ -60,8 +62,6 @@ pub struct Invocation {
     /// For example, `vm create`.
     command: String,
     arguments: Vec<Argument>,
-    /// The values on the command line.
-    values: Vec<String>,
 }
 
 /// An option or a positional argument.
@@ -71,6 +71,9 @@ pub struct Argument {
     /// `--ttl` or `<NAME>`. An option has the alias that the user typed.
     pub name: String,
     is_typed: bool,
+    takes_path: bool,
+    /// The values on the command line.
+    values: Vec<String>,
 }
 
 impl Argument {
@@ -94,10 +97,8 @@ impl Invocation {
             let id = arg.get_id().as_str();
             let values = matches.try_get_raw(id).ok().flatten();
             let is_typed = values.is_some() && matches.value_source(id) == Some(ValueSource::CommandLine);
-            if is_typed {
-                let values = values.into_iter().flatten();
-                invocation.values.extend(values.map(|value| value.to_string_lossy().into_owned()));
-            }
+            let values = values.filter(|_| is_typed).into_iter().flatten();
+            let values = values.map(|value| value.to_string_lossy().into_owned()).collect();
             let name = match arg.get_long() {
                 Some(long) => {
                     let aliases = arg.get_all_aliases().unwrap_or_default();
@@ -112,7 +113,15 @@ impl Invocation {
                 }
             };
             let long = arg.get_long().map(|long| long.replace('-', "_"));
-            invocation.arguments.push(Argument { id: id.to_owned(), long, name, is_typed });
+            let takes_path = takes_path(arg);
+            invocation.arguments.push(Argument {
+                id: id.to_owned(),
+                long,
+                name,
+                is_typed,
+                takes_path,
+                values,
+            });
         }
         invocation
     }
@@ -134,14 +143,35 @@ impl Invocation {
 
     /// The invocation of the process. It has no arguments until the command line is parsed.
     pub fn current() -> &'static Self {
-        static NONE: Invocation =
-            Invocation { command: String::new(), arguments: Vec::new(), values: Vec::new() };
+        static NONE: Invocation = Invocation { command: String::new(), arguments: Vec::new() };
         CURRENT.get().unwrap_or(&NONE)
     }
 
     /// Whether `word` is a value on the command line, such as the name of a VM.
     pub fn has_value(&self, word: &str) -> bool {
-        self.values.iter().any(|value| value == word)
+        self.arguments.iter().flat_map(|argument| &argument.values).any(|value| value == word)
+    }
+
+    /// The argument whose value is `path` or the closest directory above it. Only arguments that take a path count, because a
+    /// name such as that of a VM can equal a relative path.
+    pub fn argument_with_path(&self, path: &Path) -> Option<&Argument> {
+        let path = std::path::absolute(path).ok()?;
+        let depth = |value: &String| {
+            let value = std::path::absolute(value).ok().filter(|value| path.starts_with(value))?;
+            Some(value.components().count())
+        };
+        let arguments = self.arguments.iter().filter(|argument| argument.takes_path);
+        let depths = arguments
+            .filter_map(|argument| Some((argument.values.iter().filter_map(depth).max()?, argument)));
+        depths.max_by_key(|(depth, _)| *depth).map(|(_, closest)| closest)
+    }
+
+    /// `path` after the option that gave it, as in `--ssh-key id.pub`.
+    pub fn show_path(&self, path: &Path) -> String {
+        match self.argument_with_path(path).filter(|argument| argument.is_option()) {
+            Some(option) => format!("{} {}", option.name, path.display()),
+            None => path.display().to_string(),
+        }
     }
 
     /// The argument that sets `field`, which can be nested, such as `networks[0].ip`.
@@ -163,6 +193,12 @@ impl Invocation {
         };
         self.arguments.iter().filter(sets_field).min_by_key(|argument| !argument.is_typed)
     }
+}
+
+/// Uses the name of the value, because arguments that accept a path or a URL have the type `String`.
+fn takes_path(arg: &Arg) -> bool {
+    let mut names = arg.get_value_names().into_iter().flatten();
+    names.any(|name| PATH_WORDS.iter().any(|word| name.contains(word)))
 }
 
 #[cfg(test)]

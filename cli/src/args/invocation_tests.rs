@@ -125,10 +125,18 @@ fn fields(document: &Value, request: &str) -> Vec<String> {
 }
 
 #[test]
+fn path_belongs_to_the_closest_option_that_takes_paths() {
+    let import = invocation("image import debian:13 --name usb --mirror media --checksum-file media/SUMS");
+    let option =
+        |path: &str| import.argument_with_path(Path::new(path)).map(|argument| argument.name.as_str());
+    assert_eq!(option("media/SUMS"), Some("--checksum-file"));
+    assert_eq!(option("./media/debian/disk.qcow2"), Some("--mirror"));
+    assert_eq!(option("usb"), None);
+}
+
+#[test]
 fn every_request_field_has_an_argument() {
-    let golden = "../node/tests/snapshots/openapi__the_openapi_document_matches_its_golden_file.snap";
-    let golden = std::fs::read_to_string(format!("{}/{golden}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let document: Value = serde_json::from_str(golden.split_once("\n---\n").unwrap().1).unwrap();
+    let document: Value = serde_json::from_str(include_str!("../../../node/openapi.json")).unwrap();
     let mut unnamed = Vec::new();
     for (command, request, internal) in REQUESTS {
         let invocation = invocation(command);

@@ -71,7 +71,7 @@ pub struct Create {
     #[arg(long)]
     pub device: Option<String>,
     /// The VLAN id to use on --device.
-    #[arg(long, requires = "device", value_name = "NUMBER")]
+    #[arg(long, requires = "device", value_name = "NUMBER", value_parser = super::value::whole::<u16>)]
     pub vlan: Option<u16>,
     /// The LAN addresses to give to VMs, for example `192.168.1.100-192.168.1.150`. No other machine may use them.
     #[arg(long, requires = "device", requires = "subnet")]

@@ -33,7 +33,7 @@ pub struct Set {
     pub autostart_wait: Option<Duration>,
     /// The number of migrations in which one node takes part at the same time, as source or destination. Further
     /// migrations are queued.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = super::value::whole::<u32>)]
     pub migrations_per_node: Option<u32>,
     /// The bytes per second that a migration sends at most, for example `50M`, or `unlimited`.
     #[arg(long, value_name = "SIZE", value_parser = bandwidth)]

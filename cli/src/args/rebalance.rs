@@ -11,7 +11,7 @@ pub struct Rebalance {
     pub apply: bool,
     /// The maximum number of moves.
     #[arg(long, value_name = "N", default_value_t = 10)]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
+    #[arg(value_parser = super::value::between(1, 100_u32))]
     pub max_moves: u32,
     /// Skip moves that gain fewer than this many percentage points.
     #[arg(long, value_name = "POINTS", default_value = "1", value_parser = decimal)]

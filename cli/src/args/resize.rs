@@ -15,7 +15,7 @@ pub struct Resize {
     #[arg(allow_negative_numbers = true)]
     pub memory_mib: Option<u64>,
     /// The new number of virtual CPUs.
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = super::value::whole::<u32>)]
     pub vcpus: Option<u32>,
     /// The new size of the root disk, for example `40G`. A disk can only grow.
     #[arg(long = "disk", visible_alias = "disk-gib", value_name = "SIZE", value_parser = disk_gib)]

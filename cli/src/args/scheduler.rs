@@ -33,10 +33,10 @@ pub struct Set {
     #[arg(long = "weigher", value_name = "WEIGHER=MULTIPLIER", value_parser = multiplier, group = "change")]
     pub weighers: Vec<(String, f64)>,
     /// The maximum number of VMs per node, for the NumInstances filter.
-    #[arg(long, value_name = "N", group = "change")]
+    #[arg(long, value_name = "N", group = "change", value_parser = super::value::whole::<u32>)]
     pub max_instances_per_host: Option<u32>,
     /// The maximum number of I/O-intensive operations per node, for the IoOps filter.
-    #[arg(long, value_name = "N", group = "change")]
+    #[arg(long, value_name = "N", group = "change", value_parser = super::value::whole::<u32>)]
     pub max_io_ops_per_host: Option<u32>,
     /// The images that the IsolatedHosts filter allows only on isolated nodes. Give ids, names or PROJECT/NAME,
     /// separated by commas.

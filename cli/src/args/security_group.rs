@@ -72,7 +72,7 @@ pub struct Allow {
     #[arg(long, value_name = "TEXT")]
     pub description: Option<String>,
     /// Remove the rule with this number in the same step. Can be repeated.
-    #[arg(long = "replace", value_name = "NUMBER", value_delimiter = ',')]
+    #[arg(long = "replace", value_name = "NUMBER", value_delimiter = ',', value_parser = super::value::whole::<u32>)]
     pub remove_rules: Vec<u32>,
 }
 
@@ -81,7 +81,7 @@ pub struct Revoke {
     /// The name or id of the security group.
     pub group: String,
     /// The numbers of the rules, which `holm security-group show` lists.
-    #[arg(required = true, value_name = "NUMBER")]
+    #[arg(required = true, value_name = "NUMBER", value_parser = super::value::whole::<u32>)]
     pub remove_rules: Vec<u32>,
 }
 

@@ -95,7 +95,7 @@ pub struct Schedule {
     #[arg(long, value_name = "DURATION", value_parser = seconds, requires_all = ["vm", "keep"])]
     pub every: Option<u32>,
     /// The number of scheduled snapshots to keep, from 1 to 90.
-    #[arg(long, value_name = "N", requires = "every")]
+    #[arg(long, value_name = "N", requires = "every", value_parser = super::value::whole::<u32>)]
     pub keep: Option<u32>,
     /// The maximum time for which the guest is paused [default: 60s].
     #[arg(long, value_name = "DURATION", value_parser = seconds, requires = "every")]

@@ -5,7 +5,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub struct Ui {
     /// The port on 127.0.0.1 [default: any free port].
-    #[arg(long)]
+    #[arg(long, value_parser = super::value::whole::<u16>)]
     pub port: Option<u16>,
     /// Only print the link, without starting a browser.
     #[arg(long)]

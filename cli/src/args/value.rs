@@ -1,6 +1,9 @@
 //! Values and options that several commands share: durations, whether to wait, keys with values, inventories.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::num::{IntErrorKind, NonZeroU32, ParseIntError};
+use std::str::FromStr;
 use std::time::Duration;
 
 use clap::Args;
@@ -73,6 +76,44 @@ pub fn bytes(text: &str) -> Result<u64, String> {
 /// A sentence that names the accepted forms.
 pub fn bytes_per_s(text: &str) -> Result<u64, String> {
     bytes(text.trim().trim_end_matches("/s"))
+}
+
+/// A whole number whose limits the cluster checks. clap's own messages use Rust's terms, such as `0..=65535`.
+///
+/// # Errors
+/// When the text is not a whole number, or `T` cannot hold it.
+pub fn whole<T: FromStr<Err = ParseIntError>>(text: &str) -> Result<T, &'static str> {
+    text.parse().map_err(|error: ParseIntError| match error.kind() {
+        IntErrorKind::PosOverflow => "the number is too large",
+        IntErrorKind::NegOverflow => "the number is too small",
+        _ if text.parse::<i128>().is_ok_and(i128::is_negative) => "must not be negative",
+        _ => "must be a whole number",
+    })
+}
+
+/// A parser for a whole number from `least` to `most`.
+pub fn between<T>(least: T, most: T) -> impl Fn(&str) -> Result<T, String> + Clone
+where
+    T: Copy + Display + FromStr + PartialOrd,
+{
+    move |text| {
+        let number = text.parse().ok().filter(|number| (least..=most).contains(number));
+        number.ok_or_else(|| format!("must be a whole number between {least} and {most}"))
+    }
+}
+
+/// A count of at least 1.
+///
+/// # Errors
+/// When the text is not such a number.
+pub fn count(text: &str) -> Result<u32, String> {
+    match text.parse::<NonZeroU32>() {
+        Ok(count) => Ok(count.get()),
+        Err(error) if *error.kind() == IntErrorKind::PosOverflow => {
+            Err(format!("must be at most {}", u32::MAX))
+        }
+        Err(_) => Err("must be a whole number of at least 1".to_owned()),
+    }
 }
 
 /// `KEY=VALUE`.

@@ -24,7 +24,7 @@ pub struct Backup {
     #[arg(long, value_name = "PLACE")]
     pub to: String,
     /// Keep this many backups of each VM in the destination, and delete older ones.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = super::value::count)]
     pub keep: Option<u32>,
     /// The maximum time for which a guest is paused if its node's file system cannot clone the disk.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "60s")]

@@ -23,7 +23,7 @@ pub struct Create {
     #[arg(id = "memory_mib")]
     pub memory_mib: Option<u64>,
     /// The number of virtual CPUs. Overrides the flavor [default without a flavor: 1].
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = super::value::whole::<u32>)]
     pub vcpus: Option<u32>,
     /// The size of the root disk. Overrides the flavor [default without a flavor: the size of the image].
     #[arg(long = "disk", visible_alias = "disk-gib", value_name = "SIZE", value_parser = disk_gib)]
@@ -62,7 +62,7 @@ pub struct Create {
     #[command(flatten)]
     pub scheduling: Scheduling,
     /// Create this many VMs, named NAME-1, NAME-2 and so on.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = super::value::whole::<u32>)]
     pub count: Option<u32>,
     /// Create and place either all VMs of --count or none. Without this option, Holm creates as many VMs as the quota
     /// allows, and places each one separately.
@@ -124,7 +124,7 @@ pub struct Scheduling {
     #[arg(long, value_name = "NETWORK")]
     pub near: Option<String>,
     /// The VM's priority. VMs with a higher priority are placed first.
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = super::value::whole::<i32>)]
     pub priority: Option<i32>,
     /// Allow the scheduler to evict this VM for a VM with a higher priority. An evicted VM loses its root disk. This
     /// needs `holm scheduler set --preemption on`.

@@ -45,7 +45,7 @@ pub struct Recovery {
     pub availability: Option<Availability>,
     /// The number of nodes that store the VM's root disk and local volumes, 1 or 2. With 2, the VM restarts on the other node
     /// with its data if its node fails. This needs DRBD on both nodes [default: 1].
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = super::value::whole::<u32>)]
     pub copies: Option<u32>,
     /// Whether the VM can lose its root disk when it moves to another node [default: refuse].
     #[arg(long, value_enum, value_name = "WHAT")]
@@ -54,7 +54,7 @@ pub struct Recovery {
     #[arg(long = "restart", value_enum, value_name = "WHEN")]
     pub restart_policy: Option<Restart>,
     /// The VM's position in the start order after its host boots. Lower numbers start first [default: 0].
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = super::value::whole::<i32>)]
     pub start_order: Option<i32>,
     /// How long to wait before starting this VM, after the VMs with a lower start order have started [default: 0s].
     #[arg(long, value_name = "DURATION", value_parser = duration)]

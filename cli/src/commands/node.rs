@@ -10,6 +10,8 @@ mod remove;
 mod replace;
 mod show;
 
+use futures::FutureExt;
+
 use super::Context;
 use super::access::join_token;
 use crate::args::node::Verb;
@@ -17,20 +19,22 @@ use crate::error::Error;
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
-        Verb::List => list::run(cx).await,
-        Verb::Show(typed) => show::run(cx, &typed).await,
-        Verb::Usage(typed) => super::usage::print_history(cx, "nodes", &typed.node, &typed.period).await,
-        Verb::Cordon(typed) => cordon::run(cx, &typed.node, false, typed.reason).await,
-        Verb::Uncordon(typed) => cordon::run(cx, &typed.node, true, None).await,
-        Verb::Label(typed) => describe::label(cx, typed).await,
-        Verb::Taint(typed) => describe::taint(cx, &typed).await,
-        Verb::Trait(typed) => describe::traits(cx, &typed).await,
-        Verb::SetInventory(typed) => describe::set_inventory(cx, &typed).await,
-        Verb::Drain(typed) => Box::pin(drain::drain(cx, &typed)).await,
-        Verb::Maintenance(typed) => Box::pin(drain::maintenance(cx, &typed)).await,
-        Verb::Orphans { node } => orphans::run(cx, node.as_deref()).await,
-        Verb::Remove(typed) => remove::run(cx, &typed).await,
-        Verb::Replace(typed) => replace::run(cx, &typed).await,
-        Verb::Token(verb) => join_token::run(cx, verb).await,
+        Verb::List => list::run(cx).boxed_local().await,
+        Verb::Show(typed) => show::run(cx, &typed).boxed_local().await,
+        Verb::Usage(typed) => {
+            super::usage::print_history(cx, "nodes", &typed.node, &typed.period).boxed_local().await
+        }
+        Verb::Cordon(typed) => cordon::run(cx, &typed.node, false, typed.reason).boxed_local().await,
+        Verb::Uncordon(typed) => cordon::run(cx, &typed.node, true, None).boxed_local().await,
+        Verb::Label(typed) => describe::label(cx, typed).boxed_local().await,
+        Verb::Taint(typed) => describe::taint(cx, &typed).boxed_local().await,
+        Verb::Trait(typed) => describe::traits(cx, &typed).boxed_local().await,
+        Verb::SetInventory(typed) => describe::set_inventory(cx, &typed).boxed_local().await,
+        Verb::Drain(typed) => drain::drain(cx, &typed).boxed_local().await,
+        Verb::Maintenance(typed) => drain::maintenance(cx, &typed).boxed_local().await,
+        Verb::Orphans { node } => orphans::run(cx, node.as_deref()).boxed_local().await,
+        Verb::Remove(typed) => remove::run(cx, &typed).boxed_local().await,
+        Verb::Replace(typed) => replace::run(cx, &typed).boxed_local().await,
+        Verb::Token(verb) => join_token::run(cx, verb).boxed_local().await,
     }
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use holm_api::ssh_key::{self, Refusal};
 
+use crate::args::invocation::Invocation;
 use crate::error::Error;
 use crate::{output, secrets, text_file};
 
@@ -20,7 +21,7 @@ const FILE_MAX: u64 = 64 * 1024;
 pub fn read(file: &Path) -> Result<String, Error> {
     let (name, text) = match file == Path::new("-") {
         true => ("standard input".to_owned(), text_file::read(std::io::stdin(), FILE_MAX)),
-        false => (file.display().to_string(), open(file)),
+        false => (Invocation::current().show_path(file), open(file)),
     };
     let hint = "use the file that contains the public key. Its name ends in .pub";
     let text = text.map_err(|error| Error::usage(format!("cannot read {name}: {error}"), hint))?;

@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 use super::mounts::require_mounted;
 use super::{Store, UNFINISHED, Upload, is_abandoned};
+use crate::args::invocation::Invocation;
 use crate::error::Error;
 
 pub struct Directory {
@@ -22,7 +23,7 @@ pub struct Directory {
 
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let shown = path.display();
+        let shown = Invocation::current().show_path(path);
         let hint = "the backup directory must already exist. Give its path, such as /mnt/backup to save a VM or /mnt/backup/web \
              to restore VM `web`, and check that its disk is mounted";
         match fs::canonicalize(path).and_then(|path| Ok((fs::metadata(&path)?.is_dir(), path))) {

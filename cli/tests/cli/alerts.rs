@@ -1,6 +1,6 @@
 //! `holm alert` with real daemons, an HTTP receiver and an SMTP server.
 
-mod receivers;
+pub mod receivers;
 
 use holm_api::AlertState::{Firing, Resolved};
 use nix::sys::signal::{Signal, kill};

@@ -52,6 +52,33 @@ async fn endpoints_come_from_the_environment_too() {
 }
 
 #[tokio::test]
+async fn error_about_a_local_file_names_the_option_and_a_next_step() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("plain"), "text").unwrap();
+    let address = nobody().to_string();
+    let cases = [
+        ("vm create a --flavor f --image i --ssh-key nope", "--ssh-key"),
+        ("vm create a --flavor f --image i --user-data nope", "--user-data"),
+        ("keypair create a --public-key nope", "--public-key"),
+        ("access token create a --role reader --certificate nope", "--certificate"),
+        ("vm backup a --to nope", "--to"),
+        ("image import plain --checksum-file nope", "--checksum-file"),
+        ("cluster backup new.holm --passphrase-file nope", "--passphrase-file"),
+        ("cluster backup nope/new.holm", "the directory nope does not exist"),
+        ("cluster backup verify nope", "cannot read nope"),
+        ("dev up --dir plain", "--dir"),
+        ("dev guest nope/guest.elf", "cannot write nope/guest.elf"),
+    ];
+    for (line, expected) in cases {
+        let mut command = holm(&line.split(' ').collect::<Vec<_>>());
+        let output = command.current_dir(dir.path()).env("HOLM_ENDPOINTS", &address).output().await.unwrap();
+        let message = stderr(&output);
+        assert!(matches!(code(&output), 1 | 2), "{line}: {message}");
+        assert!(message.contains(expected) && message.contains("hint: "), "{line}: {message}");
+    }
+}
+
+#[tokio::test]
 async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
     let cases: [(&[&str], &str); 12] = [
         (&["vm", "fly"], "unrecognized subcommand 'fly'"),
@@ -62,7 +89,10 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
         (&["vm", "stop", "web", "--timeout", "1s", "--force"], "cannot be used with"),
         (&["vm", "list", "--endpoint", "https://a:1"], "requires a login"),
         (&["flavor", "create", "f", "--memory", "lots"], "invalid value 'lots'"),
-        (&["flavor", "create", "f", "--memory", "64", "--vcpus", "-1"], "-1 is not in 1..=254"),
+        (
+            &["flavor", "create", "f", "--memory", "64", "--vcpus", "-1"],
+            "must be a whole number between 1 and 254",
+        ),
         (&["vm", "list", "--endpoint", ""], "--endpoint is empty"),
         (&["vm", "delete", "web", "--stale"], "--stale does not apply to this command"),
         (&["-o", "xml", "vm", "list"], "[possible values: table, json, yaml, name]"),

@@ -221,6 +221,8 @@ fn failed_installation_step_creates_no_node_and_names_the_fix() {
         "printf '#!/bin/sh\\nexit 6' >/usr/local/bin/curl; holmd init --install-hypervisor",
         "install-hypervisor --from DIR",
     );
+    fails("holmd install-hypervisor --from nope", "--from nope is not a directory");
+    fails("holmd install-hypervisor --from .", "--from . has no file CLOUDHV.fd");
     fails("echo text >CLOUDHV.fd; holmd install-hypervisor --from .", "not a UEFI firmware");
 }
 

@@ -25,9 +25,9 @@ async fn wrong_usage_is_exit_code_2_and_names_the_way_out() {
         (vec!["cluster", "what-if", "--loose", "n1"], "--lose"),
         (vec!["scheduler", "set", "--n-plus-one", "maybe"], "off, warn, refuse"),
         (vec!["scheduler", "set", "--preemption", "maybe"], "on, off"),
-        (vec!["scheduler", "set", "--reserve-after-s", "-1"], "unexpected argument"),
+        (vec!["scheduler", "set", "--reserve-after-s", "-1"], "`-1` is not a valid duration"),
         (vec!["flavor", "candidates"], "<FLAVOR>"),
-        (vec!["cluster", "rebalance", "--max-moves", "0"], "1..=100"),
+        (vec!["cluster", "rebalance", "--max-moves", "0"], "between 1 and 100"),
         (vec!["cluster", "rebalance", "--min-gain", "much"], "is not a number"),
     ];
     let long = "a".repeat(65_536);

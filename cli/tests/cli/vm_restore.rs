@@ -100,6 +100,20 @@ fn two_clusters_with_one_share_each_get_their_own_data_back() {
 }
 
 #[test]
+fn restore_does_not_repeat_the_advice_for_new_vms() {
+    let Some(site) = Site::new() else { return };
+    let create = ["vm", "create", "odd", "--image", "debian", "--memory", "64M", "--disk", "1G"];
+    let advice = String::from_utf8(site.dev.holm_with(&create, &[]).stderr).expect("it is text");
+    site.write_disk("odd", "a small VM");
+    let backup = site.save("odd", &site.share());
+    let messages = site.restore(&[&backup, "--name", "copy"]);
+    for warning in ["64 GiB", "no SSH key was given"] {
+        assert!(advice.contains(warning), "{advice}");
+        assert!(!messages.contains(warning), "{messages}");
+    }
+}
+
+#[test]
 fn new_vm_with_a_reused_name_is_not_overwritten() {
     let Some(site) = Site::new() else { return };
     let share = site.share();

@@ -1,7 +1,9 @@
 //! The commands about local volumes, against a real daemon.
 
+use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 
+use crate::alerts::receivers::until;
 use crate::dev::Dev;
 
 #[test]
@@ -41,4 +43,28 @@ fn volume_is_attached_grown_detached_and_deleted() {
     has(bad("volume delete data"), "--delete-data is required");
     assert_eq!(good("volume delete data --delete-data"), "volume data deleted with its data\n");
     assert_eq!(good("volume list -o name"), "");
+}
+
+#[test]
+fn deleting_a_vm_does_not_call_its_lost_volume_kept() {
+    let Some(dev) = Dev::new() else { return };
+    let good = |line: &str| dev.good(&line.split(' ').collect::<Vec<_>>());
+    good("dev up --nodes 3 --hypervisor simulated");
+    let guest = dev.path().join("guest.elf");
+    dev.good(&["dev", "guest", guest.to_str().unwrap()]);
+    dev.good(&["image", "import", guest.to_str().unwrap()]);
+    good("volume create data --size 1G");
+    good("vm create db --image guest --memory 64 --volume data --node n3");
+    kill(dev.pid(2), Signal::SIGKILL).unwrap();
+    until("n3 to be down", || {
+        let shown = dev.holm_with(&["node", "show", "n3", "-o", "json"], &[]).stdout;
+        serde_json::from_slice::<Value>(&shown).ok().filter(|node| node["up"] == false)
+    });
+    good("node remove n3 --confirm-node-off");
+
+    let output = dev.holm_with(&["vm", "delete", "db"], &[]);
+    let warnings = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "VM db deleted\n", "{warnings}");
+    assert!(warnings.contains("the data of volume `data` was lost"), "{warnings}");
+    good("volume delete data --delete-data");
 }

@@ -32,6 +32,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-sched", &["holm-model", "holm-wording"]),
     ("holm-vmm", &["holm-model", "holm-wording"]),
     ("holm-net", &["holm-model"]),
+    ("holm-macros", &[]),
     ("holm-node", BELOW_NODE),
     ("holmd", FROM_NODE),
     ("holm-sim", FROM_NODE),
@@ -43,6 +44,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("xtask-launcher", &[]),
 ];
 const BELOW_NODE: &[&str] = &[
+    "holm-macros",
     "holm-model",
     "holm-api",
     "holm-backup",

@@ -11,7 +11,7 @@ pub struct Deleted {
     pub name: Option<String>,
     /// Revision at which the deletion was accepted.
     pub revision: u64,
-    /// Steps of the deletion that are not finished yet. Omitted if there are none.
+    /// Steps of the deletion that are not finished yet, and lost volumes of a deleted VM. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// Names of the volumes of a deleted VM, which are kept. Omitted if there are none.

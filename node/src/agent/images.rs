@@ -145,7 +145,8 @@ impl Images {
     async fn make_bootable(&self, image: &Image) -> Result<PathBuf, Error> {
         let (store, sha256) = (Arc::clone(&self.app.images), image.sha256.clone());
         let digest = disk_digest(image).map(str::to_owned);
-        let made = tokio::task::spawn_blocking(move || store.make_bootable(&sha256, digest.as_deref())).await;
+        let made =
+            holm_vmm::task::spawn_blocking(move || store.make_bootable(&sha256, digest.as_deref())).await;
         made.unwrap_or_else(|_| Err(Refusal::Defect.into())).map_err(|source| {
             let error = Error::Disk { name: image.name.clone(), source };
             tracing::warn!(image = %image.name, error = %chain(&error), "cannot convert an image to a disk");

@@ -30,7 +30,7 @@ pub struct MigrationProbe {
 impl MigrationProbe {
     pub async fn new(app: &Shared) -> Self {
         let storage = app.hypervisor.storage();
-        let probe = tokio::task::spawn_blocking(move || storage.can_reflink());
+        let probe = holm_vmm::task::spawn_blocking(move || storage.can_reflink());
         let can_reflink = matches!(tokio::time::timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(true)));
         Self {
             cpu_features: holm_vmm::host::guest_cpu_features(),
@@ -45,7 +45,7 @@ impl MigrationProbe {
         if self.can_filter.load(Ordering::Relaxed) {
             return true;
         }
-        let probe = tokio::task::spawn_blocking(holm_net::groups::probe);
+        let probe = holm_vmm::task::spawn_blocking(holm_net::groups::probe);
         let Ok(Ok(result)) = tokio::time::timeout(PROBE_TIMEOUT, probe).await else { return true };
         if let Err(error) = &result
             && !self.has_warned.swap(true, Ordering::Relaxed)
@@ -86,7 +86,7 @@ fn has_ipv6(state: &State) -> bool {
 /// The address to which other nodes forward IPv6 connections. It is reported only while a network has IPv6.
 async fn ipv6_address(state: &State, me: NodeId) -> Option<Ipv6Addr> {
     let peer = state.nodes.get(&me).filter(|_| has_ipv6(state))?.peer_addr.clone();
-    let probe = tokio::task::spawn_blocking(move || {
+    let probe = holm_vmm::task::spawn_blocking(move || {
         holm_net::interfaces::ipv6_address(*peer_addresses::resolve(&peer).first()?).ok()?
     });
     tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()?.ok()?

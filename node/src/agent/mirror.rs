@@ -73,7 +73,7 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
 async fn on_this_host(app: &Shared) -> Vec<VmId> {
     let drbd = app.mirrors.drbd.clone();
     let listed =
-        tokio::task::spawn_blocking(move || drbd.vms()).await.unwrap_or_else(|error| Err(error.into()));
+        holm_vmm::task::spawn_blocking(move || drbd.vms()).await.unwrap_or_else(|error| Err(error.into()));
     listed.unwrap_or_else(|error| {
         tracing::error!(error = %chain(&error), "cannot list the copies of disks on this node");
         Vec::new()

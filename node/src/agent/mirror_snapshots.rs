@@ -115,13 +115,15 @@ async fn list(app: &App, vms: Vec<VmId>) -> BTreeMap<VmId, Vec<SnapshotId>> {
             files.inspect_err(|error| tracing::warn!(%vm, error = chain(error), "cannot list snapshots"));
         Some((vm, files.ok().filter(|_| storage.has_copy(vm))?))
     };
-    let listed = tokio::task::spawn_blocking(move || vms.into_iter().filter_map(of_vm).collect());
+    let listed = holm_vmm::task::spawn_blocking(move || vms.into_iter().filter_map(of_vm).collect());
     listed.await.unwrap_or_default()
 }
 
 async fn delete(app: &App, vm: VmId, snapshot: SnapshotId) {
     let storage = app.hypervisor.storage();
-    if let Ok(Err(error)) = tokio::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot)).await {
+    if let Ok(Err(error)) =
+        holm_vmm::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot)).await
+    {
         tracing::warn!(%vm, %snapshot, error = chain(&error), "cannot delete the copy of a snapshot");
     }
 }

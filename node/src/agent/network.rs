@@ -51,7 +51,7 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
         let copying = before_hand_over(&published.state);
         let (shared, checked) = (app.clone(), published.state.clone());
         // Netlink calls and name lookups may take a while.
-        let finished = tokio::task::spawn_blocking(move || {
+        let finished = holm_vmm::task::spawn_blocking(move || {
             reconciler.check(&published.state, me, &shared.networks, served_requests);
             reconciler
         });

@@ -26,7 +26,7 @@ pub async fn facts(app: &Shared, drbd: &Drbd) -> Option<Box<ReplicationFacts>> {
     let node = published.state.nodes.get(&app.raft.node_id());
     let recorded = node.and_then(|node| node.replication_facts()).cloned();
     let (app, drbd, before) = (app.clone(), drbd.clone(), recorded.clone().unwrap_or_default());
-    let probe = tokio::task::spawn_blocking(move || probe(&app, &drbd, &before));
+    let probe = holm_vmm::task::spawn_blocking(move || probe(&app, &drbd, &before));
     let found = tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok().and_then(Result::ok);
     found.or(recorded).map(Box::new)
 }

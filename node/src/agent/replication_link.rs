@@ -79,7 +79,7 @@ pub async fn run(app: Shared, scope: Scope, peer_port: u16, has_networks: bool, 
             if let Some(peers) = wanted.clone() {
                 let identities = app.raft.trust().keys();
                 let check =
-                    tokio::task::spawn_blocking(move || (host.check(peers.as_ref(), &identities), host));
+                    holm_vmm::task::spawn_blocking(move || (host.check(peers.as_ref(), &identities), host));
                 let Ok((outcome, returned)) = check.await else { return };
                 host = returned;
                 app.replication_links.publish(outcome.prepared, outcome.health);

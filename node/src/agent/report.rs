@@ -24,7 +24,7 @@ impl Reporter {
     /// Starts the task; it ends when the last handle is dropped.
     pub fn start(raft: Handle, boot_id: BootId) -> Self {
         let (queue, receiver) = mpsc::channel(BATCH);
-        tokio::spawn(holm_raft::essential("VM reports", || true, carry(raft, boot_id, receiver)));
+        holm_vmm::task::spawn(holm_raft::essential("VM reports", || true, carry(raft, boot_id, receiver)));
         Self { queue }
     }
 

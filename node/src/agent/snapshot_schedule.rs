@@ -33,7 +33,7 @@ async fn begin_next(app: &App) -> Option<Reply> {
     let record = next_due(&published.state, node, app.raft.now())?;
     let disks: Vec<_> = published.state.local_disks_of(record).iter().map(|disk| disk.id).collect();
     let (vm, storage) = (record.id, app.hypervisor.storage());
-    let cost = tokio::task::spawn_blocking(move || storage.cost(vm, &disks)).await.ok()?;
+    let cost = holm_vmm::task::spawn_blocking(move || storage.cost(vm, &disks)).await.ok()?;
     // If the disks cannot be read, the job fails and records the reason.
     let data_bytes = cost.map_or(0, |cost| cost.data_bytes);
     let id = SnapshotId(uuid::Uuid::now_v7());

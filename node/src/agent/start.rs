@@ -126,7 +126,7 @@ impl Executor {
     fn report_restart(&self, record: &Vm, epoch: Epoch) {
         let state = ObservedState::Progress { step: "starting again".to_owned() };
         let (executor, vm, run) = (self.clone(), record.id, record.power.run);
-        tokio::spawn(async move {
+        holm_vmm::task::spawn(async move {
             let told = executor.report_state(vm, epoch, run, state).await;
             tracing::debug!(%vm, ?told, "reported that a VM is starting again");
         });

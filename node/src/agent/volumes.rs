@@ -53,7 +53,7 @@ async fn reconcile(app: &App, orphans: &Orphans) -> bool {
     let files_lock = app.transfers.lock_volume_files().await;
     let (published, storage, me) = (app.raft.state(), app.hypervisor.storage(), app.raft.node_id());
     let (raft, vms) = (app.raft.clone(), app.hypervisor.vms().await.unwrap_or_default());
-    let work = tokio::task::spawn_blocking(move || {
+    let work = holm_vmm::task::spawn_blocking(move || {
         let reports = converge(&storage, &published.state, me);
         // The list comes before the state, so that a volume that was just attached is not taken for an orphan.
         let files = storage.volumes().unwrap_or_default();
@@ -104,7 +104,7 @@ pub(super) fn is_stored_or_arriving(state: &State, me: NodeId, disk: DiskId) -> 
 /// because the directory lists them.
 pub(super) async fn delete_transferred(app: &Shared, vm: VmId) -> Result<(), hypervisor::Error> {
     let (app, files_lock) = (app.clone(), app.transfers.lock_volume_files().await);
-    let deleted = tokio::task::spawn_blocking(move || {
+    let deleted = holm_vmm::task::spawn_blocking(move || {
         let (_files_lock, storage) = (files_lock, app.hypervisor.storage());
         let (is_current, published) = (app.caught_up(), app.raft.state());
         let (state, me) = (&published.state, app.raft.node_id());
@@ -222,7 +222,7 @@ pub(super) async fn prepare(
             }
             None => None,
         };
-        let found = tokio::task::spawn_blocking(move || {
+        let found = holm_vmm::task::spawn_blocking(move || {
             if is_new {
                 storage.ensure_volume_from(id, size_gib, image.as_deref())?;
             }
@@ -253,7 +253,7 @@ pub(super) async fn record_detachment(app: &App, vm: &Vm) -> Result<(), hypervis
         return Ok(());
     };
     let (storage, id) = (app.hypervisor.storage(), vm.id);
-    let recorded = tokio::task::spawn_blocking(move || storage.record_detachment(id, revision));
+    let recorded = holm_vmm::task::spawn_blocking(move || storage.record_detachment(id, revision));
     Ok(recorded.await.map_err(|error| hypervisor::Error::Unknown(error.to_string()))??)
 }
 

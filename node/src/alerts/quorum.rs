@@ -85,7 +85,7 @@ async fn send(target: AlertTarget, outgoing: Outgoing) {
 
 /// Writes or removes the file without waiting, because a disk that hangs can be the cause of the loss.
 fn store(file: PathBuf, lost_at: Option<Timestamp>) {
-    tokio::task::spawn_blocking(move || {
+    holm_vmm::task::spawn_blocking(move || {
         let stored = match lost_at {
             Some(at) => durable::write_json(&file, &at, Sync::Yes),
             None => std::fs::remove_file(&file),

@@ -62,7 +62,7 @@ impl Mirrors {
     /// Why DRBD could not be observed.
     pub async fn observe(&self, vm: VmId) -> Result<Observed, String> {
         let resource = self.drbd.resource(vm);
-        let observed = tokio::task::spawn_blocking(move || resource.observe()).await;
+        let observed = holm_vmm::task::spawn_blocking(move || resource.observe()).await;
         observed.map_err(|error| error.to_string())?.map_err(|error| chain(&error))
     }
 }

@@ -49,7 +49,7 @@ pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, St
             let Some(top) = state.top.clone() else { return Err("this cluster is not a cell".to_owned()) };
             fetches.insert(wanted.sha256.clone(), Ok(0));
             let (app, wanted) = (app.clone(), wanted.clone());
-            tokio::spawn(async move {
+            holm_vmm::task::spawn(async move {
                 let fetched = fetch(&app, &top, &wanted).await;
                 let mut fetches = app.fetches.lock();
                 fetches.remove(&wanted.sha256);

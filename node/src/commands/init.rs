@@ -55,7 +55,7 @@ pub fn run(mut args: Init) -> Result<()> {
 /// `holmd init --restore`
 fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config) -> Result<()> {
     let data_dir = &node.data_dir;
-    let bytes = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let bytes = std::fs::read(file).with_context(|| format!("cannot read --restore {}", file.display()))?;
     let passphrase = passphrase::read(passphrase, false)?;
     let Backup { taken_at, state } =
         Backup::open(&bytes, &passphrase).with_context(|| format!("cannot restore {}", file.display()))?;

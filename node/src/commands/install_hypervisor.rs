@@ -100,16 +100,29 @@ impl ReleaseFile {
     }
 
     fn fetch(&self, from: Option<&Path>, to: &Path) -> Result<()> {
-        if let Some(dir) = from {
-            let source = dir.join(self.name);
-            return fs::copy(&source, to)
-                .map(drop)
-                .with_context(|| format!("--from: cannot copy {}", source.display()));
-        }
         let url = format!(
             "https://github.com/cloud-hypervisor/{}/releases/latest/download/{}",
             self.repository, self.name
         );
+        if let Some(dir) = from {
+            let source = dir.join(self.name);
+            // Other failures, such as a missing permission, are reported by the copy.
+            let is_missing = |path: &Path| matches!(path.try_exists(), Ok(false));
+            ensure!(
+                !is_missing(dir) && !dir.is_file(),
+                "--from {} is not a directory. Check the path, and that its disk is mounted",
+                dir.display()
+            );
+            ensure!(
+                !is_missing(&source),
+                "--from {} has no file {}. Download it from {url}",
+                dir.display(),
+                self.name
+            );
+            return fs::copy(&source, to)
+                .map(drop)
+                .with_context(|| format!("--from: cannot copy {}", source.display()));
+        }
         let offline = "download the file on another machine and run `holmd install-hypervisor --from DIR`";
         print(&format!("Downloading {url}"));
         let status = Command::new("curl")

@@ -91,7 +91,7 @@ pub fn prepare(node: &Node, config: &Config, is_closed: bool) -> Result<()> {
             .context("--install-hypervisor failed, so the node was not created")?;
     }
     std::fs::create_dir_all(data_dir)
-        .with_context(|| format!("cannot create the directory {}", data_dir.display()))?;
+        .with_context(|| format!("cannot create --data-dir {}", data_dir.display()))?;
     Ok(())
 }
 

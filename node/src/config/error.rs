@@ -6,7 +6,7 @@ use std::path::PathBuf;
 /// Why the settings cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("cannot read {}: {error}. If this host is not a node yet, run `holmd init` or `holmd join` first", path.display())]
+    #[error("cannot read {}: {error}. If this host is not a node yet, run `holmd init` or `holmd join` first. Otherwise, check --data-dir", path.display())]
     Read { path: PathBuf, error: std::io::Error },
     #[error("{} is written in {encoding}. Convert the file, or save it as UTF-8", path.display())]
     Encoding { path: PathBuf, encoding: &'static str },

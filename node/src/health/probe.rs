@@ -13,7 +13,7 @@ use holm_model::{NodeId, State};
 use holm_raft::RaftStatus;
 use holm_vmm::ImageStore;
 use holm_vmm::host::{self, DiskSpace};
-use tokio::task::JoinHandle;
+use holm_vmm::task::Task;
 
 use super::binary;
 use super::clock::ClockWatch;
@@ -54,7 +54,7 @@ pub struct HostProbe {
     links: LinkWatch,
     memory: MemoryWatch,
     /// A check of the disks that has not ended: while a disk hangs, no further one begins.
-    looking: Option<JoinHandle<OnDisk>>,
+    looking: Option<Task<OnDisk>>,
 }
 
 /// Facts that are read apart from the daemon's own threads.
@@ -124,7 +124,7 @@ impl HostProbe {
         let dirs: Vec<PathBuf> = [self.places.data_dir.clone()].into_iter().chain(vm_dir).collect();
         let begin = || {
             let (places, dirs) = (Arc::clone(&self.places), dirs.clone());
-            tokio::task::spawn_blocking(move || read(&places, dirs))
+            holm_vmm::task::spawn_blocking(move || read(&places, dirs))
         };
         let mut look = self.looking.take().unwrap_or_else(begin);
         match tokio::time::timeout(PROBE_TIMEOUT, &mut look).await {

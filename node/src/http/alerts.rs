@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Alert, AlertListQuery, AlertPolicy, AlertState, List, PatchAlertPolicy, ReadQuery};
+use holm_macros::documented;
 use holm_model::State as Model;
 
 use crate::app::Shared;
@@ -28,14 +29,14 @@ pub fn routes() -> Vec<Route> {
 /// List the firing alerts and the latest 1,000 resolved ones, oldest first.
 ///
 /// The cluster tracks alerts only while it has an alert target.
-#[utoipa::path(get, path = "/v1/alerts", tag = "alerts", params(AlertListQuery),
+#[documented(get, path = "/v1/alerts", tag = "alerts", params(AlertListQuery),
     responses((status = 200, body = List<Alert>)))]
 async fn list(request: ListRequest<Alert>) -> Result<Answer<List<Alert>>> {
     request.answer().await
 }
 
 /// Show the thresholds and delays of alerts.
-#[utoipa::path(get, path = "/v1/alert-policy", tag = "alerts", params(ReadQuery),
+#[documented(get, path = "/v1/alert-policy", tag = "alerts", params(ReadQuery),
     responses((status = 200, body = AlertPolicy)))]
 async fn show_policy(
     State(app): State<Shared>,
@@ -46,7 +47,7 @@ async fn show_policy(
 }
 
 /// Change the thresholds and delays of alerts.
-#[utoipa::path(patch, path = "/v1/alert-policy", tag = "alerts", params(WriteHeaders),
+#[documented(patch, path = "/v1/alert-policy", tag = "alerts", params(WriteHeaders),
     request_body = PatchAlertPolicy,
     responses((status = 200, body = AlertPolicy)))]
 async fn patch_policy(

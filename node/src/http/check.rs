@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use axum::Json;
 use axum::extract::State;
 use holm_api::check::{CheckReport, Observations, evaluate};
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::app::checks::Checks;
@@ -33,7 +34,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The responding node contacts all other nodes. The status is 200 whatever the findings are, even without a quorum.
 /// Callers share a report for 1 to 10 seconds, and the states of the nodes are compared about once per minute.
-#[utoipa::path(get, path = "/v1/check", tag = "health", responses((status = 200, body = CheckReport)))]
+#[documented(get, path = "/v1/check", tag = "health", responses((status = 200, body = CheckReport)))]
 async fn check(State(app): State<Shared>) -> Result<Json<CheckReport>> {
     // A caller that disconnects must not cancel the check that others wait for.
     let report = run_detached(async move {

@@ -48,7 +48,7 @@ async fn connect(
         return Err(Failure::new(Code::Forbidden, format!("only node {source} can send VM {vm}")));
     }
     let upgraded = hyper::upgrade::on(&mut request);
-    tokio::spawn(async move {
+    holm_vmm::task::spawn(async move {
         if let Ok(connection) = upgraded.await {
             app.transfers.offer(IncomingLink {
                 vm,
@@ -82,7 +82,7 @@ async fn accept_snapshot(
         ));
     }
     let upgraded = hyper::upgrade::on(&mut request);
-    tokio::spawn(async move {
+    holm_vmm::task::spawn(async move {
         if let Ok(connection) = upgraded.await {
             Box::pin(mirror_snapshots::receive(app, vm, snapshot, Box::new(TokioIo::new(connection)))).await;
         }

@@ -8,6 +8,7 @@ mod security_groups;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{CreateNetwork, Deleted, List, Network, PatchNetwork, ProjectListQuery, ReadQuery};
+use holm_macros::documented;
 use holm_model::network::{self, NetworkKind};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{NetworkId, State as Model};
@@ -38,7 +39,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// A network with `kind: nat` needs only a name. A network that conflicts with a host's own addresses or managed
 /// interfaces is refused, unless an administrator sets `force`.
-#[utoipa::path(post, path = "/v1/networks", tag = "networks", params(WriteHeaders),
+#[documented(post, path = "/v1/networks", tag = "networks", params(WriteHeaders),
     request_body = CreateNetwork,
     responses((status = 201, body = Network)))]
 async fn create(State(app): State<Shared>, change: Change<CreateNetwork>) -> Result<Answer<Network>> {
@@ -50,14 +51,14 @@ async fn create(State(app): State<Shared>, change: Change<CreateNetwork>) -> Res
 }
 
 /// List the networks of the project and of `default`.
-#[utoipa::path(get, path = "/v1/networks", tag = "networks", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/networks", tag = "networks", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Network>)))]
 async fn list(request: ListRequest<Network>) -> Result<Answer<List<Network>>> {
     request.answer().await
 }
 
 /// Show a network.
-#[utoipa::path(get, path = "/v1/networks/{network}", tag = "networks",
+#[documented(get, path = "/v1/networks/{network}", tag = "networks",
     params(("network" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Network)))]
 async fn show(request: ShowRequest<Network>) -> Result<Answer<Network>> {
@@ -65,7 +66,7 @@ async fn show(request: ShowRequest<Network>) -> Result<Answer<Network>> {
 }
 
 /// Change the IPv6, DNS or encryption settings of a network.
-#[utoipa::path(patch, path = "/v1/networks/{network}", tag = "networks",
+#[documented(patch, path = "/v1/networks/{network}", tag = "networks",
     params(("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchNetwork,
     responses((status = 200, body = Network)))]
@@ -84,7 +85,7 @@ async fn update(
 /// Delete a network.
 ///
 /// The request is refused while a VM is connected to the network.
-#[utoipa::path(delete, path = "/v1/networks/{network}", tag = "networks",
+#[documented(delete, path = "/v1/networks/{network}", tag = "networks",
     params(("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

@@ -9,6 +9,7 @@ use axum::http::StatusCode;
 use holm_api::{
     CancelOperation, CancelOperationQuery, Code, List, Operation, OperationListQuery, OperationQuery,
 };
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{OperationId, Revision};
 
@@ -25,7 +26,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// List running and recently finished operations, oldest first.
-#[utoipa::path(get, path = "/v1/operations", tag = "operations", params(OperationListQuery, ProjectHeader),
+#[documented(get, path = "/v1/operations", tag = "operations", params(OperationListQuery, ProjectHeader),
     responses((status = 200, body = List<Operation>)))]
 async fn list(
     State(app): State<Shared>,
@@ -46,7 +47,7 @@ async fn list(
 }
 
 /// Show an operation with its progress or its result.
-#[utoipa::path(get, path = "/v1/operations/{operation}", tag = "operations",
+#[documented(get, path = "/v1/operations/{operation}", tag = "operations",
     params(("operation" = String, Path, description = "Id, or a unique prefix of it"), OperationQuery, ProjectHeader),
     responses((status = 200, body = Operation)))]
 async fn show(
@@ -64,7 +65,7 @@ async fn show(
 
 /// Cancel a running operation. Cancelling a restore stops its upload, and deletes a VM that the restore created. An operation that
 /// has finished is refused with `wrong_state`.
-#[utoipa::path(post, path = "/v1/operations/{operation}/cancel", tag = "operations",
+#[documented(post, path = "/v1/operations/{operation}/cancel", tag = "operations",
     params(("operation" = String, Path, description = "Id, or a unique prefix of it"), CancelOperationQuery, WriteHeaders,
         MatchHeader),
     request_body = Option<CancelOperation>,

@@ -5,11 +5,15 @@ pub mod answer;
 pub mod browser;
 pub mod caller;
 pub mod cross_site;
+#[cfg(test)]
+pub mod description;
 pub mod edge;
 pub mod extract;
 pub mod framing;
 pub mod gate;
+mod headers;
 mod intent;
+#[cfg(test)]
 pub mod openapi;
 pub mod openstack;
 pub mod page;
@@ -27,7 +31,7 @@ pub mod websocket;
 
 pub use self::answer::Answer;
 pub use self::extract::{Change, Named, NamedPair, NoBody};
-pub use self::openapi::{MatchHeader, ProjectHeader, WriteHeaders};
+pub use self::headers::{MatchHeader, ProjectHeader, WriteHeaders};
 pub use self::page::{Keys, checked_limit};
 pub use self::project::take_project_from_path;
 pub use self::query::{Query, Repeated};

@@ -8,6 +8,7 @@ use holm_api::{
     Code, List, ListQuery, Node, NodeUsage, ReadQuery, Usage, UsageHistory, UsageHistoryQuery, UsageState,
     Vm, VmListQuery, VmUsage,
 };
+use holm_macros::documented;
 use holm_model::{NodeId, VmId};
 use serde::Deserialize;
 use uuid::Uuid;
@@ -35,7 +36,7 @@ pub fn routes() -> Vec<Route> {
 /// List the current usage of VMs, oldest VM first.
 ///
 /// The request succeeds even if nodes do not respond. The `state` of each usage shows whether it has figures.
-#[utoipa::path(get, path = "/v1/usage/vms", tag = "usage", params(VmListQuery, ProjectHeader),
+#[documented(get, path = "/v1/usage/vms", tag = "usage", params(VmListQuery, ProjectHeader),
     responses((status = 200, body = List<VmUsage>)))]
 async fn list_vm_usage(
     State(app): State<Shared>,
@@ -60,7 +61,7 @@ async fn list_vm_usage(
 }
 
 /// Show the current usage of a VM.
-#[utoipa::path(get, path = "/v1/vms/{vm}/usage", tag = "usage",
+#[documented(get, path = "/v1/vms/{vm}/usage", tag = "usage",
     params(("vm" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Usage)))]
 async fn show_vm_usage(
@@ -76,7 +77,7 @@ async fn show_vm_usage(
 }
 
 /// Show the usage history of a VM on its current node.
-#[utoipa::path(get, path = "/v1/vms/{vm}/usage/history", tag = "usage",
+#[documented(get, path = "/v1/vms/{vm}/usage/history", tag = "usage",
     params(("vm" = String, Path, description = "Name or id"), UsageHistoryQuery, ProjectHeader),
     responses((status = 200, body = UsageHistory)))]
 async fn show_vm_usage_history(
@@ -94,7 +95,7 @@ async fn show_vm_usage_history(
 /// List the current usage of nodes.
 ///
 /// The request succeeds even if nodes do not respond. The `state` of each usage shows whether it has figures.
-#[utoipa::path(get, path = "/v1/usage/nodes", tag = "usage", params(ListQuery),
+#[documented(get, path = "/v1/usage/nodes", tag = "usage", params(ListQuery),
     responses((status = 200, body = List<NodeUsage>)))]
 async fn list_node_usage(
     State(app): State<Shared>,
@@ -114,7 +115,7 @@ async fn list_node_usage(
 }
 
 /// Show the current usage of a node's host.
-#[utoipa::path(get, path = "/v1/nodes/{node}/usage", tag = "usage",
+#[documented(get, path = "/v1/nodes/{node}/usage", tag = "usage",
     params(("node" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = Usage)))]
 async fn show_node_usage(
@@ -128,7 +129,7 @@ async fn show_node_usage(
 }
 
 /// Show the usage history of a node's host.
-#[utoipa::path(get, path = "/v1/nodes/{node}/usage/history", tag = "usage",
+#[documented(get, path = "/v1/nodes/{node}/usage/history", tag = "usage",
     params(("node" = String, Path, description = "Name or id"), UsageHistoryQuery),
     responses((status = 200, body = UsageHistory)))]
 async fn show_node_usage_history(

@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use holm_api::{
     CreateVolume, DeleteVolumeQuery, Deleted, List, ProjectListQuery, ReadQuery, ResizeVolume, Volume,
 };
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{State as Model, VolumeId, volume};
 
@@ -34,7 +35,7 @@ pub fn routes() -> Vec<Route> {
 /// Create a local volume, or the record of a shared volume.
 ///
 /// A shared volume requires the administrator role, and its storage must already exist.
-#[utoipa::path(post, path = "/v1/volumes", tag = "volumes", params(WriteHeaders),
+#[documented(post, path = "/v1/volumes", tag = "volumes", params(WriteHeaders),
     request_body = CreateVolume,
     responses((status = 201, body = Volume)))]
 async fn create(State(app): State<Shared>, change: Change<CreateVolume>) -> Result<Answer<Volume>> {
@@ -44,14 +45,14 @@ async fn create(State(app): State<Shared>, change: Change<CreateVolume>) -> Resu
 }
 
 /// List local and shared volumes.
-#[utoipa::path(get, path = "/v1/volumes", tag = "volumes", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/volumes", tag = "volumes", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Volume>)))]
 async fn list(request: ListRequest<Volume>) -> Result<Answer<List<Volume>>> {
     request.answer().await
 }
 
 /// Show a volume and the VMs that use it.
-#[utoipa::path(get, path = "/v1/volumes/{volume}", tag = "volumes",
+#[documented(get, path = "/v1/volumes/{volume}", tag = "volumes",
     params(("volume" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Volume)))]
 async fn show(request: ShowRequest<Volume>) -> Result<Answer<Volume>> {
@@ -61,7 +62,7 @@ async fn show(request: ShowRequest<Volume>) -> Result<Answer<Volume>> {
 /// Grow a local volume.
 ///
 /// The change is complete when the volume's status is no longer `growing`.
-#[utoipa::path(post, path = "/v1/volumes/{volume}/resize", tag = "volumes",
+#[documented(post, path = "/v1/volumes/{volume}/resize", tag = "volumes",
     params(("volume" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = ResizeVolume,
     responses((status = 202, body = Volume)))]
@@ -79,7 +80,7 @@ async fn resize(
 ///
 /// A local volume requires `delete_data=true`. Its deletion is complete when a request for it returns 404. A shared
 /// volume requires the administrator role, and its data is kept.
-#[utoipa::path(delete, path = "/v1/volumes/{volume}", tag = "volumes",
+#[documented(delete, path = "/v1/volumes/{volume}", tag = "volumes",
     params(("volume" = String, Path, description = "Name or id"), DeleteVolumeQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(Query(query): Query<DeleteVolumeQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {

@@ -1,22 +1,17 @@
-//! Runs work outside the task of a request. The work is boxed, so that tokio's task code is compiled once for all callers.
+//! Runs work outside the task of a request.
 
-use std::any::Any;
-
-use futures::FutureExt;
 use holm_api::Code;
-use tokio::task::JoinHandle;
+use holm_vmm::task::{spawn, spawn_blocking};
+use tokio::task::JoinError;
 
 use super::failure::{Failure, Result};
-
-type Output = Box<dyn Any + Send>;
 
 /// Runs `work`, such as a scheduling decision about many VMs, on a thread that may block.
 ///
 /// # Errors
 /// Only when `work` panics.
 pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-    let work: Box<dyn FnOnce() -> Output + Send> = Box::new(move || Box::new(work()));
-    join(tokio::task::spawn_blocking(work)).await.map(unbox)
+    spawn_blocking(work).await.map_err(failed)
 }
 
 /// Runs `work` to its end, even if the client disconnects and the request is dropped.
@@ -26,15 +21,9 @@ pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + '
 pub async fn run_detached<T: Send + 'static>(
     work: impl Future<Output = Result<T>> + Send + 'static,
 ) -> Result<T> {
-    join(tokio::spawn(work.map(|result| Box::new(result) as Output).boxed())).await.and_then(unbox)
+    spawn(work).await.map_err(failed)?
 }
 
-async fn join(task: JoinHandle<Output>) -> Result<Output> {
-    let failed =
-        |error| Failure::new(Code::Internal, format!("the daemon failed to handle the request: {error}"));
-    task.await.map_err(failed)
-}
-
-fn unbox<T: 'static>(output: Output) -> T {
-    *output.downcast().expect("the task boxed a value of this type")
+fn failed(error: JoinError) -> Failure {
+    Failure::new(Code::Internal, format!("the daemon failed to handle the request: {error}"))
 }

@@ -6,6 +6,7 @@ pub mod status;
 use holm_api::{CreateVolume, ResizeVolume, VolumeLock};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
+use holm_model::vm::Vm;
 use holm_model::{Command, Reason, State as Model, VolumeId, codes, command, limits};
 use uuid::Uuid;
 
@@ -119,4 +120,33 @@ pub async fn delete(app: &App, intent: &Intent, name: &str, delete_data: bool) -
 /// Names of the volumes, in the order in which the VM has them.
 pub fn volume_names(state: &Model, volumes: &[VolumeId]) -> Vec<String> {
     volumes.iter().filter_map(|id| state.volumes.get(id)).map(|volume| volume.name.clone()).collect()
+}
+
+/// The volumes that outlive a deleted VM.
+#[derive(Default)]
+pub struct LeftVolumes {
+    /// Names of the volumes that keep their data.
+    pub kept: Vec<String>,
+    /// One warning for each lost volume, of which only the record is left.
+    pub warnings: Vec<String>,
+}
+
+pub fn left_by(state: &Model, vm: &Vm) -> LeftVolumes {
+    let mut left = LeftVolumes::default();
+    for volume in vm.spec.volumes.iter().filter_map(|id| state.volumes.get(id)) {
+        let name = &volume.name;
+        // The empty volumes of an unfinished restore are deleted with the VM.
+        if volume.file.awaits_restore || volume.file.is_deleting {
+            continue;
+        }
+        if volume.is_lost() {
+            left.warnings.push(format!(
+                "the data of volume `{name}` was lost when its node was removed. To remove its record, run \
+                 `holm volume delete {name} --delete-data`"
+            ));
+        } else {
+            left.kept.push(name.clone());
+        }
+    }
+    left
 }

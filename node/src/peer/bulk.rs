@@ -39,7 +39,7 @@ pub async fn open(trust: &Trust, node: NodeId, address: &str, path: &str, pacer:
     let stream = timeout(Timeouts::DEFAULT.connect, connect).await;
     let stream = stream.map_err(|_| timed_out("the connection timed out"))??;
     let (mut sender, driver) = handshake(Box::new(TokioIo::new(stream))).await?;
-    tokio::spawn(driver);
+    holm_vmm::task::spawn(driver);
     let request = Request::post(path).header(HOST, address).header(CONNECTION, "upgrade");
     let request = request.header(UPGRADE, PROTOCOL).body(Body::empty()).map_err(io::Error::other)?;
     let upgrade = async {

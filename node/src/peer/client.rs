@@ -63,7 +63,7 @@ impl Peer<'_> {
         let stream = tokio::time::timeout(timeouts.connect, self.connect(address)).await;
         let stream = stream.map_err(|_| timed_out("the connection timed out"))??;
         let (mut sender, driver) = handshake(Box::new(TokioIo::new(stream))).await?;
-        tokio::spawn(driver);
+        holm_vmm::task::spawn(driver);
         let response = tokio::time::timeout(timeouts.response, sender.send_request(request)).await;
         response.map_err(|_| timed_out("the request timed out"))?.map_err(io::Error::other)
     }

@@ -73,7 +73,7 @@ impl Links {
             match sender.try_send_request(request).await {
                 Ok(response) => {
                     let links = Arc::clone(self);
-                    tokio::spawn(async move {
+                    holm_vmm::task::spawn(async move {
                         if sender.ready().await.is_ok() {
                             links.add(cell, sender);
                         }

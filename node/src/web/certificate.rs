@@ -80,7 +80,7 @@ impl Certificate {
             tokio::time::sleep(RELOAD_PERIOD).await;
             let certificate = self.clone();
             // A panic has already been logged, and the next round tries again.
-            let _ = tokio::task::spawn_blocking(move || certificate.reload()).await;
+            let _ = holm_vmm::task::spawn_blocking(move || certificate.reload()).await;
         }
     }
 

@@ -1,5 +1,7 @@
 //! Starts the tasks that the daemon cannot work without.
 
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -12,7 +14,7 @@ pub fn essential(
     task: impl Future<Output = ()> + Send + 'static,
 ) {
     let stop = stop.clone();
-    tasks.spawn(async move { holm_raft::essential(name, || stop.is_cancelled(), task).await });
+    start(tasks, name, Box::new(move || stop.is_cancelled()), task.boxed());
 }
 
 /// Runs an essential task that may end when its work is done.
@@ -21,5 +23,15 @@ pub fn essential_until_done(
     name: &'static str,
     task: impl Future<Output = ()> + Send + 'static,
 ) {
-    tasks.spawn(holm_raft::essential(name, || true, task));
+    start(tasks, name, Box::new(|| true), task.boxed());
+}
+
+/// Not generic, so that all tasks share one copy of tokio's task code.
+fn start(
+    tasks: &TaskTracker,
+    name: &'static str,
+    may_end: Box<dyn Fn() -> bool + Send>,
+    task: BoxFuture<'static, ()>,
+) {
+    tasks.spawn(holm_raft::essential(name, may_end, task));
 }

@@ -10,12 +10,14 @@ pub const VARIABLE: &str = "HOLM_BACKUP_PASSPHRASE";
 /// Why there is no passphrase.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("cannot read the passphrase in {0}")]
+    #[error("cannot read --passphrase-file {0}")]
     File(String, #[source] io::Error),
     #[error("cannot prompt for the passphrase without a terminal. Set {VARIABLE} or use --passphrase-file")]
     Terminal(#[source] io::Error),
     #[error("the passphrase is empty")]
     Empty,
+    #[error("--passphrase-file {0} is empty. Write the passphrase into it")]
+    EmptyFile(String),
     #[error("the two passphrases differ")]
     Differ,
 }
@@ -41,5 +43,9 @@ pub fn read(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
             passphrase
         }
     };
-    if passphrase.is_empty() { Err(Error::Empty) } else { Ok(passphrase) }
+    match file {
+        _ if !passphrase.is_empty() => Ok(passphrase),
+        Some(file) => Err(Error::EmptyFile(file.display().to_string())),
+        None => Err(Error::Empty),
+    }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::future::join_all;
+use holm_model::message_pack;
 use holm_model::names::qualified_name;
 use holm_model::{ClusterId, NodeId, Revision, Timestamp};
 use holm_trust::Trust;
@@ -152,8 +153,7 @@ pub fn generation_at<'a>(
         };
         let caller = Caller::new(identity.group(), identity.node, NodeId(0));
         let answer = within(WAIT, client.survey(context(WAIT), caller)).await;
-        let survey =
-            answer.ok().and_then(Result::ok).and_then(|it| rmp_serde::from_slice::<Survey>(&it).ok());
+        let survey = answer.ok().and_then(Result::ok).and_then(|it| message_pack::decode::<Survey>(&it).ok());
         Ok(survey.filter(|survey| survey.cluster == identity.cluster).map(|survey| survey.generation))
     })
 }
@@ -172,7 +172,7 @@ pub(super) async fn ask(
         let key = trust.key_for(node);
         let client = connect(trust, node, addr, wait).await.ok()?;
         let answer = within(wait, client.survey(context(wait), caller)).await.ok()?.ok()?;
-        let survey: Survey = rmp_serde::from_slice(&answer).ok()?;
+        let survey: Survey = message_pack::decode(&answer).ok()?;
         if survey.cluster != identity.cluster {
             return None;
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use holm_model::access::Replacement;
 use holm_model::command::{AddMember, AddNode, Admission, AdmitNode};
+use holm_model::message_pack;
 use holm_model::node::Node;
 use holm_model::secret::Digest;
 use holm_model::version::CLUSTER_VERSION;
@@ -98,7 +99,7 @@ impl Core {
     fn welcome(&self, admitted: JoinAccepted) -> TokenJoinAccepted {
         self.follow_members();
         let members = self.trust.members();
-        let members = rmp_serde::to_vec_named(&*members).expect("plain data always encodes into memory");
+        let members = message_pack::encode(&*members);
         TokenJoinAccepted { admitted, members: members.into() }
     }
 

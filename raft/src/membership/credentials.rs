@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use holm_model::access::AccessMode;
+use holm_model::message_pack;
 use holm_model::secret::Secret;
 use holm_trust::{Members, NodeKey, Trust};
 
@@ -93,7 +94,7 @@ impl Credentials {
         let newer = keys.get(1..).unwrap_or_default();
         let kept = &newer[newer.len().saturating_sub(NEWER_KEYS)..];
         let secrets: Vec<Secret> = kept.iter().map(|key| key.pkcs8()).collect();
-        let bytes = rmp_serde::to_vec_named(&secrets).expect("plain data always encodes into memory");
+        let bytes = message_pack::encode(&secrets);
         let path = self.data_dir.join(NEWER_KEYS_FILE);
         durable::replace(&path, &bytes).map_err(|source| Error::Write(path, source))
     }
@@ -110,7 +111,7 @@ impl Credentials {
             }
         }
         let path = self.data_dir.join(MEMBERS_FILE);
-        let bytes = rmp_serde::to_vec_named(members).expect("plain data always encodes into memory");
+        let bytes = message_pack::encode(members);
         durable::replace(&path, &bytes).map_err(|source| Error::Write(path, source))
     }
 
@@ -140,7 +141,7 @@ fn load_newer_keys(data_dir: &Path) -> Result<Vec<Arc<NodeKey>>, Error> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         Err(error) => return Err(Error::Read(path, error)),
     };
-    let secrets: Option<Vec<Secret>> = rmp_serde::from_slice(&bytes).ok();
+    let secrets: Option<Vec<Secret>> = message_pack::decode(&bytes).ok();
     let keys =
         secrets.and_then(|secrets| secrets.iter().map(NodeKey::from_pkcs8).collect::<Option<Vec<_>>>());
     Ok(keys.ok_or(Error::Damaged(path))?.into_iter().map(Arc::new).collect())
@@ -149,7 +150,7 @@ fn load_newer_keys(data_dir: &Path) -> Result<Vec<Arc<NodeKey>>, Error> {
 fn load_members(data_dir: &Path) -> Result<Option<Members>, Error> {
     let path = data_dir.join(MEMBERS_FILE);
     match files::read(&path) {
-        Ok(bytes) => rmp_serde::from_slice(&bytes).map(Some).map_err(|_| Error::Damaged(path)),
+        Ok(bytes) => message_pack::decode(&bytes).map(Some).map_err(|_| Error::Damaged(path)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Error::Read(path, error)),
     }

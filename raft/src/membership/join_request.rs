@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use holm_model::NodeId;
+use holm_model::message_pack;
 use holm_model::version::CLUSTER_VERSION;
 use holm_trust::token::Invitation;
 use holm_trust::{Members, NodeKey, connect_pinned};
@@ -144,7 +145,7 @@ impl JoinMethod<'_> {
             client.join_invited_wishing(context(left), invited, wishes.encode()).await?
         };
         Ok(welcome.and_then(|welcome| {
-            let members = rmp_serde::from_slice(&welcome.members);
+            let members = message_pack::decode(&welcome.members);
             let members = members.map_err(|error| JoinRefused::Unavailable(error.to_string()))?;
             Ok((welcome.admitted, Some(members)))
         }))
@@ -186,7 +187,7 @@ async fn generation(client: &PeerClient, admitted: &JoinAccepted) -> Result<Opti
     let JoinedCluster { cluster, node } = admitted.joined;
     match within(CONNECT, client.survey(context(CONNECT), Caller::new(cluster, node, NodeId(0)))).await {
         Ok(answer) => {
-            let survey = answer.ok().and_then(|answer| rmp_serde::from_slice::<Survey>(&answer).ok());
+            let survey = answer.ok().and_then(|answer| message_pack::decode::<Survey>(&answer).ok());
             Ok(survey.map(|survey| survey.generation))
         }
         Err(RpcError::Server(_)) => Ok(None),

@@ -13,7 +13,8 @@ use tarpc::{ClientMessage, Request, RequestName, Response, ServerError};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_serde::{Deserializer, Serializer};
 
-use crate::peers::rpc::{FRAME_BYTES, PeerRequest, PeerResponse};
+use crate::peers::frames;
+use crate::peers::rpc::{PeerRequest, PeerResponse};
 
 /// The kind of the error for an unknown call, in every release that refuses such calls.
 pub(crate) const UNKNOWN_CALL: io::ErrorKind = io::ErrorKind::InvalidInput;
@@ -43,8 +44,7 @@ pub(crate) type Transport<S> =
 
 /// Frames and decodes the messages on `stream`.
 pub(crate) fn transport<S: AsyncRead + AsyncWrite>(stream: S) -> Transport<S> {
-    let framed = LengthDelimitedCodec::builder().max_frame_length(FRAME_BYTES).new_framed(stream);
-    tokio_serde::Framed::new(framed, Codec)
+    tokio_serde::Framed::new(frames::framed(stream), Codec)
 }
 
 /// MessagePack, as written by [`crate::peers::rpc::transport`].
@@ -54,11 +54,11 @@ impl Deserializer<ClientMessage<Call>> for Codec {
     type Error = io::Error;
 
     fn deserialize(self: Pin<&mut Self>, frame: &BytesMut) -> io::Result<ClientMessage<Call>> {
-        match rmp_serde::from_slice(frame) {
+        match frames::decode(frame) {
             Ok(message) => with(message, |request| Call::Known(Box::new(request))),
-            Err(error) => match rmp_serde::from_slice(frame) {
+            Err(error) => match frames::decode(frame) {
                 Ok(message) => with(message, |IgnoredAny| Call::Unknown),
-                Err(_) => Err(io::Error::new(io::ErrorKind::InvalidData, error)),
+                Err(_) => Err(error),
             },
         }
     }
@@ -68,9 +68,7 @@ impl Serializer<RpcResponse> for Codec {
     type Error = io::Error;
 
     fn serialize(self: Pin<&mut Self>, answer: &RpcResponse) -> io::Result<Bytes> {
-        let bytes =
-            rmp_serde::to_vec(answer).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error));
-        Ok(bytes?.into())
+        frames::encode(answer)
     }
 }
 
@@ -115,7 +113,6 @@ mod tests {
     use tarpc::context;
     use tarpc::server::{BaseChannel, Channel, serve};
     use tokio::io::DuplexStream;
-    use tokio_serde::formats::MessagePack;
 
     use super::*;
     use crate::peers::rpc::{Caller, LeaderInfo};
@@ -134,8 +131,7 @@ mod tests {
     }
 
     fn later(stream: DuplexStream) -> client::Channel<FutureRequest, PeerResponse> {
-        let framed = LengthDelimitedCodec::builder().new_framed(stream);
-        let transport = tarpc::serde_transport::new(framed, MessagePack::default());
+        let transport = tarpc::serde_transport::new(frames::framed(stream), frames::ClientCodec);
         client::new(client::Config::default(), transport).spawn()
     }
 

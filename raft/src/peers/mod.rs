@@ -4,6 +4,7 @@ pub(crate) mod audited;
 pub(crate) mod calls;
 mod commit_notices;
 mod connections;
+mod frames;
 pub(crate) mod hosts;
 pub(crate) mod incoming;
 pub(crate) mod network;

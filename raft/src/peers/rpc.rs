@@ -3,13 +3,15 @@
 //! address, is refused. This module decides nothing; it hands over to [`crate::core`].
 //!
 //! The frames have no field names: an older member cannot read a type with an additional field. So new data gets a call
-//! of its own, sent only to members that know it ([`Caller::needing`]).
+//! of its own, sent only to members that know it ([`Caller::needing`]). Calls cannot contain floating-point numbers or
+//! 128-bit integers, because [`message_pack`] does not read them.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use bytes::Bytes;
 use holm_model::id::JoinTokenId;
+use holm_model::message_pack;
 use holm_model::{ClusterId, NodeId, Reason, Reply};
 use holm_trust::Stream;
 use openraft::raft::{
@@ -18,20 +20,17 @@ use openraft::raft::{
 };
 use serde::{Deserialize, Serialize};
 use tarpc::serde_transport::Transport;
-use tarpc::tokio_util::codec::LengthDelimitedCodec;
-use tokio_serde::formats::MessagePack;
 use uuid::Uuid;
 
 use crate::host::wire;
 use crate::leadership::leases::heartbeat::{Heartbeat, HeartbeatReply};
 use crate::leadership::loads::Load;
+use crate::peers::frames::{self, ClientCodec};
 use crate::peers::hosts::HostsReply;
 pub(crate) use crate::peers::refusal::CallRefusal;
 use crate::planted;
 use crate::types::{LogId, TypeConfig, Vote};
 
-/// Longest frame. Entries of 1 MiB and ranges of 256 KiB fit with room to spare; snapshots go in chunks.
-pub(crate) const FRAME_BYTES: usize = 8 << 20;
 /// Bytes of a snapshot in one chunk.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 /// Longest encoded proposal, in bytes.
@@ -206,11 +205,11 @@ pub struct JoinOptions {
 
 impl JoinOptions {
     pub(crate) fn encode(self) -> Bytes {
-        rmp_serde::to_vec_named(&self).expect("plain data always encodes into memory").into()
+        message_pack::encode(&self).into()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, JoinRefused> {
-        rmp_serde::from_slice(bytes).map_err(|error| {
+        message_pack::decode(bytes).map_err(|error| {
             JoinRefused::Rejected(format!("the join request has unsupported options: {error}"))
         })
     }
@@ -292,11 +291,10 @@ pub(crate) trait Peer {
 /// A connection to a peer, as tarpc's client uses it.
 pub(crate) fn transport<Item, SinkItem>(
     stream: Stream<wire::Stream>,
-) -> Transport<Stream<wire::Stream>, Item, SinkItem, MessagePack<Item, SinkItem>>
+) -> Transport<Stream<wire::Stream>, Item, SinkItem, ClientCodec>
 where
     Item: for<'de> Deserialize<'de>,
     SinkItem: Serialize,
 {
-    let framed = LengthDelimitedCodec::builder().max_frame_length(FRAME_BYTES).new_framed(stream);
-    tarpc::serde_transport::new(framed, MessagePack::default())
+    tarpc::serde_transport::new(frames::framed(stream), ClientCodec)
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::join_all;
+use holm_model::message_pack;
 use holm_model::{NodeId, Proposal, limits};
 use holm_trust::{ConnectionSlot, ConnectionSlots, Peer, PeerRelation};
 use openraft::async_runtime::WatchReceiver;
@@ -404,6 +405,6 @@ impl rpc::Peer for Server {
     async fn survey(self, _: Context, _: Caller) -> CallResult<Bytes> {
         let survey = self.core.survey();
         let survey = if self.who() == PeerRelation::NonMember { survey.for_stranger() } else { survey };
-        Ok(rmp_serde::to_vec_named(&survey).expect("plain data always encodes into memory").into())
+        Ok(message_pack::encode(&survey).into())
     }
 }

@@ -76,7 +76,7 @@ impl PauseRecovery {
         }
         active.insert(vm, Purpose::Recovery);
         drop(active);
-        tokio::spawn(recover(Attempt { owner: self.clone(), vm, marker }, socket.to_owned()));
+        crate::task::spawn(recover(Attempt { owner: self.clone(), vm, marker }, socket.to_owned()));
         true
     }
 }

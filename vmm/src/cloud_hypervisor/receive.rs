@@ -214,7 +214,7 @@ impl Receiver {
 async fn take_over_volumes(run: RunSpec) -> Result<(), Error> {
     let (has, StartSpec { mut volumes, epoch, .. }) = (run.hardware(), run.start);
     volumes.retain(|volume| volume.reserved && has.has_volume(volume.id));
-    let take = tokio::task::spawn_blocking(move || volume::prepare(&volumes, epoch, None));
+    let take = crate::task::spawn_blocking(move || volume::prepare(&volumes, epoch, None));
     let taken = within(STEP_PATIENCE, async { Ok(take.await?) }).await;
     match taken.map_err(|error| Error::NotYet(format!("the shared storage is not responding: {error}")))? {
         Ok(()) => Ok(()),

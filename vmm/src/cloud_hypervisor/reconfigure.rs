@@ -291,5 +291,5 @@ fn keep_links(dir: &VmDir, kept: &[VolumeId]) -> Result<(), Error> {
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Error> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| Error::Unknown(error.to_string()))
+    crate::task::spawn_blocking(work).await.map_err(|error| Error::Unknown(error.to_string()))
 }

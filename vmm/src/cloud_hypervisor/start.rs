@@ -118,7 +118,7 @@ impl CloudHypervisor {
         if dir.path().exists() || dir.has_copy() || self.begin_epoch(&dir, epoch, Some(cluster)).is_err() {
             return;
         }
-        let _ = tokio::task::spawn_blocking(move || boot_files::make_root_disk(&dir, &boot, disk_gib, user))
+        let _ = crate::task::spawn_blocking(move || boot_files::make_root_disk(&dir, &boot, disk_gib, user))
             .await;
     }
 
@@ -150,7 +150,7 @@ impl CloudHypervisor {
         let (dir, spec, settings) = (dir.clone(), spec.clone(), self.settings.clone());
         // If the start is dropped, this task goes on: it ends with a whole disk or none, and spoils no later
         // one.
-        tokio::task::spawn_blocking(move || boot_files::prepare(&dir, &spec, &settings))
+        crate::task::spawn_blocking(move || boot_files::prepare(&dir, &spec, &settings))
             .await
             .map_err(|e| Error::Unknown(format!("the creation of the disk was interrupted: {e}")))?
     }

@@ -40,7 +40,7 @@ impl Watches {
             return;
         }
         let (watched, changes, socket) = (self.watched.clone(), self.changes.clone(), socket.to_owned());
-        tokio::spawn(async move {
+        crate::task::spawn(async move {
             let opened = Connection::open(&socket, Op::Watch).await;
             let Ok(mut connection) = opened else {
                 watched.lock().remove(&vm);

@@ -76,7 +76,7 @@ pub(super) fn send_file(
             if at >= len {
                 return Ok(None);
             }
-            tokio::task::spawn_blocking(move || frame(&file, at, len).map(Some)).await?
+            crate::task::spawn_blocking(move || frame(&file, at, len).map(Some)).await?
         }
     });
     Ok((len.saturating_sub(from).min(meta.blocks() * 512), frames))

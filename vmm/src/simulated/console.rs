@@ -41,7 +41,7 @@ impl Simulated {
             UnixStream::pair().map_err(|e| Error::Unknown(format!("cannot create a socket pair: {e}")))?;
         let output =
             self.consoles().entry(vm).or_insert_with(|| broadcast::channel(CONSOLE_BACKLOG).0).subscribe();
-        tokio::spawn(serve_console(self.clone(), vm, ours, output));
+        crate::task::spawn(serve_console(self.clone(), vm, ours, output));
         Ok(theirs)
     }
 }

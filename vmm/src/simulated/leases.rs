@@ -74,7 +74,7 @@ impl Simulated {
     /// Ends the present run of `vm` with its lease.
     pub(super) fn look_after(&self, vm: VmId, lease: &Lease) {
         if self.shared.armed.insert(vm, lease) {
-            tokio::spawn(enforce(Arc::downgrade(&self.shared)));
+            crate::task::spawn(enforce(Arc::downgrade(&self.shared)));
         }
     }
 }

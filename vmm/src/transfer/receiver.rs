@@ -47,7 +47,7 @@ pub async fn receive(
     let storage = storage.clone();
     let work = async move {
         let writing = Arc::clone(&turns.writing).lock_owned().await;
-        let served = tokio::task::spawn_blocking(move || {
+        let served = crate::task::spawn_blocking(move || {
             let (_turn, mut channel) = ((writing, turns), Channel::new(queues));
             serve(&storage, placement, &mut channel, &progress)
                 .map_err(|error| refuse(&storage, &mut channel, error))

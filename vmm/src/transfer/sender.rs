@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::task::spawn_blocking;
-
 use super::channel::Channel;
 use super::connection::{Connection, STALL_LIMIT};
 use super::departure::Sources;
@@ -13,6 +11,7 @@ use super::rounds::Rounds;
 use super::{Departure, Error};
 use crate::link::Link;
 use crate::storage::{Progress, Storage};
+use crate::task::spawn_blocking;
 
 /// Sends the files of one VM. It keeps the link alive between calls.
 ///

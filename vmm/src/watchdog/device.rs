@@ -32,6 +32,8 @@ pub enum Error {
     #[error("{} is in use, and only one process can open it. For example, systemd opens it when \
          RuntimeWatchdogSec is set", path.display())]
     InUse { path: PathBuf },
+    #[error("{} does not exist. Load the driver of the host's watchdog, or name another device with --device", path.display())]
+    Missing { path: PathBuf },
     #[error("cannot use {}", path.display())]
     Device {
         path: PathBuf,
@@ -82,6 +84,7 @@ impl Device {
     pub fn open(path: &Path, timeout_s: u32) -> Result<Self, Error> {
         let failed = |source: io::Error| match source.raw_os_error() {
             Some(libc::EBUSY) => Error::InUse { path: path.to_owned() },
+            Some(libc::ENOENT) => Error::Missing { path: path.to_owned() },
             _ => Error::Device { path: path.to_owned(), source },
         };
         // A missing device is not made as a file, and a FIFO is not waited for.
@@ -168,6 +171,12 @@ mod tests {
     }
 
     #[test]
+    fn missing_device_names_the_option() {
+        let error = Device::open(Path::new("/nonexistent/watchdog"), 4).expect_err("there is no device");
+        assert!(error.to_string().contains("--device"), "{error}");
+    }
+
+    #[test]
     fn the_shortest_time_out_that_a_device_takes_is_found() {
         let invalid = |_| Err(io::Error::from_raw_os_error(libc::EINVAL));
         assert_eq!(shortest(4, Ok).expect("set"), Some(4));
@@ -187,7 +196,7 @@ mod tests {
     fn a_plain_file_is_fed_and_closed_in_order() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let path = dir.path().join("watchdog");
-        assert!(matches!(Device::open(&path, 4), Err(Error::Device { .. })), "it is not made");
+        assert!(matches!(Device::open(&path, 4), Err(Error::Missing { .. })), "it is not made");
         std::fs::write(&path, "").expect("file");
         let mut device = Device::open(&path, 4).expect("opened");
         assert!(device.describe().contains("will not reset the host"));

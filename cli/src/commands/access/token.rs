@@ -11,7 +11,7 @@ use crate::args::access::CreateToken;
 use crate::client::endpoint::HTTPS;
 use crate::client::{Client, path};
 use crate::commands::Context;
-use crate::error::Error;
+use crate::error::{Error, file_hint};
 use crate::login::{Fingerprint, Login, Secret};
 use crate::output::text::Now;
 use crate::output::{Record, note};
@@ -57,7 +57,8 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
 /// Admits the holder of a certificate, who needs no token.
 async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<(), Error> {
     let text = std::fs::read_to_string(file).map_err(|error| {
-        Error::usage(format!("cannot read {}: {error}", file.display()), "--certificate requires a PEM file")
+        let hint = file_hint(&error).unwrap_or("give a PEM file");
+        Error::usage(format!("cannot read --certificate {}: {error}", file.display()), hint)
     })?;
     let certificate = certificate_in(&text).ok_or_else(|| {
         Error::usage(

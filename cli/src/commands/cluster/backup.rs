@@ -15,7 +15,7 @@ use crate::args::Global;
 use crate::args::backup;
 use crate::client::body::next_bytes;
 use crate::commands::Context;
-use crate::error::Error;
+use crate::error::{Error, file_hint};
 use crate::output::record::backup::Content;
 use crate::output::{self, Output};
 use crate::store::{Directory, Store, mounts};
@@ -79,6 +79,12 @@ fn check_is_ours(file: &Path) -> Result<(), Error> {
         let hint = "check that its disk is mounted. Then create the directory, or give a file name";
         return Err(Error::usage(format!("the directory {} does not exist", file.display()), hint));
     }
+    if let Some(dir) =
+        file.parent().filter(|dir| !dir.as_os_str().is_empty() && matches!(dir.try_exists(), Ok(false)))
+    {
+        let hint = "check that its disk is mounted. Then create the directory, or choose another path";
+        return Err(Error::usage(format!("the directory {} does not exist", dir.display()), hint));
+    }
     match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(Error::file("read", file)(error)),
@@ -100,7 +106,10 @@ pub fn verify(global: &Global, typed: &backup::BackupVerb) -> Result<(), Error> 
 }
 
 fn ask(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
-    passphrase::read(file, is_new).map_err(|error| Error::Usage { detail: with_cause(&error), hint: None })
+    passphrase::read(file, is_new).map_err(|error| {
+        let hint = if let passphrase::Error::File(_, cause) = &error { file_hint(cause) } else { None };
+        Error::Usage { detail: with_cause(&error), hint: hint.map(str::to_owned) }
+    })
 }
 
 fn unusable(file: &Path, error: &holm_backup::Error) -> Error {

@@ -10,6 +10,8 @@ use crate::output::Output;
 pub async fn run(output: &Output, typed: &Guest) -> Result<(), Error> {
     let variant = typed.variant.to_possible_value().expect("no choice is hidden");
     let holmd = daemon::find()?;
+    // The daemon's error would name a command that the user did not type.
+    std::fs::File::create(&typed.file).map_err(Error::file("write", &typed.file))?;
     let args =
         ["test-guest".as_ref(), "--variant".as_ref(), variant.get_name().as_ref(), typed.file.as_os_str()];
     daemon::run(&holmd, args).await?;

@@ -30,6 +30,9 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
         if sent.is_ok() && !snapshots.is_empty() {
             warn(&[format!("the snapshots of VM {name} are deleted with it: {}", snapshots.join(", "))]);
         }
+        if let Ok(deleted) = &sent {
+            warn(&deleted.warnings);
+        }
         match sent {
             Ok(deleted) if limit.is_none() => {
                 cx.output.done(&deleted, &format!("VM {name}: delete accepted{}", kept(&deleted)))?

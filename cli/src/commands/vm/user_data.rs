@@ -5,7 +5,7 @@ use std::path::Path;
 
 use holm_api::user_data::{self, MAX_BYTES};
 
-use crate::error::Error;
+use crate::error::{Error, file_hint};
 use crate::output;
 
 /// Reads the text for cloud-init; `-` is standard input.
@@ -16,7 +16,8 @@ pub fn read(file: &Path) -> Result<String, Error> {
     let name = file.display();
     let bytes = if file == Path::new("-") { bytes(std::io::stdin()) } else { open(file) };
     let bytes = bytes.map_err(|error| {
-        Error::usage(format!("cannot read {name}: {error}"), "--user-data requires a readable text file")
+        let hint = file_hint(&error).unwrap_or("give a text file that you can read");
+        Error::usage(format!("cannot read --user-data {name}: {error}"), hint)
     })?;
     // Lines that end with a carriage return alone would be one long comment for the checks and for a shell.
     let bytes = match bytes.contains(&b'\n') {

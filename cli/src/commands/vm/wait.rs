@@ -118,7 +118,7 @@ async fn watch(cx: &Context, last: &mut Vm, goal: Goal) -> Result<Option<Vm>, Er
     loop {
         match evaluate(last, goal) {
             Verdict::Reached => return Ok(Some(last.clone())),
-            Verdict::Missed(why) => return Err(missed(last, &why)),
+            Verdict::Missed(why) => return Err(missed(last, goal, &why)),
             Verdict::Pending(what) => progress.step(&format!("{}: {what}", last.name)),
         }
         if reports_queue && last.fits_nowhere() {
@@ -209,7 +209,7 @@ fn node_down(vm: &Vm) -> Error {
     }
 }
 
-fn missed(vm: &Vm, why: &str) -> Error {
+fn missed(vm: &Vm, goal: Goal, why: &str) -> Error {
     let mut detail = format!("VM `{}` {why}", vm.name);
     for (label, reasons) in [("failed on", hosts(&vm.excluded)), ("refused by", hosts(&vm.refusals))] {
         for reason in reasons.lines() {
@@ -221,6 +221,12 @@ fn missed(vm: &Vm, why: &str) -> Error {
     }
     let look = match vm.node {
         Some(_) => format!("run `holm vm show {0}` and `holm vm log {0}` for details", vm.name),
+        None if goal == Goal::Off => {
+            format!(
+                "the VM has no node, so there is nothing to stop. `holm vm explain {}` shows why",
+                vm.name
+            )
+        }
         None => {
             format!("run `holm vm explain {0}` for details. To try again, run `holm vm start {0}`", vm.name)
         }

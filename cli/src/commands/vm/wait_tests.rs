@@ -45,6 +45,17 @@ fn waiting_fails_with_the_reason_when_a_vm_cannot_reach_the_goal() {
 }
 
 #[test]
+fn stop_of_a_vm_without_a_node_does_not_advise_to_start_it() {
+    let unplaced = Vm { node: None, ..failed() };
+    let hint = |goal| match missed(&unplaced, goal, "is ERROR") {
+        Error::Failed { hint, .. } => hint.unwrap(),
+        other => panic!("{other}"),
+    };
+    assert!(hint(Goal::Running).contains("holm vm start"));
+    assert!(hint(Goal::Off).contains("nothing to stop") && !hint(Goal::Off).contains("holm vm start"));
+}
+
+#[test]
 fn a_pending_vm_is_described_by_its_step_and_its_hindrance() {
     assert_eq!(
         pending(&building()),

@@ -88,8 +88,8 @@ impl Plan {
         faults: &mut Vec<Fault>,
         counts: &mut ImportCounts,
     ) -> anyhow::Result<()> {
-        // The root only re-exports its modules.
-        if module.len() == self.module.len() {
+        // The root and its tests are above all layers.
+        if module.get(self.module.len()).is_none_or(|name| name.ends_with("_tests")) {
             return Ok(());
         }
         let no_layer =
@@ -198,6 +198,11 @@ mod tests {
         let expected = "vms.rs:1: `http::Page` is in no layer. Import it from the module that defines it, or add that \
                         module to check_deps/plans.rs";
         assert_eq!(faults("vms.rs", "use crate::http::Page;"), [expected]);
+    }
+
+    #[test]
+    fn tests_of_the_root_may_import_everything() {
+        assert_eq!(faults("route_tests.rs", "use super::{routes, vms};"), [""; 0]);
     }
 
     #[test]

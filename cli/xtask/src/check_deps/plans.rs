@@ -78,6 +78,7 @@ pub const PLANS: &[Plan] = &[
                 "nic",
                 "pci",
                 "progress",
+                "task",
                 "test_guest",
                 "vm_state",
             ],

@@ -32,7 +32,7 @@ pub async fn run(app: Shared, vm: VmId, snapshot: SnapshotId) {
 
 async fn remove(app: &App, vm: VmId, snapshot: SnapshotId) -> Result<(), String> {
     let storage = app.hypervisor.storage();
-    let removed = tokio::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot)).await;
+    let removed = holm_vmm::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot)).await;
     removed.map_err(|error| error.to_string())?.map_err(|error| chain(&error))?;
     match propose(&app.raft, Command::SnapshotRemoved(SnapshotRemoved { snapshot, node: app.raft.node_id() }))
         .await

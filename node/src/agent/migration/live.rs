@@ -110,7 +110,7 @@ async fn check_expected_pause(source: &Source) -> Result<(), Message> {
     }
     let disks: Vec<_> = app.raft.state().state.local_disks_of(vm).iter().map(|disk| disk.id).collect();
     let (storage, id) = (app.hypervisor.storage(), vm.id);
-    let cost = tokio::task::spawn_blocking(move || storage.cost(id, &disks)).await;
+    let cost = holm_vmm::task::spawn_blocking(move || storage.cost(id, &disks)).await;
     let expected_ms = cost.ok().and_then(Result::ok).and_then(|cost| cost.migration_pause_ms());
     let refuse = |ms| refuse_long_pause(&names.vm, &names.source, ms, migration.request.max_pause_ms);
     expected_ms.and_then(refuse).map_or(Ok(()), Err)

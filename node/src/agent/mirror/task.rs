@@ -230,7 +230,7 @@ impl Task {
             return Err("the node still has files from an earlier placement of the VM".to_owned());
         }
         let (storage, vm) = (self.app.hypervisor.storage(), vm.id);
-        let settled = tokio::task::spawn_blocking(move || storage.settle(vm)).await;
+        let settled = holm_vmm::task::spawn_blocking(move || storage.settle(vm)).await;
         settled.map_err(|error| error.to_string())?.map_err(|error| chain(&error))
     }
 
@@ -326,7 +326,7 @@ impl Task {
         call: impl FnOnce(&Resource) -> Result<T, drbd::Error> + Send + 'static,
     ) -> Result<T, String> {
         let resource = self.app.mirrors.drbd.resource(self.vm);
-        let done = tokio::task::spawn_blocking(move || call(&resource)).await;
+        let done = holm_vmm::task::spawn_blocking(move || call(&resource)).await;
         done.map_err(|error| error.to_string())?.map_err(|error| chain(&error))
     }
 }

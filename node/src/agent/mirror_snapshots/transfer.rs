@@ -80,7 +80,7 @@ async fn on_thread(
     let cancel = app.stopping.child_token();
     let _cancel_on_drop = cancel.clone().drop_guard();
     let mut link = BlockingLink { link, runtime: Handle::current(), cancel };
-    tokio::task::spawn_blocking(move || work(&mut link)).await.map_err(|error| error.to_string())?
+    holm_vmm::task::spawn_blocking(move || work(&mut link)).await.map_err(|error| error.to_string())?
 }
 
 /// A link for blocking code, with a time limit on each call.

@@ -4,6 +4,7 @@ use std::ops::RangeBounds;
 
 use axum::extract::State;
 use holm_api::{AccessToken, CreateAccessToken, Deleted, List, ListQuery, ReadQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{State as Model, access};
 
@@ -26,7 +27,7 @@ pub fn routes() -> Vec<Route> {
 /// Create an access token for a person or a program.
 ///
 /// Only this response contains the `token` for `Authorization: Bearer`.
-#[utoipa::path(post, path = "/v1/access-tokens", tag = "access-tokens", params(WriteHeaders),
+#[documented(post, path = "/v1/access-tokens", tag = "access-tokens", params(WriteHeaders),
     request_body = CreateAccessToken,
     responses((status = 201, body = AccessToken)))]
 async fn create(State(app): State<Shared>, change: Change<CreateAccessToken>) -> Result<Answer<AccessToken>> {
@@ -38,14 +39,14 @@ async fn create(State(app): State<Shared>, change: Change<CreateAccessToken>) ->
 }
 
 /// List access tokens by name.
-#[utoipa::path(get, path = "/v1/access-tokens", tag = "access-tokens", params(ListQuery),
+#[documented(get, path = "/v1/access-tokens", tag = "access-tokens", params(ListQuery),
     responses((status = 200, body = List<AccessToken>)))]
 async fn list(request: ListRequest<AccessToken>) -> Result<Answer<List<AccessToken>>> {
     request.answer().await
 }
 
 /// Show an access token, without its secret.
-#[utoipa::path(get, path = "/v1/access-tokens/{token}", tag = "access-tokens",
+#[documented(get, path = "/v1/access-tokens/{token}", tag = "access-tokens",
     params(("token" = String, Path, description = "Name"), ReadQuery),
     responses((status = 200, body = AccessToken)))]
 async fn show(request: ShowRequest<AccessToken>) -> Result<Answer<AccessToken>> {
@@ -55,7 +56,7 @@ async fn show(request: ShowRequest<AccessToken>) -> Result<Answer<AccessToken>> 
 /// Delete an access token.
 ///
 /// Requests with this token are refused from then on.
-#[utoipa::path(delete, path = "/v1/access-tokens/{token}", tag = "access-tokens",
+#[documented(delete, path = "/v1/access-tokens/{token}", tag = "access-tokens",
     params(("token" = String, Path, description = "Name"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use futures::future::join_all;
 use holm_api::{AuditLog, AuditQuery, AuditRecord, Code, Timestamp, UnreachableNode, header as holm};
+use holm_macros::documented;
 use holm_model::node::Node;
 use holm_model::reply::Kind;
 
@@ -29,7 +30,7 @@ pub fn routes() -> Vec<Route> {
 /// The log contains writes, joins of nodes and refused requests. Each node keeps at least the latest 16 MiB of its
 /// writes and 4 MiB of its refusals. This request works without a leader. The response names the nodes that did not
 /// respond.
-#[utoipa::path(get, path = "/v1/audit", tag = "access", params(AuditQuery),
+#[documented(get, path = "/v1/audit", tag = "access", params(AuditQuery),
     responses((status = 200, body = AuditLog)))]
 async fn list(
     State(app): State<Shared>,

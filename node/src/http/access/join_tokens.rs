@@ -4,6 +4,7 @@ use std::ops::RangeBounds;
 
 use axum::extract::State;
 use holm_api::{CreateJoinToken, Deleted, JoinToken, List, ListQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{JoinTokenId, State as Model, access};
 
@@ -25,7 +26,7 @@ pub fn routes() -> Vec<Route> {
 /// Create a join token for nodes, or for cells with `for_cells`.
 ///
 /// Only this response contains the `token` for `holmd join` or `holm cell join`.
-#[utoipa::path(post, path = "/v1/join-tokens", tag = "join-tokens", params(WriteHeaders),
+#[documented(post, path = "/v1/join-tokens", tag = "join-tokens", params(WriteHeaders),
     request_body = Option<CreateJoinToken>,
     responses((status = 201, body = JoinToken)))]
 async fn create(State(app): State<Shared>, change: Change<CreateJoinToken>) -> Result<Answer<JoinToken>> {
@@ -37,7 +38,7 @@ async fn create(State(app): State<Shared>, change: Change<CreateJoinToken>) -> R
 }
 
 /// List join tokens, oldest first.
-#[utoipa::path(get, path = "/v1/join-tokens", tag = "join-tokens", params(ListQuery),
+#[documented(get, path = "/v1/join-tokens", tag = "join-tokens", params(ListQuery),
     responses((status = 200, body = List<JoinToken>)))]
 async fn list(request: ListRequest<JoinToken>) -> Result<Answer<List<JoinToken>>> {
     request.answer().await
@@ -46,7 +47,7 @@ async fn list(request: ListRequest<JoinToken>) -> Result<Answer<List<JoinToken>>
 /// Delete a join token.
 ///
 /// Nodes that joined with the token remain members.
-#[utoipa::path(delete, path = "/v1/join-tokens/{token}", tag = "join-tokens",
+#[documented(delete, path = "/v1/join-tokens/{token}", tag = "join-tokens",
     params(("token" = String, Path, description = "Id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

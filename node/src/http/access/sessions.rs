@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use holm_api::Code;
 use holm_api::session::{SignInLink, WebSession, link};
+use holm_macros::documented;
 use holm_model::secret::Digest;
 use parking_lot::MutexGuard;
 
@@ -32,7 +33,7 @@ pub fn routes() -> Vec<Route> {
 /// Send an access token as usual, or the secret of a sign-in link as `Authorization: Link SECRET`. The response sets a
 /// cookie. Later requests need both that cookie and the header `Holm-Session`. The session has the rights of the token.
 /// It ends when the token does, or when the node's daemon restarts. Signing in works without a leader.
-#[utoipa::path(post, path = "/v1/sessions", tag = "sessions", responses((status = 201, body = WebSession)))]
+#[documented(post, path = "/v1/sessions", tag = "sessions", responses((status = 201, body = WebSession)))]
 async fn sign_in(State(app): State<Shared>, Extension(session): Extension<Session>) -> Result<Response> {
     let token = token_of(&session)?;
     let secrets = pruned(&app).begin(token, Instant::now());
@@ -43,7 +44,7 @@ async fn sign_in(State(app): State<Shared>, Extension(session): Extension<Sessio
 /// End the session of this request.
 ///
 /// Its consoles and event streams end within seconds. Its token stays valid.
-#[utoipa::path(delete, path = "/v1/sessions/current", tag = "sessions", responses((status = 204)))]
+#[documented(delete, path = "/v1/sessions/current", tag = "sessions", responses((status = 204)))]
 async fn sign_out(State(app): State<Shared>, Extension(session): Extension<Session>) -> Response {
     session.sign_out();
     (StatusCode::NO_CONTENT, [(header::SET_COOKIE, browser::set_cookie(&app, None))]).into_response()
@@ -52,7 +53,7 @@ async fn sign_out(State(app): State<Shared>, Extension(session): Extension<Sessi
 /// Create a link that signs a browser in with the caller's token.
 ///
 /// The link works once, for one minute, and only on this node.
-#[utoipa::path(post, path = "/v1/sign-in-links", tag = "sessions", responses((status = 201, body = SignInLink)))]
+#[documented(post, path = "/v1/sign-in-links", tag = "sessions", responses((status = 201, body = SignInLink)))]
 async fn create_link(State(app): State<Shared>, Extension(session): Extension<Session>) -> Result<Response> {
     let token = token_of(&session)?;
     let secret = pruned(&app).create_link(token, Instant::now());

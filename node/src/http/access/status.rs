@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{AccessStatus, NodeAccess, ReadQuery, SetAccess, WhoAmI};
+use holm_macros::documented;
 use holm_model::State as Model;
 
 use crate::app::Shared;
@@ -19,7 +20,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Show which credentials the cluster requires, and which nodes have a key.
-#[utoipa::path(get, path = "/v1/access", tag = "access", params(ReadQuery),
+#[documented(get, path = "/v1/access", tag = "access", params(ReadQuery),
     responses((status = 200, body = AccessStatus)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<AccessStatus>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
@@ -30,7 +31,7 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
 ///
 /// Set an open cluster to `switching` first, so that its nodes create their keys. `closed` is refused until every
 /// node has a key and the cluster has a certificate authority.
-#[utoipa::path(put, path = "/v1/access", tag = "access", params(WriteHeaders),
+#[documented(put, path = "/v1/access", tag = "access", params(WriteHeaders),
     request_body = SetAccess,
     responses((status = 200, body = AccessStatus)))]
 async fn set(State(app): State<Shared>, change: Change<SetAccess>) -> Result<Answer<AccessStatus>> {
@@ -45,7 +46,7 @@ async fn set(State(app): State<Shared>, change: Change<SetAccess>) -> Result<Ans
 /// Use this after a machine was stolen, and remove its node first. The keys are replaced one by one after this
 /// response. A node that is down replaces its key when it returns. VMs, access tokens and logins keep working. Join
 /// tokens become invalid.
-#[utoipa::path(post, path = "/v1/access/rotate", tag = "access", params(WriteHeaders),
+#[documented(post, path = "/v1/access/rotate", tag = "access", params(WriteHeaders),
     responses((status = 202, body = AccessStatus)))]
 async fn rotate(
     State(app): State<Shared>,
@@ -73,7 +74,7 @@ pub fn shown(state: &Model) -> AccessStatus {
 }
 
 /// Show the name, role and project of the caller.
-#[utoipa::path(get, path = "/v1/whoami", tag = "access", responses((status = 200, body = WhoAmI)))]
+#[documented(get, path = "/v1/whoami", tag = "access", responses((status = 200, body = WhoAmI)))]
 async fn whoami(caller: Caller) -> axum::Json<WhoAmI> {
     let Caller { name, role, project } = caller;
     axum::Json(WhoAmI { name, role, project })

@@ -6,6 +6,7 @@ use holm_api::{
     AlertTarget, AlertTest, Consistency, CreateAlertTarget, Deleted, List, ListQuery, ReadQuery,
     TestAlertTargetQuery,
 };
+use holm_macros::documented;
 use holm_model::State as Model;
 use holm_model::alert::{self as model, Channel};
 use holm_model::reply::{Kind, Outcome};
@@ -32,7 +33,7 @@ pub fn routes() -> Vec<Route> {
 /// Create a webhook or an email target for alerts.
 ///
 /// The target receives the alerts that are firing, and all later changes.
-#[utoipa::path(post, path = "/v1/alert-targets", tag = "alerts", params(WriteHeaders),
+#[documented(post, path = "/v1/alert-targets", tag = "alerts", params(WriteHeaders),
     request_body = CreateAlertTarget,
     responses((status = 201, body = AlertTarget)))]
 async fn create_target(
@@ -45,14 +46,14 @@ async fn create_target(
 }
 
 /// List the alert targets by name.
-#[utoipa::path(get, path = "/v1/alert-targets", tag = "alerts", params(ListQuery),
+#[documented(get, path = "/v1/alert-targets", tag = "alerts", params(ListQuery),
     responses((status = 200, body = List<AlertTarget>)))]
 async fn list_targets(request: ListRequest<AlertTarget>) -> Result<Answer<List<AlertTarget>>> {
     request.answer().await
 }
 
 /// Show an alert target and the state of its delivery.
-#[utoipa::path(get, path = "/v1/alert-targets/{target}", tag = "alerts",
+#[documented(get, path = "/v1/alert-targets/{target}", tag = "alerts",
     params(("target" = String, Path, description = "Name"), ReadQuery),
     responses((status = 200, body = AlertTarget)))]
 async fn show_target(request: ShowRequest<AlertTarget>) -> Result<Answer<AlertTarget>> {
@@ -62,7 +63,7 @@ async fn show_target(request: ShowRequest<AlertTarget>) -> Result<Answer<AlertTa
 /// Delete an alert target.
 ///
 /// Its undelivered alerts are not sent. Without a target, the cluster stops tracking alerts.
-#[utoipa::path(delete, path = "/v1/alert-targets/{target}", tag = "alerts",
+#[documented(delete, path = "/v1/alert-targets/{target}", tag = "alerts",
     params(("target" = String, Path, description = "Name"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete_target(request: DeleteRequest) -> Result<Answer<Deleted>> {
@@ -74,7 +75,7 @@ async fn delete_target(request: DeleteRequest) -> Result<Answer<Deleted>> {
 ///
 /// The node makes one attempt, of up to 30 seconds. The response has the status 200 even if the attempt failed, so check
 /// `problem`. A repeated request sends another message.
-#[utoipa::path(post, path = "/v1/alert-targets/{target}/test", tag = "alerts",
+#[documented(post, path = "/v1/alert-targets/{target}/test", tag = "alerts",
     params(("target" = String, Path, description = "Name"), TestAlertTargetQuery),
     responses((status = 200, body = AlertTest)))]
 async fn test_target(

@@ -40,7 +40,7 @@ async fn link(State(app): State<Shared>, caller: Caller, mut request: Request) -
     let upgrading = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
     let links = app.links.clone();
-    tokio::spawn(async move {
+    holm_vmm::task::spawn(async move {
         let Ok(upgraded) = upgrading.await else { return };
         // The connection also ends when the cell is removed.
         Session::during(session, links.serve(cell, upgraded)).await;

@@ -2,6 +2,7 @@
 
 use axum::extract::State;
 use holm_api::{MoveVm, Vm};
+use holm_macros::documented;
 
 use super::forward::accepted_vm;
 use crate::app::Shared;
@@ -16,7 +17,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The VM is shut down for the move. If it was running, it is started in the new cell. If that cell refuses the VM,
 /// the VM remains in its current cell and `cell_move` gives the reason.
-#[utoipa::path(post, path = "/v1/vms/{vm}/move", tag = "cells",
+#[documented(post, path = "/v1/vms/{vm}/move", tag = "cells",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = MoveVm,
     responses((status = 202, body = Vm)))]

@@ -5,6 +5,7 @@ use std::ops::RangeBounds;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Cell, Deleted, List, ListQuery, PatchCell, ReadQuery, RemoveCellQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{ClusterId, State as Model};
 
@@ -26,14 +27,14 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// List the cells of this cluster.
-#[utoipa::path(get, path = "/v1/cells", tag = "cells", params(ListQuery),
+#[documented(get, path = "/v1/cells", tag = "cells", params(ListQuery),
     responses((status = 200, body = List<Cell>)))]
 async fn list(request: ListRequest<Cell>) -> Result<Answer<List<Cell>>> {
     request.answer().await
 }
 
 /// Show a cell and its free capacity.
-#[utoipa::path(get, path = "/v1/cells/{cell}", tag = "cells",
+#[documented(get, path = "/v1/cells/{cell}", tag = "cells",
     params(("cell" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = Cell)))]
 async fn show(request: ShowRequest<Cell>) -> Result<Answer<Cell>> {
@@ -41,7 +42,7 @@ async fn show(request: ShowRequest<Cell>) -> Result<Answer<Cell>> {
 }
 
 /// Change whether a cell receives new VMs, and whether it is drained.
-#[utoipa::path(patch, path = "/v1/cells/{cell}", tag = "cells",
+#[documented(patch, path = "/v1/cells/{cell}", tag = "cells",
     params(("cell" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchCell,
     responses((status = 200, body = Cell)))]
@@ -58,7 +59,7 @@ async fn patch(
 ///
 /// Its VMs keep running in the cell, but this cluster no longer lists them. If the cell still exists, use `DELETE
 /// /v1/top` in the cell instead.
-#[utoipa::path(delete, path = "/v1/cells/{cell}", tag = "cells",
+#[documented(delete, path = "/v1/cells/{cell}", tag = "cells",
     params(("cell" = String, Path, description = "Name or id"), RemoveCellQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(Query(query): Query<RemoveCellQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {

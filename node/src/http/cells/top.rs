@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Deleted, JoinTop, LeaveTopQuery, ReadQuery, Top};
+use holm_macros::documented;
 use holm_model::State as Model;
 
 use crate::app::Shared;
@@ -21,7 +22,7 @@ pub fn routes() -> Vec<Route> {
 /// Show the top of this cluster.
 ///
 /// Returns 404 if this cluster is not a cell.
-#[utoipa::path(get, path = "/v1/top", tag = "top", params(ReadQuery),
+#[documented(get, path = "/v1/top", tag = "top", params(ReadQuery),
     responses((status = 200, body = Top)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<Top>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
@@ -44,7 +45,7 @@ fn shown(state: &Model) -> Option<Top> {
 ///
 /// This cluster keeps its VMs and other records. The top lists these VMs too, and places new VMs here. The request
 /// is refused if both clusters have a VM with the same name, unless you set `accept_equal_names`.
-#[utoipa::path(put, path = "/v1/top", tag = "top", params(WriteHeaders),
+#[documented(put, path = "/v1/top", tag = "top", params(WriteHeaders),
     request_body = JoinTop,
     responses((status = 200, body = Top)))]
 async fn join(State(app): State<Shared>, change: Change<JoinTop>) -> Result<Answer<Top>> {
@@ -56,7 +57,7 @@ async fn join(State(app): State<Shared>, change: Change<JoinTop>) -> Result<Answ
 /// Leave the top.
 ///
 /// The VMs remain in this cluster, and the top no longer lists them.
-#[utoipa::path(delete, path = "/v1/top", tag = "top", params(LeaveTopQuery, WriteHeaders),
+#[documented(delete, path = "/v1/top", tag = "top", params(LeaveTopQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
 async fn leave(
     State(app): State<Shared>,

@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use holm_api::{
     Aggregate, AvailabilityZone, Code, CreateAggregate, Deleted, List, ListQuery, PatchAggregate, ReadQuery,
 };
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{AggregateId, State as Model, aggregate};
 
@@ -32,7 +33,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Create an aggregate.
-#[utoipa::path(post, path = "/v1/aggregates", tag = "aggregates", params(WriteHeaders),
+#[documented(post, path = "/v1/aggregates", tag = "aggregates", params(WriteHeaders),
     request_body = CreateAggregate,
     responses((status = 201, body = Aggregate)))]
 async fn create(State(app): State<Shared>, change: Change<CreateAggregate>) -> Result<Answer<Aggregate>> {
@@ -42,14 +43,14 @@ async fn create(State(app): State<Shared>, change: Change<CreateAggregate>) -> R
 }
 
 /// List aggregates.
-#[utoipa::path(get, path = "/v1/aggregates", tag = "aggregates", params(ListQuery),
+#[documented(get, path = "/v1/aggregates", tag = "aggregates", params(ListQuery),
     responses((status = 200, body = List<Aggregate>)))]
 async fn list(request: ListRequest<Aggregate>) -> Result<Answer<List<Aggregate>>> {
     request.answer().await
 }
 
 /// Show an aggregate.
-#[utoipa::path(get, path = "/v1/aggregates/{aggregate}", tag = "aggregates",
+#[documented(get, path = "/v1/aggregates/{aggregate}", tag = "aggregates",
     params(("aggregate" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = Aggregate)))]
 async fn show(request: ShowRequest<Aggregate>) -> Result<Answer<Aggregate>> {
@@ -57,7 +58,7 @@ async fn show(request: ShowRequest<Aggregate>) -> Result<Answer<Aggregate>> {
 }
 
 /// Change an aggregate's name, nodes, metadata or inventory overrides.
-#[utoipa::path(patch, path = "/v1/aggregates/{aggregate}", tag = "aggregates",
+#[documented(patch, path = "/v1/aggregates/{aggregate}", tag = "aggregates",
     params(("aggregate" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchAggregate,
     responses((status = 200, body = Aggregate)))]
@@ -74,7 +75,7 @@ async fn patch(
 /// Delete an aggregate.
 ///
 /// The request is refused while the aggregate has nodes.
-#[utoipa::path(delete, path = "/v1/aggregates/{aggregate}", tag = "aggregates",
+#[documented(delete, path = "/v1/aggregates/{aggregate}", tag = "aggregates",
     params(("aggregate" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
@@ -85,14 +86,14 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
 /// List availability zones.
 ///
 /// An aggregate defines a zone with `availability_zone` in its metadata.
-#[utoipa::path(get, path = "/v1/availability-zones", tag = "availability-zones", params(ListQuery),
+#[documented(get, path = "/v1/availability-zones", tag = "availability-zones", params(ListQuery),
     responses((status = 200, body = List<AvailabilityZone>)))]
 async fn zones(request: ListRequest<AvailabilityZone>) -> Result<Answer<List<AvailabilityZone>>> {
     request.answer().await
 }
 
 /// Show an availability zone.
-#[utoipa::path(get, path = "/v1/availability-zones/{zone}", tag = "availability-zones",
+#[documented(get, path = "/v1/availability-zones/{zone}", tag = "availability-zones",
     params(("zone" = String, Path, description = "Name"), ReadQuery),
     responses((status = 200, body = AvailabilityZone)))]
 async fn zone(

@@ -4,6 +4,7 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::{Route, route};
@@ -20,7 +21,7 @@ pub fn routes() -> Vec<Route> {
 /// Download the cluster state at one revision, including its keys.
 ///
 /// `holm cluster backup` encrypts and saves this data. It does not include images or the disks of VMs.
-#[utoipa::path(get, path = "/v1/cluster/backup", tag = "cluster",
+#[documented(get, path = "/v1/cluster/backup", tag = "cluster",
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 async fn save(
     State(app): State<Shared>,

@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Response};
 use futures::{Stream, StreamExt, stream};
 use holm_api::message;
 use holm_api::{Code, Event, EventKind, EventsQuery, List};
+use holm_macros::documented;
 use holm_model::event::Since;
 use holm_model::reply::Kind;
 use holm_model::{Revision, State as Model, shared};
@@ -31,7 +32,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// In a stream, each `id` is a revision that you can resume from with `Last-Event-ID`. If the revision is in the
 /// future, the stream waits for it.
-#[utoipa::path(get, path = "/v1/events", tag = "events", params(EventsQuery),
+#[documented(get, path = "/v1/events", tag = "events", params(EventsQuery),
     responses((status = 200, content((Event = "text/event-stream"), (List<Event> = "application/json")))))]
 async fn since(
     State(app): State<Shared>,

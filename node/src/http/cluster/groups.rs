@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use holm_api::{
     CreateServerGroup, Deleted, GroupMember, List, PatchServerGroup, ProjectListQuery, ReadQuery, ServerGroup,
 };
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{GroupId, State as Model, group, vm};
 
@@ -26,7 +27,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Create a server group.
-#[utoipa::path(post, path = "/v1/server-groups", tag = "server-groups", params(WriteHeaders),
+#[documented(post, path = "/v1/server-groups", tag = "server-groups", params(WriteHeaders),
     request_body = CreateServerGroup,
     responses((status = 201, body = ServerGroup)))]
 async fn create(State(app): State<Shared>, change: Change<CreateServerGroup>) -> Result<Answer<ServerGroup>> {
@@ -36,14 +37,14 @@ async fn create(State(app): State<Shared>, change: Change<CreateServerGroup>) ->
 }
 
 /// List server groups.
-#[utoipa::path(get, path = "/v1/server-groups", tag = "server-groups", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/server-groups", tag = "server-groups", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<ServerGroup>)))]
 async fn list(request: ListRequest<ServerGroup>) -> Result<Answer<List<ServerGroup>>> {
     request.answer().await
 }
 
 /// Show a server group and the nodes of its members.
-#[utoipa::path(get, path = "/v1/server-groups/{group}", tag = "server-groups",
+#[documented(get, path = "/v1/server-groups/{group}", tag = "server-groups",
     params(("group" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = ServerGroup)))]
 async fn show(request: ShowRequest<ServerGroup>) -> Result<Answer<ServerGroup>> {
@@ -51,7 +52,7 @@ async fn show(request: ShowRequest<ServerGroup>) -> Result<Answer<ServerGroup>> 
 }
 
 /// Change a server group's name or `max_server_per_host`.
-#[utoipa::path(patch, path = "/v1/server-groups/{group}", tag = "server-groups",
+#[documented(patch, path = "/v1/server-groups/{group}", tag = "server-groups",
     params(("group" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchServerGroup,
     responses((status = 200, body = ServerGroup)))]
@@ -67,7 +68,7 @@ async fn patch(
 /// Delete a server group.
 ///
 /// The request is refused while the group has members.
-#[utoipa::path(delete, path = "/v1/server-groups/{group}", tag = "server-groups",
+#[documented(delete, path = "/v1/server-groups/{group}", tag = "server-groups",
     params(("group" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

@@ -8,6 +8,7 @@ use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::{Extension, Json};
 use holm_api::Health;
+use holm_macros::documented;
 
 use super::metrics::render;
 use crate::app::{App, Shared};
@@ -24,7 +25,7 @@ pub fn routes() -> Vec<Route> {
 /// Check whether this node is ready to serve requests.
 ///
 /// Returns 200 if the node is ready, and 503 if it is not. Any response means that the node is live.
-#[utoipa::path(get, path = "/health", tag = "health",
+#[documented(get, path = "/health", tag = "health",
     responses((status = 200, body = Health), (status = 503, body = Health)))]
 async fn probe(State(app): State<Shared>) -> impl IntoResponse {
     let health = own_health(&app).await;
@@ -55,7 +56,7 @@ pub async fn own_health(app: &App) -> Health {
 /// Get metrics in the Prometheus text format.
 ///
 /// The values come from this node's own copy of the state.
-#[utoipa::path(get, path = "/metrics", tag = "health",
+#[documented(get, path = "/metrics", tag = "health",
     responses((status = 200, body = String, content_type = "text/plain")))]
 async fn metrics(
     State(app): State<Shared>,

@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use holm_api::{
     Checkpoint, Cluster, ClusterRecovery, Code, Member, ReadQuery, UnreportedNode, Upgrade, UpgradeBlocker,
 };
+use holm_macros::documented;
 use holm_model::State as Model;
 use holm_model::generation::advice_for_unreported;
 use holm_model::node::Node;
@@ -27,7 +28,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Show the cluster from the view of the responding node.
-#[utoipa::path(get, path = "/v1/cluster", tag = "cluster", params(ReadQuery),
+#[documented(get, path = "/v1/cluster", tag = "cluster", params(ReadQuery),
     responses((status = 200, body = Cluster)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<Cluster>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
@@ -39,7 +40,7 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
 ///
 /// Afterwards you can use the features of the new release, and older releases can no longer start. A request that
 /// uses a new feature also raises the version.
-#[utoipa::path(post, path = "/v1/cluster/upgrade", tag = "cluster", params(WriteHeaders),
+#[documented(post, path = "/v1/cluster/upgrade", tag = "cluster", params(WriteHeaders),
     responses((status = 200, body = Cluster)))]
 async fn upgrade(
     State(app): State<Shared>,
@@ -123,7 +124,7 @@ fn recovery(state: &Model) -> ClusterRecovery {
 /// Show the hash of the state that this node has applied.
 ///
 /// Nodes at the same log index have the same hash. This request works without a leader.
-#[utoipa::path(get, path = "/v1/cluster/checkpoint", tag = "cluster",
+#[documented(get, path = "/v1/cluster/checkpoint", tag = "cluster",
     responses((status = 200, body = Checkpoint)))]
 pub async fn checkpoint(State(app): State<Shared>) -> Result<Answer<Checkpoint>> {
     // Callers need no credential, and the hash of a large state costs milliseconds: it is computed once for each log index.

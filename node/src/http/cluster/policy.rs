@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{BeginFreeze, BoundedValue, ClusterPolicy, Code, Freeze, PatchClusterPolicy, ReadQuery};
+use holm_macros::documented;
 use holm_model::cluster_policy::{
     self, AUTOSTART_WAIT_MS_MAX, FAILOVER_NODES_MIN, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, MARGIN_MS_MAX,
     MARGIN_MS_MIN, MIGRATIONS_PER_NODE_MAX,
@@ -25,7 +26,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Show the cluster's policy for leases, fencing, migrations, replicated disks and the start of VMs after a reboot.
-#[utoipa::path(get, path = "/v1/policy", tag = "policy", params(ReadQuery),
+#[documented(get, path = "/v1/policy", tag = "policy", params(ReadQuery),
     responses((status = 200, body = ClusterPolicy)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<ClusterPolicy>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
@@ -37,7 +38,7 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
 /// Change the cluster's policy.
 ///
 /// A shorter lease time affects fencing after the earlier leases have expired.
-#[utoipa::path(patch, path = "/v1/policy", tag = "policy", params(WriteHeaders, MatchHeader),
+#[documented(patch, path = "/v1/policy", tag = "policy", params(WriteHeaders, MatchHeader),
     request_body = PatchClusterPolicy,
     responses((status = 200, body = ClusterPolicy)))]
 async fn patch(
@@ -54,7 +55,7 @@ async fn patch(
 /// Show the current freeze.
 ///
 /// Returns 404 if the cluster is not frozen.
-#[utoipa::path(get, path = "/v1/freeze", tag = "policy", params(ReadQuery),
+#[documented(get, path = "/v1/freeze", tag = "policy", params(ReadQuery),
     responses((status = 200, body = Freeze)))]
 async fn show_freeze(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<Freeze>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
@@ -66,7 +67,7 @@ async fn show_freeze(State(app): State<Shared>, Query(query): Query<ReadQuery>) 
 ///
 /// Every node that receives the freeze keeps its leases until the freeze ends. No node is fenced until the freeze,
 /// one lease time and the margin have passed.
-#[utoipa::path(put, path = "/v1/freeze", tag = "policy", params(WriteHeaders),
+#[documented(put, path = "/v1/freeze", tag = "policy", params(WriteHeaders),
     request_body = BeginFreeze,
     responses((status = 200, body = Freeze)))]
 async fn begin_freeze(State(app): State<Shared>, change: Change<BeginFreeze>) -> Result<Answer<Freeze>> {
@@ -76,7 +77,7 @@ async fn begin_freeze(State(app): State<Shared>, change: Change<BeginFreeze>) ->
 /// End a freeze.
 ///
 /// New leases have their normal length again. Fencing waits until the long leases of the freeze have expired.
-#[utoipa::path(delete, path = "/v1/freeze", tag = "policy", params(WriteHeaders),
+#[documented(delete, path = "/v1/freeze", tag = "policy", params(WriteHeaders),
     responses((status = 200, body = Freeze)))]
 async fn end_freeze(
     State(app): State<Shared>,

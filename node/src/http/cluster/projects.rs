@@ -6,6 +6,7 @@ use std::ops::RangeBounds;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{CreateProject, Deleted, List, ListQuery, PatchProject, Project, ReadQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{ProjectId, State as Model, project};
 
@@ -30,7 +31,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// Each project has its own names, quotas and placement rules, and a token can be limited to it. Requests select a
 /// project with `Holm-Project`.
-#[utoipa::path(post, path = "/v1/projects", tag = "projects", params(WriteHeaders),
+#[documented(post, path = "/v1/projects", tag = "projects", params(WriteHeaders),
     request_body = CreateProject,
     responses((status = 201, body = Project)))]
 async fn create(State(app): State<Shared>, change: Change<CreateProject>) -> Result<Answer<Project>> {
@@ -43,14 +44,14 @@ async fn create(State(app): State<Shared>, change: Change<CreateProject>) -> Res
 /// List projects by name.
 ///
 /// The project `default` always exists.
-#[utoipa::path(get, path = "/v1/projects", tag = "projects", params(ListQuery),
+#[documented(get, path = "/v1/projects", tag = "projects", params(ListQuery),
     responses((status = 200, body = List<Project>)))]
 async fn list(request: ListRequest<Project>) -> Result<Answer<List<Project>>> {
     request.answer().await
 }
 
 /// Show a project and the number of its records.
-#[utoipa::path(get, path = "/v1/projects/{project}", tag = "projects",
+#[documented(get, path = "/v1/projects/{project}", tag = "projects",
     params(("project" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = Project)))]
 async fn show(request: ShowRequest<Project>) -> Result<Answer<Project>> {
@@ -60,7 +61,7 @@ async fn show(request: ShowRequest<Project>) -> Result<Answer<Project>> {
 /// Change a project's description.
 ///
 /// The name cannot be changed, because all records refer to the project by name.
-#[utoipa::path(patch, path = "/v1/projects/{project}", tag = "projects",
+#[documented(patch, path = "/v1/projects/{project}", tag = "projects",
     params(("project" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchProject,
     responses((status = 200, body = Project)))]
@@ -77,7 +78,7 @@ async fn patch(
 ///
 /// The request is refused while the project has VMs (also in cells), server groups, images, volumes, networks, key
 /// pairs, access tokens or a quota. The project `default` cannot be deleted.
-#[utoipa::path(delete, path = "/v1/projects/{project}", tag = "projects",
+#[documented(delete, path = "/v1/projects/{project}", tag = "projects",
     params(("project" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

@@ -6,6 +6,7 @@ use std::ops::RangeBounds;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use holm_api::{LendQuota, List, ListQuery, Quota, QuotaClass, ReadQuery, SetQuota};
+use holm_macros::documented;
 use holm_model::cell::Loan;
 use holm_model::{ClusterId, ResourceClass, Resources, State as Model, quota};
 
@@ -26,14 +27,14 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// List the quotas of all projects.
-#[utoipa::path(get, path = "/v1/quotas", tag = "quotas", params(ListQuery),
+#[documented(get, path = "/v1/quotas", tag = "quotas", params(ListQuery),
     responses((status = 200, body = List<Quota>)))]
 async fn list(request: ListRequest<Quota>) -> Result<Answer<List<Quota>>> {
     request.answer().await
 }
 
 /// Show a project's limits and usage.
-#[utoipa::path(get, path = "/v1/quotas/{project}", tag = "quotas",
+#[documented(get, path = "/v1/quotas/{project}", tag = "quotas",
     params(("project" = String, Path, description = "Name or id of the project"), ReadQuery),
     responses((status = 200, body = Quota)))]
 async fn show(
@@ -50,7 +51,7 @@ async fn show(
 /// Change the limits of a project.
 ///
 /// A limit below the current usage prevents new records, but does not remove existing ones.
-#[utoipa::path(put, path = "/v1/quotas/{project}", tag = "quotas",
+#[documented(put, path = "/v1/quotas/{project}", tag = "quotas",
     params(("project" = String, Path, description = "Name or id of the project"), WriteHeaders),
     request_body = SetQuota,
     responses((status = 200, body = Quota)))]
@@ -70,7 +71,7 @@ async fn set(
 ///
 /// VMs that are created directly in the cell use this share, so the cell can create VMs while it is disconnected.
 /// VMs that are created through this cluster do not use it.
-#[utoipa::path(put, path = "/v1/quotas/{project}/cells/{cell}", tag = "quotas",
+#[documented(put, path = "/v1/quotas/{project}/cells/{cell}", tag = "quotas",
     params(("project" = String, Path, description = "Name or id of the project"),
         ("cell" = String, Path, description = "Name or id of the cell"), WriteHeaders),
     request_body = LendQuota,

@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{ReadQuery, RebootCluster, RebootClusterQuery, RollingReboot};
+use holm_macros::documented;
 use holm_model::State as Model;
 
 use crate::app::Shared;
@@ -20,7 +21,7 @@ pub fn routes() -> Vec<Route> {
 /// Show the latest rolling reboot.
 ///
 /// Returns 404 if the cluster has had none.
-#[utoipa::path(get, path = "/v1/cluster/reboot", tag = "cluster", params(ReadQuery),
+#[documented(get, path = "/v1/cluster/reboot", tag = "cluster", params(ReadQuery),
     responses((status = 200, body = RollingReboot)))]
 async fn show_reboot(
     State(app): State<Shared>,
@@ -34,7 +35,7 @@ async fn show_reboot(
 ///
 /// The leader drains each node by migration, reboots it and checks it, and stops at the first problem. The request is
 /// refused if an obstacle is already known. With `dry_run`, the response is only a plan.
-#[utoipa::path(post, path = "/v1/cluster/reboot", tag = "cluster", params(RebootClusterQuery, WriteHeaders),
+#[documented(post, path = "/v1/cluster/reboot", tag = "cluster", params(RebootClusterQuery, WriteHeaders),
     request_body = Option<RebootCluster>,
     responses((status = 202, body = RollingReboot), (status = 200, body = RollingReboot)))]
 async fn begin_reboot(
@@ -55,7 +56,7 @@ async fn begin_reboot(
 /// Cancel the rolling reboot.
 ///
 /// A node that has accepted the request to reboot stays in maintenance. Any other returns to service.
-#[utoipa::path(delete, path = "/v1/cluster/reboot", tag = "cluster", params(WriteHeaders),
+#[documented(delete, path = "/v1/cluster/reboot", tag = "cluster", params(WriteHeaders),
     responses((status = 200, body = RollingReboot)))]
 async fn cancel_reboot(
     State(app): State<Shared>,

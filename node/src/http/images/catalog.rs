@@ -2,6 +2,7 @@
 
 use axum::Json;
 use holm_api::catalog::{self, ImageCatalog};
+use holm_macros::documented;
 
 use crate::http::server::{Route, route};
 
@@ -13,7 +14,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// Nodes do not download these images. A client downloads one, verifies its checksum, and imports it under `image_name`. A new VM
 /// can then refer to it by either name.
-#[utoipa::path(get, path = "/v1/image-catalog", tag = "images", responses((status = 200, body = ImageCatalog)))]
+#[documented(get, path = "/v1/image-catalog", tag = "images", responses((status = 200, body = ImageCatalog)))]
 async fn list_catalog() -> Json<ImageCatalog> {
     Json(ImageCatalog { items: catalog::all() })
 }

@@ -6,6 +6,7 @@ use axum::body::Body;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::{HeaderMap, StatusCode, header, request};
 use holm_api::{Code, CreateImageQuery, Image, header as holm};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 
 use super::convert;
@@ -23,7 +24,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The body is the file. A disk can be raw, qcow2, vmdk, vdi, vhd, vhdx or ova, and it can be compressed or in an
 /// archive.
-#[utoipa::path(post, path = "/v1/images", tag = "images",
+#[documented(post, path = "/v1/images", tag = "images",
     params(CreateImageQuery, WriteHeaders,
         ("property" = Option<Vec<String>>, Query, description = "KEY=VALUE, once for each property"),
         ("Holm-Sha256" = Option<String>, Header, description = "The expected SHA-256 of the file, in hex")),

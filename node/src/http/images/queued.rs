@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Deleted, List, PatchImage, ProjectListQuery, QueueImage, QueuedImage, ReadQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{ImageId, State as Model, image};
 
@@ -27,7 +28,7 @@ pub fn routes() -> Vec<Route> {
 /// Create an image without its file.
 ///
 /// It reserves the name and the id. `POST /v1/images` with the same name adds the file, and the image then moves to `/v1/images`.
-#[utoipa::path(post, path = "/v1/queued-images", tag = "queued-images", params(WriteHeaders),
+#[documented(post, path = "/v1/queued-images", tag = "queued-images", params(WriteHeaders),
     request_body = QueueImage,
     responses((status = 201, body = QueuedImage)))]
 async fn create(State(app): State<Shared>, change: Change<QueueImage>) -> Result<Answer<QueuedImage>> {
@@ -36,14 +37,14 @@ async fn create(State(app): State<Shared>, change: Change<QueueImage>) -> Result
 }
 
 /// List the queued images of the project.
-#[utoipa::path(get, path = "/v1/queued-images", tag = "queued-images", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/queued-images", tag = "queued-images", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<QueuedImage>)))]
 async fn list(request: ListRequest<QueuedImage>) -> Result<Answer<List<QueuedImage>>> {
     request.answer().await
 }
 
 /// Show a queued image.
-#[utoipa::path(get, path = "/v1/queued-images/{image}", tag = "queued-images",
+#[documented(get, path = "/v1/queued-images/{image}", tag = "queued-images",
     params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = QueuedImage)))]
 async fn show(request: ShowRequest<QueuedImage>) -> Result<Answer<QueuedImage>> {
@@ -51,7 +52,7 @@ async fn show(request: ShowRequest<QueuedImage>) -> Result<Answer<QueuedImage>> 
 }
 
 /// Change the name or the properties of a queued image.
-#[utoipa::path(patch, path = "/v1/queued-images/{image}", tag = "queued-images",
+#[documented(patch, path = "/v1/queued-images/{image}", tag = "queued-images",
     params(("image" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchImage,
     responses((status = 200, body = QueuedImage)))]
@@ -65,7 +66,7 @@ async fn update(
 }
 
 /// Delete a queued image.
-#[utoipa::path(delete, path = "/v1/queued-images/{image}", tag = "queued-images",
+#[documented(delete, path = "/v1/queued-images/{image}", tag = "queued-images",
     params(("image" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

@@ -4,6 +4,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use holm_api::{Code, Deleted, Image, List, PatchImage, ProjectListQuery, ReadQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{ImageId, State as Model, image};
 
@@ -29,14 +30,14 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// List the images of the project and of `default`, oldest first.
-#[utoipa::path(get, path = "/v1/images", tag = "images", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/images", tag = "images", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Image>)))]
 async fn list(request: ListRequest<Image>) -> Result<Answer<List<Image>>> {
     request.answer().await
 }
 
 /// Show an image.
-#[utoipa::path(get, path = "/v1/images/{image}", tag = "images",
+#[documented(get, path = "/v1/images/{image}", tag = "images",
     params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Image)))]
 async fn show(request: ShowRequest<Image>) -> Result<Answer<Image>> {
@@ -46,7 +47,7 @@ async fn show(request: ShowRequest<Image>) -> Result<Answer<Image>> {
 /// Change the name or the properties of an image.
 ///
 /// Existing VMs keep the properties that they were created with.
-#[utoipa::path(patch, path = "/v1/images/{image}", tag = "images",
+#[documented(patch, path = "/v1/images/{image}", tag = "images",
     params(("image" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchImage,
     responses((status = 200, body = Image)))]
@@ -60,7 +61,7 @@ async fn update(State(app): State<Shared>, name: Named, change: Change<PatchImag
 /// Delete an image.
 ///
 /// The request is refused while a VM uses the image.
-#[utoipa::path(delete, path = "/v1/images/{image}", tag = "images",
+#[documented(delete, path = "/v1/images/{image}", tag = "images",
     params(("image" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
@@ -71,7 +72,7 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
 /// Download an image's file.
 ///
 /// The file comes from this node or from another node that holds it. `Range` is supported.
-#[utoipa::path(get, path = "/v1/images/{image}/data", tag = "images",
+#[documented(get, path = "/v1/images/{image}/data", tag = "images",
     params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader,
         ("Range" = Option<String>, Header, description = "One range of bytes")),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream"),

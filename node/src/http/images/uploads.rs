@@ -3,6 +3,7 @@
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use holm_api::{Code, Upload, UploadQuery};
+use holm_macros::documented;
 use uuid::Uuid;
 
 use crate::app::Shared;
@@ -27,7 +28,7 @@ fn id(Named(name): Named) -> Result<Uuid> {
 /// Upload a part of a file.
 ///
 /// The first part begins the upload. `POST /v1/images?upload=ID` creates an image from the complete file.
-#[utoipa::path(put, path = "/v1/uploads/{upload}", tag = "uploads",
+#[documented(put, path = "/v1/uploads/{upload}", tag = "uploads",
     params(("upload" = Uuid, Path, description = "A UUID that the client chooses"), UploadQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses((status = 200, body = Upload)))]
@@ -44,7 +45,7 @@ async fn append(
 }
 
 /// Show how much of a file was received.
-#[utoipa::path(get, path = "/v1/uploads/{upload}", tag = "uploads",
+#[documented(get, path = "/v1/uploads/{upload}", tag = "uploads",
     params(("upload" = Uuid, Path, description = "A UUID that the client chooses")),
     responses((status = 200, body = Upload)))]
 async fn show(State(app): State<Shared>, name: Named) -> Result<axum::Json<Upload>> {
@@ -52,7 +53,7 @@ async fn show(State(app): State<Shared>, name: Named) -> Result<axum::Json<Uploa
 }
 
 /// Cancel an upload.
-#[utoipa::path(delete, path = "/v1/uploads/{upload}", tag = "uploads",
+#[documented(delete, path = "/v1/uploads/{upload}", tag = "uploads",
     params(("upload" = Uuid, Path, description = "A UUID that the client chooses")),
     responses((status = 204)))]
 async fn delete(State(app): State<Shared>, caller: Caller, name: Named) -> Result<StatusCode> {

@@ -1,6 +1,7 @@
 //! `/v1/empty-networks`: networks that have no subnet yet.
 
 use holm_api::{Deleted, EmptyNetwork, List, ProjectListQuery, ReadQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{NetworkId, State as Model, network};
 
@@ -18,14 +19,14 @@ pub fn routes() -> Vec<Route> {
 /// List the project's networks that have no subnet.
 ///
 /// OpenStack clients create them. A network moves to `/v1/networks` when it gets its subnet.
-#[utoipa::path(get, path = "/v1/empty-networks", tag = "empty-networks", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/empty-networks", tag = "empty-networks", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<EmptyNetwork>)))]
 async fn list(request: ListRequest<EmptyNetwork>) -> Result<Answer<List<EmptyNetwork>>> {
     request.answer().await
 }
 
 /// Show a network that has no subnet.
-#[utoipa::path(get, path = "/v1/empty-networks/{network}", tag = "empty-networks",
+#[documented(get, path = "/v1/empty-networks/{network}", tag = "empty-networks",
     params(("network" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = EmptyNetwork)))]
 async fn show(request: ShowRequest<EmptyNetwork>) -> Result<Answer<EmptyNetwork>> {
@@ -33,7 +34,7 @@ async fn show(request: ShowRequest<EmptyNetwork>) -> Result<Answer<EmptyNetwork>
 }
 
 /// Delete a network that has no subnet.
-#[utoipa::path(delete, path = "/v1/empty-networks/{network}", tag = "empty-networks",
+#[documented(delete, path = "/v1/empty-networks/{network}", tag = "empty-networks",
     params(("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use holm_api::HostInterfaces;
+use holm_macros::documented;
 use holm_model::reply::Kind;
 
 use crate::app::Shared;
@@ -20,7 +21,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// List the network interfaces of a node's host, with the service that manages each of them.
-#[utoipa::path(get, path = "/v1/nodes/{node}/interfaces", tag = "networks",
+#[documented(get, path = "/v1/nodes/{node}/interfaces", tag = "networks",
     params(("node" = String, Path, description = "Name or id")),
     responses((status = 200, body = HostInterfaces)))]
 async fn list_interfaces(State(app): State<Shared>, name: Named, request: Request) -> Result<Response> {

@@ -2,6 +2,7 @@
 
 use axum::extract::State;
 use holm_api::{Reachability, ReachabilityQuery};
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, ProjectHeader, Query, Route, route};
@@ -12,7 +13,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Explain whether a connection would pass, and which route, rule or node condition decides that.
-#[utoipa::path(get, path = "/v1/reachability", tag = "networks", params(ReachabilityQuery, ProjectHeader),
+#[documented(get, path = "/v1/reachability", tag = "networks", params(ReachabilityQuery, ProjectHeader),
     responses((status = 200, body = Reachability)))]
 async fn explain_connection(
     State(app): State<Shared>,

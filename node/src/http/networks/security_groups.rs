@@ -6,6 +6,7 @@ use holm_api::{
     CreateSecurityGroup, Deleted, List, PatchSecurityGroup, ProjectListQuery, ReadQuery, SecurityGroup,
     SecurityRule,
 };
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::security_group::{self, Remote, Rule, protocol_name};
 use holm_model::{SecurityGroupId, State as Model};
@@ -28,7 +29,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Create a security group.
-#[utoipa::path(post, path = "/v1/security-groups", tag = "security-groups", params(WriteHeaders),
+#[documented(post, path = "/v1/security-groups", tag = "security-groups", params(WriteHeaders),
     request_body = CreateSecurityGroup,
     responses((status = 201, body = SecurityGroup)))]
 async fn create(
@@ -41,14 +42,14 @@ async fn create(
 }
 
 /// List the security groups of the project.
-#[utoipa::path(get, path = "/v1/security-groups", tag = "security-groups", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/security-groups", tag = "security-groups", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<SecurityGroup>)))]
 async fn list(request: ListRequest<SecurityGroup>) -> Result<Answer<List<SecurityGroup>>> {
     request.answer().await
 }
 
 /// Show a security group.
-#[utoipa::path(get, path = "/v1/security-groups/{group}", tag = "security-groups",
+#[documented(get, path = "/v1/security-groups/{group}", tag = "security-groups",
     params(("group" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = SecurityGroup)))]
 async fn show(request: ShowRequest<SecurityGroup>) -> Result<Answer<SecurityGroup>> {
@@ -58,7 +59,7 @@ async fn show(request: ShowRequest<SecurityGroup>) -> Result<Answer<SecurityGrou
 /// Add or remove rules of a security group.
 ///
 /// The change applies to running VMs. Removing a rule ends the connections that only it allowed.
-#[utoipa::path(patch, path = "/v1/security-groups/{group}", tag = "security-groups",
+#[documented(patch, path = "/v1/security-groups/{group}", tag = "security-groups",
     params(("group" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchSecurityGroup,
     responses((status = 200, body = SecurityGroup)))]
@@ -75,7 +76,7 @@ async fn update(
 /// Delete a security group.
 ///
 /// The request is refused while an interface is in the group, or a rule of another group names it.
-#[utoipa::path(delete, path = "/v1/security-groups/{group}", tag = "security-groups",
+#[documented(delete, path = "/v1/security-groups/{group}", tag = "security-groups",
     params(("group" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

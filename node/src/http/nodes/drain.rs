@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use holm_api::{BeginMaintenance, Code, DrainNode, DrainProgress, DrainQuery, Node, ReadQuery};
+use holm_macros::documented;
 use holm_model::reply::Kind;
 use holm_model::{State as Model, node};
 use holm_sched::Policy;
@@ -37,7 +38,7 @@ pub fn routes() -> Vec<Route> {
 /// `migrate`, all its VMs migrate with their disks instead. If the node is already being drained, the given fields change,
 /// and migrations that failed or were cancelled are tried again. With `dry_run`, the response describes the result and the
 /// node is not changed.
-#[utoipa::path(post, path = "/v1/nodes/{node}/drain", tag = "nodes",
+#[documented(post, path = "/v1/nodes/{node}/drain", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), DrainQuery, WriteHeaders, MatchHeader),
     request_body = Option<DrainNode>,
     responses((status = 202, body = DrainProgress), (status = 200, body = DrainProgress)))]
@@ -66,7 +67,7 @@ async fn drain(
 }
 
 /// Show the VMs that remain on a node during a drain, and the next step for each.
-#[utoipa::path(get, path = "/v1/nodes/{node}/drain", tag = "nodes",
+#[documented(get, path = "/v1/nodes/{node}/drain", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = DrainProgress)))]
 async fn show_drain(
@@ -84,7 +85,7 @@ async fn show_drain(
 ///
 /// VMs that have moved do not return, and stopped VMs stay off. Migrations that have not been handed over are
 /// cancelled. The node stays cordoned until you uncordon it.
-#[utoipa::path(delete, path = "/v1/nodes/{node}/drain", tag = "nodes",
+#[documented(delete, path = "/v1/nodes/{node}/drain", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 200, body = Node)))]
 async fn cancel_drain(
@@ -100,7 +101,7 @@ async fn cancel_drain(
 ///
 /// The node is cordoned and drained. It is not fenced until the maintenance ends, even while it is off or
 /// rebooting.
-#[utoipa::path(put, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
+#[documented(put, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = Option<BeginMaintenance>,
     responses((status = 202, body = Node)))]
@@ -117,7 +118,7 @@ async fn begin_maintenance(
 /// End maintenance of a node.
 ///
 /// The node accepts VMs again, and the VMs that its drain stopped are started.
-#[utoipa::path(delete, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
+#[documented(delete, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 200, body = Node)))]
 async fn end_maintenance(

@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Deleted, List, ListQuery, Node, PatchNode, ReadQuery, RemoveNodeQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{NodeId, State as Model};
 
@@ -24,14 +25,14 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// List nodes.
-#[utoipa::path(get, path = "/v1/nodes", tag = "nodes", params(ListQuery),
+#[documented(get, path = "/v1/nodes", tag = "nodes", params(ListQuery),
     responses((status = 200, body = List<Node>)))]
 async fn list(request: ListRequest<Node>) -> Result<Answer<List<Node>>> {
     request.answer().await
 }
 
 /// Show a node.
-#[utoipa::path(get, path = "/v1/nodes/{node}", tag = "nodes",
+#[documented(get, path = "/v1/nodes/{node}", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = Node)))]
 async fn show(request: ShowRequest<Node>) -> Result<Answer<Node>> {
@@ -41,7 +42,7 @@ async fn show(request: ShowRequest<Node>) -> Result<Answer<Node>> {
 /// Cordon or uncordon a node, or change its labels, taints, traits and inventory overrides.
 ///
 /// `enabled: false` cordons the node. Running VMs stay on it.
-#[utoipa::path(patch, path = "/v1/nodes/{node}", tag = "nodes",
+#[documented(patch, path = "/v1/nodes/{node}", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchNode,
     responses((status = 200, body = Node)))]
@@ -57,7 +58,7 @@ async fn patch(
 /// Remove a node permanently.
 ///
 /// The request is refused while VMs are placed on the node, unless you confirm that the machine is off.
-#[utoipa::path(delete, path = "/v1/nodes/{node}", tag = "nodes",
+#[documented(delete, path = "/v1/nodes/{node}", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), RemoveNodeQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
 async fn remove(Query(query): Query<RemoveNodeQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {

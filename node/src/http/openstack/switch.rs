@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{OpenStackStatus, ReadQuery, SetOpenStack};
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, Query, Route, WriteHeaders, route};
@@ -13,7 +14,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Show whether the nodes serve the OpenStack API.
-#[utoipa::path(get, path = "/v1/openstack", tag = "openstack", params(ReadQuery),
+#[documented(get, path = "/v1/openstack", tag = "openstack", params(ReadQuery),
     responses((status = 200, body = OpenStackStatus)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<OpenStackStatus>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
@@ -21,7 +22,7 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
 }
 
 /// Turn the OpenStack API on or off.
-#[utoipa::path(put, path = "/v1/openstack", tag = "openstack", params(WriteHeaders),
+#[documented(put, path = "/v1/openstack", tag = "openstack", params(WriteHeaders),
     request_body = SetOpenStack,
     responses((status = 200, body = OpenStackStatus)))]
 async fn set(State(app): State<Shared>, change: Change<SetOpenStack>) -> Result<Answer<OpenStackStatus>> {

@@ -11,6 +11,7 @@ use axum::extract::State;
 use holm_api::{
     AllocationCandidates, Candidate, CandidatesQuery, ClassSummary, HostVerdict, ProviderSummary,
 };
+use holm_macros::documented;
 use holm_model::feasible::{self, RESOURCES, claim_of};
 use holm_model::flavor::Size;
 use holm_model::node::Node;
@@ -36,7 +37,7 @@ pub fn routes() -> Vec<Route> {
 /// List the nodes that would accept a VM now.
 ///
 /// All enabled filters apply, except the filters that depend on the image.
-#[utoipa::path(get, path = "/v1/allocation-candidates", tag = "allocation-candidates",
+#[documented(get, path = "/v1/allocation-candidates", tag = "allocation-candidates",
     params(CandidatesQuery, ProjectHeader,
         ("required" = Option<Vec<String>>, Query, description = "Required traits. `A,!B` selects nodes with A and without B. `in:A,B` selects nodes with either. If \
              you repeat the parameter, all conditions apply."),

@@ -2,6 +2,7 @@
 
 use axum::extract::State;
 use holm_api::{Explanation, ReadQuery};
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, Named, ProjectHeader, Query, Route, route};
@@ -16,7 +17,7 @@ pub fn routes() -> Vec<Route> {
 /// Explain a VM's placement, node by node.
 ///
 /// For a VM that has a node, `migration` shows where it would migrate now, or the obstacles.
-#[utoipa::path(get, path = "/v1/vms/{vm}/explain", tag = "vms",
+#[documented(get, path = "/v1/vms/{vm}/explain", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Explanation)))]
 async fn explain(

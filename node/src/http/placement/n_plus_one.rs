@@ -2,6 +2,7 @@
 
 use axum::extract::State;
 use holm_api::{NPlusOneVerdict, NodeLoss, ReadQuery};
+use holm_macros::documented;
 use holm_model::State as Model;
 use holm_sched::n_plus_one::Loss;
 use holm_sched::what_if::{Voters, hindrances_of_any_loss};
@@ -16,7 +17,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Check whether the cluster could lose any one node and still run its failover VMs.
-#[utoipa::path(get, path = "/v1/n-plus-one", tag = "what-if", params(ReadQuery),
+#[documented(get, path = "/v1/n-plus-one", tag = "what-if", params(ReadQuery),
     responses((status = 200, body = NPlusOneVerdict)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<NPlusOneVerdict>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;

@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Rebalance, RebalanceQuery, StartRebalance};
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, Query, Route, WriteHeaders, route};
@@ -14,7 +15,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Plan moves for a better balance, without starting them.
-#[utoipa::path(get, path = "/v1/rebalance", tag = "rebalance", params(RebalanceQuery),
+#[documented(get, path = "/v1/rebalance", tag = "rebalance", params(RebalanceQuery),
     responses((status = 200, body = Rebalance)))]
 async fn plan(State(app): State<Shared>, Query(query): Query<RebalanceQuery>) -> Result<Answer<Rebalance>> {
     let (snapshot, plan) = rebalance::plan(&app, &query).await?;
@@ -25,7 +26,7 @@ async fn plan(State(app): State<Shared>, Query(query): Query<RebalanceQuery>) ->
 ///
 /// Only a few moves begin at a time, and only if the destination has enough capacity now. Repeat the request for
 /// the remaining moves. Each VM is stopped, and then started on its new node. With `migrate`, it migrates instead.
-#[utoipa::path(post, path = "/v1/rebalance", tag = "rebalance", params(WriteHeaders),
+#[documented(post, path = "/v1/rebalance", tag = "rebalance", params(WriteHeaders),
     request_body = StartRebalance,
     responses((status = 202, body = Rebalance), (status = 200, description = "No move can begin now", body = Rebalance)))]
 async fn start(

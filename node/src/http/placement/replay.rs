@@ -3,6 +3,7 @@
 
 use axum::extract::State;
 use holm_api::{Code, ReadQuery, Replay};
+use holm_macros::documented;
 use holm_model::State as Model;
 use holm_model::vm::Decision;
 use holm_raft::HistoryError;
@@ -19,7 +20,7 @@ pub fn routes() -> Vec<Route> {
 /// Repeat the last placement decision about a VM, and compare the results.
 ///
 /// The decision is repeated on the state on which it was made.
-#[utoipa::path(get, path = "/v1/vms/{vm}/replay", tag = "vms",
+#[documented(get, path = "/v1/vms/{vm}/replay", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Replay)))]
 async fn replay(

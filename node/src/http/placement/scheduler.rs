@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{ReadQuery, SchedulerPolicy, SetSchedulerPolicy};
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, MatchHeader, NoBody, Query, Route, WriteHeaders, route};
@@ -20,7 +21,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Show the scheduler's policy, and all known filters and weighers.
-#[utoipa::path(get, path = "/v1/scheduler", tag = "scheduler", params(ReadQuery),
+#[documented(get, path = "/v1/scheduler", tag = "scheduler", params(ReadQuery),
     responses((status = 200, body = SchedulerPolicy)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<SchedulerPolicy>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
@@ -33,7 +34,7 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
 /// Replace the scheduler's policy.
 ///
 /// The policy applies from the next decision. VMs that are already placed do not move.
-#[utoipa::path(put, path = "/v1/scheduler", tag = "scheduler", params(WriteHeaders, MatchHeader),
+#[documented(put, path = "/v1/scheduler", tag = "scheduler", params(WriteHeaders, MatchHeader),
     request_body = SetSchedulerPolicy,
     responses((status = 200, body = SchedulerPolicy)))]
 async fn set(
@@ -44,7 +45,7 @@ async fn set(
 }
 
 /// Restore the default policy.
-#[utoipa::path(delete, path = "/v1/scheduler", tag = "scheduler", params(WriteHeaders, MatchHeader),
+#[documented(delete, path = "/v1/scheduler", tag = "scheduler", params(WriteHeaders, MatchHeader),
     responses((status = 200, body = SchedulerPolicy)))]
 async fn reset(
     State(app): State<Shared>,

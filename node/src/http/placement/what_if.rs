@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use holm_api::{Code, LostCopy, Move, PlannedPlacement, ReadQuery, StayReason, WhatIf};
+use holm_macros::documented;
 use holm_model::reply::Kind;
 use holm_model::{NodeId, State as Model};
 use holm_sched::what_if::{self, Voters};
@@ -21,7 +22,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Show where VMs would be placed if their nodes were lost or drained.
-#[utoipa::path(get, path = "/v1/what-if", tag = "what-if",
+#[documented(get, path = "/v1/what-if", tag = "what-if",
     params(ReadQuery,
         ("lose" = Option<Vec<String>>, Query, description = "A node that would be lost. You can repeat this parameter."),
         ("drain" = Option<Vec<String>>, Query, description = "A node that would be drained. You can repeat this parameter.")),

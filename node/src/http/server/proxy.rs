@@ -93,7 +93,7 @@ pub fn relay(
 ) -> Response {
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
         let theirs = hyper::upgrade::on(&mut response);
-        tokio::spawn(async move {
+        holm_vmm::task::spawn(async move {
             if let (Ok(ours), Ok(theirs)) = (ours.await, theirs.await) {
                 Session::join(session, TokioIo::new(ours), TokioIo::new(theirs)).await;
             }

@@ -8,25 +8,27 @@ use axum::extract::Request;
 use axum::http::Method;
 use axum::response::Response;
 use futures::future::BoxFuture;
-use utoipa::__dev::{SchemaReferences, Tags};
-use utoipa::openapi::path::Operation;
-use utoipa::openapi::{HttpMethod, RefOr, Schema};
 
 use super::rights::Rights;
 use crate::app::Shared;
 
 /// Declares a route with the least role and the [`Scope`](super::rights::Scope) that it requires.
 ///
-/// `route!(start, Operator, Project)` takes the method and the path from the handler's `#[utoipa::path]`.
+/// `route!(start, Operator, Project)` takes the method and the path from the handler's `#[documented]`.
 /// `route!(POST, path, join, Reader, Cluster)` declares a route that is not in the OpenAPI document.
 macro_rules! route {
     ($handler:ident, $role:ident, $scope:ident) => {
-        pastey::paste! {
-            $crate::http::server::route::Route::documented::<[<__path_ $handler>]>(
-                $crate::http::server::route!(@rights $role, $scope),
-                |request, app| axum::handler::Handler::call($handler, request, app),
-            )
-        }
+        pastey::paste! {{
+            let (method, path) = [<$handler:upper _ENDPOINT>];
+            $crate::http::server::route::Route {
+                method,
+                path: path.to_owned(),
+                rights: $crate::http::server::route!(@rights $role, $scope),
+                handler: |request, app| axum::handler::Handler::call($handler, request, app),
+                #[cfg(test)]
+                describe: Some($crate::http::server::description::describe::<[<__path_ $handler>]>),
+            }
+        }}
     };
     ($method:ident, $path:expr, $handler:ident, $role:ident, $scope:ident) => {
         $crate::http::server::route::Route::undocumented(
@@ -46,9 +48,6 @@ macro_rules! route {
 pub(crate) use route;
 
 type Handler = fn(Request, Shared) -> BoxFuture<'static, Response>;
-type Describe = fn(&mut Schemas) -> (Vec<HttpMethod>, Operation);
-/// The named schemas that operations refer to.
-pub type Schemas = Vec<(String, RefOr<Schema>)>;
 
 /// One method of one path.
 #[derive(Clone)]
@@ -58,46 +57,26 @@ pub struct Route {
     pub rights: Rights,
     pub handler: Handler,
     /// Builds the route's part of the OpenAPI document.
-    pub describe: Option<Describe>,
+    #[cfg(test)]
+    pub describe: Option<super::description::Describe>,
 }
 
 impl Route {
-    /// A route that `#[utoipa::path]` has described as `P`.
-    pub fn documented<P>(rights: Rights, handler: Handler) -> Self
-    where
-        P: utoipa::Path + SchemaReferences + Tags<'static>,
-    {
-        let describe = |schemas: &mut Schemas| {
-            P::schemas(schemas);
-            (P::methods(), tagged(P::operation(), &P::tags()))
-        };
-        Self { method: method(&P::methods()), path: P::path(), rights, handler, describe: Some(describe) }
-    }
-
     pub fn undocumented(method: Method, path: &str, rights: Rights, handler: Handler) -> Self {
-        Self { method, path: path.to_owned(), rights, handler, describe: None }
+        Self {
+            method,
+            path: path.to_owned(),
+            rights,
+            handler,
+            #[cfg(test)]
+            describe: None,
+        }
     }
 
     /// Lets cells, and clusters that are joining as cells, use the route.
     pub fn also_for_cells(mut self) -> Self {
         self.rights.for_cells = true;
         self
-    }
-}
-
-fn tagged(mut operation: Operation, tags: &[&str]) -> Operation {
-    operation.tags.get_or_insert_default().extend(tags.iter().map(|tag| (*tag).to_owned()));
-    operation
-}
-
-fn method(methods: &[HttpMethod]) -> Method {
-    match methods {
-        [HttpMethod::Get] => Method::GET,
-        [HttpMethod::Post] => Method::POST,
-        [HttpMethod::Put] => Method::PUT,
-        [HttpMethod::Patch] => Method::PATCH,
-        [HttpMethod::Delete] => Method::DELETE,
-        _ => panic!("a handler has exactly one of the methods GET, POST, PUT, PATCH and DELETE"),
     }
 }
 

@@ -41,7 +41,7 @@ where
     let client = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
     let is_framed = framing::is_requested(request.headers());
-    tokio::spawn(async move {
+    holm_vmm::task::spawn(async move {
         let Ok(client) = client.await.map(TokioIo::new) else { return };
         match is_framed {
             true => Session::during(session, framing::join(client, guest, on_error)).await,

@@ -69,7 +69,7 @@ impl Handshake {
     {
         let client = hyper::upgrade::on(&mut request);
         let session = Session::of(&request);
-        tokio::spawn(async move {
+        holm_vmm::task::spawn(async move {
             if let Ok(client) = client.await {
                 Session::during(session, Box::pin(relay(TokioIo::new(client), guest))).await;
             }

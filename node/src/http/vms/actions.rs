@@ -4,6 +4,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::Vm;
 use holm_api::vm::RenameVm;
+use holm_macros::documented;
 
 use super::records::powered;
 use crate::app::Shared;
@@ -23,7 +24,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The guest keeps its memory and gets no CPU time. The status becomes PAUSED when the node has paused it. If the node cannot,
 /// `pause_requested` becomes false again, and `fault` has the reason.
-#[utoipa::path(post, path = "/v1/vms/{vm}/pause", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/pause", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Vm)))]
 async fn pause_vm(
@@ -35,7 +36,7 @@ async fn pause_vm(
 }
 
 /// Resume a paused VM.
-#[utoipa::path(post, path = "/v1/vms/{vm}/resume", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/resume", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Vm)))]
 async fn resume_vm(
@@ -49,7 +50,7 @@ async fn resume_vm(
 /// Rename a VM.
 ///
 /// The VM keeps its id, addresses and disks. Its guest gets the new host name at its next start.
-#[utoipa::path(post, path = "/v1/vms/{vm}/rename", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/rename", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = RenameVm,
     responses((status = 200, body = Vm)))]

@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Vm, VolumeAttachment};
+use holm_macros::documented;
 
 use crate::app::{App, Shared};
 use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, changed, route};
@@ -17,7 +18,7 @@ pub fn routes() -> Vec<Route> {
 /// Attach a local or shared volume to a VM.
 ///
 /// A local volume that has no node yet gets the VM's node. The change is complete when the VM no longer has `pending`.
-#[utoipa::path(post, path = "/v1/vms/{vm}/attach", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/attach", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = VolumeAttachment,
     responses((status = 202, body = Vm)))]
@@ -33,7 +34,7 @@ async fn attach(
 /// Detach a volume from a VM, and keep the volume.
 ///
 /// Unmount the volume in the guest first. The volume stays in use until the VM no longer has `pending`.
-#[utoipa::path(post, path = "/v1/vms/{vm}/detach", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/detach", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = VolumeAttachment,
     responses((status = 202, body = Vm)))]

@@ -6,6 +6,7 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use holm_api::{BackupQuery, Vm};
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::proxy::forward;
@@ -28,7 +29,7 @@ pub fn routes() -> Vec<Route> {
 /// `holm vm backup` uses this route. The body is a sequence of parts. Each part has one byte for its kind, four
 /// bytes for its length, and its content. Kind 0 is a status message in JSON. Kind 1 is the next bytes of a disk,
 /// compressed with zstd. The root disk comes first, and the message `volume` begins each local volume.
-#[utoipa::path(get, path = "/v1/vms/{vm}/backup", tag = "vms",
+#[documented(get, path = "/v1/vms/{vm}/backup", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), BackupQuery, ProjectHeader),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 async fn backup(
@@ -52,7 +53,7 @@ async fn backup(
 ///
 /// This sets `last_backup_at`, which the alert `backup-too-old` watches. `holm vm backup` sends the request itself. Send it
 /// from your own backup tool after each successful run.
-#[utoipa::path(post, path = "/v1/vms/{vm}/backup/stored", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/backup/stored", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders),
     responses((status = 200, body = Vm)))]
 async fn backup_stored(

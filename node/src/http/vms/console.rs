@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Response};
 use futures::{Stream, StreamExt, stream};
 use holm_api::header::CONSOLE_PROTOCOL;
 use holm_api::{Code, LogQuery};
+use holm_macros::documented;
 use holm_model::actions::{self, VmAction};
 use holm_vmm::hypervisor;
 use tokio::io::AsyncReadExt;
@@ -33,7 +34,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Get the latest console output of the guest, as raw bytes.
-#[utoipa::path(get, path = "/v1/vms/{vm}/log", tag = "vms",
+#[documented(get, path = "/v1/vms/{vm}/log", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), LogQuery, ProjectHeader),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 async fn log(
@@ -131,7 +132,7 @@ fn overlap(printed: &[u8], live: &[u8]) -> usize {
 ///
 /// The connection is upgraded to `holm-console`, and then carries raw bytes in both directions. Browsers use a
 /// WebSocket instead. Its messages carry the same bytes, and a client's message can have up to 64 KiB.
-#[utoipa::path(get, path = "/v1/vms/{vm}/console", tag = "vms",
+#[documented(get, path = "/v1/vms/{vm}/console", tag = "vms",
     params(
         ("vm" = String, Path, description = "Name or id"),
         ProjectHeader,

@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{KeepCopy, Operation, Vm};
+use holm_macros::documented;
 
 use super::recovery::render;
 use crate::app::Shared;
@@ -18,7 +19,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The response is the operation that does the work. When it has succeeded, `replication.verification` of the VM has the
 /// result. Holm repairs differences with the data of the VM's node.
-#[utoipa::path(post, path = "/v1/vms/{vm}/copies/verify", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/copies/verify", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders),
     responses((status = 202, body = Operation)))]
 async fn verify_copies(
@@ -33,7 +34,7 @@ async fn verify_copies(
 ///
 /// Use this only if Holm cannot prove which copy is current. Writes that only the other copy has are lost. Without
 /// `accept_data_loss`, the request is refused with a description of the possible loss.
-#[utoipa::path(post, path = "/v1/vms/{vm}/copies/keep", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/copies/keep", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = KeepCopy,
     responses((status = 202, body = Vm)))]

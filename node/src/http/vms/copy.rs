@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{CloneVm, CreateVmImage, ImageChoice, Operation, Vm};
+use holm_macros::documented;
 
 use crate::app::{App, Shared};
 use crate::http::operations::begun;
@@ -25,7 +26,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The new VM is the `target` of the operation. It starts when its disks are complete, and is deleted if the operation does not
 /// succeed. `warnings` lists the settings that it does not get. A node that cannot take it is refused with `limit_reached`.
-#[utoipa::path(post, path = "/v1/vms/{vm}/clone", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/clone", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = CloneVm,
     responses((status = 202, body = Operation)))]
@@ -40,7 +41,7 @@ async fn clone_vm(
 /// Create an image from the root disk of a VM or of one of its snapshots.
 ///
 /// The image exists when the operation has succeeded. It contains the guest's secrets, and none of the VM's volumes.
-#[utoipa::path(post, path = "/v1/vms/{vm}/image", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/image", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = CreateVmImage,
     responses((status = 202, body = Operation)))]
@@ -56,7 +57,7 @@ async fn create_image(
 ///
 /// The data on the root disk is destroyed. The VM keeps its name, id, addresses, published ports, volumes and snapshots. A running
 /// VM is shut down, and is started again afterwards.
-#[utoipa::path(post, path = "/v1/vms/{vm}/rebuild", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/rebuild", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = Option<ImageChoice>,
     responses((status = 202, body = Operation)))]
@@ -69,7 +70,7 @@ async fn rebuild(
 }
 
 /// Boot a VM from a temporary copy of an image, with its root disk attached as the second disk.
-#[utoipa::path(post, path = "/v1/vms/{vm}/rescue", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/rescue", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = Option<ImageChoice>,
     responses((status = 202, body = Vm)))]
@@ -82,7 +83,7 @@ async fn rescue(
 }
 
 /// End the rescue of a VM. The temporary disk is deleted, and the VM boots from its root disk.
-#[utoipa::path(post, path = "/v1/vms/{vm}/unrescue", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/unrescue", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Vm)))]
 async fn unrescue(

@@ -4,6 +4,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use holm_api::{CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
+use holm_macros::documented;
 use holm_model::reply::Kind;
 
 use super::convert;
@@ -19,7 +20,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The response is sent when the records are durable. The VMs are then in BUILD. With `dry_run`, no VM is created,
 /// and the response explains the placement on every node.
-#[utoipa::path(post, path = "/v1/vms", tag = "vms", params(CreateVmQuery, WriteHeaders),
+#[documented(post, path = "/v1/vms", tag = "vms", params(CreateVmQuery, WriteHeaders),
     request_body = CreateVm,
     responses((status = 202, body = Created), (status = 200, body = Explanation)))]
 async fn create(

@@ -4,6 +4,7 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use holm_api::header as holm;
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::extract::{byte_stream, drain};
@@ -22,7 +23,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// A VM with local volumes needs a restore. The body then begins with the packed volumes of that restore, in their order, and
 /// `Holm-Sha256` covers only the root disk after them. All disks are replaced together.
-#[utoipa::path(put, path = "/v1/vms/{vm}/disk", tag = "vms",
+#[documented(put, path = "/v1/vms/{vm}/disk", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), ProjectHeader,
         ("Holm-Sha256" = String, Header, description = "SHA-256 of the body in hex, or `none` if it is not known in advance. \
             With `none`, only the checksums of zstd protect the disk"),

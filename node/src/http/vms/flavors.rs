@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{CreateFlavor, Deleted, Flavor, List, ListQuery, PatchFlavor, ReadQuery};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{FlavorId, State as Model, flavor};
 
@@ -24,7 +25,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Create a flavor.
-#[utoipa::path(post, path = "/v1/flavors", tag = "flavors", params(WriteHeaders),
+#[documented(post, path = "/v1/flavors", tag = "flavors", params(WriteHeaders),
     request_body = CreateFlavor,
     responses((status = 201, body = Flavor)))]
 async fn create(State(app): State<Shared>, change: Change<CreateFlavor>) -> Result<Answer<Flavor>> {
@@ -36,14 +37,14 @@ async fn create(State(app): State<Shared>, change: Change<CreateFlavor>) -> Resu
 }
 
 /// List flavors.
-#[utoipa::path(get, path = "/v1/flavors", tag = "flavors", params(ListQuery),
+#[documented(get, path = "/v1/flavors", tag = "flavors", params(ListQuery),
     responses((status = 200, body = List<Flavor>)))]
 async fn list(request: ListRequest<Flavor>) -> Result<Answer<List<Flavor>>> {
     request.answer().await
 }
 
 /// Show a flavor.
-#[utoipa::path(get, path = "/v1/flavors/{flavor}", tag = "flavors",
+#[documented(get, path = "/v1/flavors/{flavor}", tag = "flavors",
     params(("flavor" = String, Path, description = "Name or id"), ReadQuery),
     responses((status = 200, body = Flavor)))]
 async fn show(request: ShowRequest<Flavor>) -> Result<Answer<Flavor>> {
@@ -53,7 +54,7 @@ async fn show(request: ShowRequest<Flavor>) -> Result<Answer<Flavor>> {
 /// Change the extra specs of a flavor.
 ///
 /// VMs that were created from the flavor keep their extra specs.
-#[utoipa::path(patch, path = "/v1/flavors/{flavor}", tag = "flavors",
+#[documented(patch, path = "/v1/flavors/{flavor}", tag = "flavors",
     params(("flavor" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchFlavor,
     responses((status = 200, body = Flavor)))]
@@ -69,7 +70,7 @@ async fn update(
 /// Delete a flavor.
 ///
 /// VMs that were created from the flavor keep their sizes.
-#[utoipa::path(delete, path = "/v1/flavors/{flavor}", tag = "flavors",
+#[documented(delete, path = "/v1/flavors/{flavor}", tag = "flavors",
     params(("flavor" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

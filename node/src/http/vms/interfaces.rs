@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{InterfaceOptions, PortRequest, Vm};
+use holm_macros::documented;
 
 use crate::app::{App, Shared};
 use crate::http::server::{
@@ -24,7 +25,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// Unless the request says otherwise, the interface takes over the VM's security groups and its lowest limits. The change is complete when
 /// the VM no longer has `pending`.
-#[utoipa::path(post, path = "/v1/vms/{vm}/interfaces", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/interfaces", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PortRequest,
     responses((status = 202, body = Vm)))]
@@ -38,7 +39,7 @@ async fn attach_interface(
 }
 
 /// Change the security groups, bandwidth limits or extra addresses of an interface.
-#[utoipa::path(patch, path = "/v1/vms/{vm}/interfaces/{network}", tag = "vms",
+#[documented(patch, path = "/v1/vms/{vm}/interfaces/{network}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"),
         ("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = InterfaceOptions,
@@ -56,7 +57,7 @@ async fn patch_interface(
 ///
 /// `closed_ports` in the response lists the published ports that led to it. The change is complete when the VM no longer
 /// has `pending`.
-#[utoipa::path(delete, path = "/v1/vms/{vm}/interfaces/{network}", tag = "vms",
+#[documented(delete, path = "/v1/vms/{vm}/interfaces/{network}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"),
         ("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Vm)))]

@@ -5,6 +5,7 @@ use std::ops::RangeBounds;
 
 use axum::extract::State;
 use holm_api::{CreateKeypair, Deleted, Keypair, List, ProjectListQuery, ReadQuery, ssh_key};
+use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{State as Model, guest};
 
@@ -25,7 +26,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Create a key pair from a public SSH key.
-#[utoipa::path(post, path = "/v1/keypairs", tag = "keypairs", params(WriteHeaders),
+#[documented(post, path = "/v1/keypairs", tag = "keypairs", params(WriteHeaders),
     request_body = CreateKeypair,
     responses((status = 201, body = Keypair)))]
 async fn create(State(app): State<Shared>, change: Change<CreateKeypair>) -> Result<Answer<Keypair>> {
@@ -35,14 +36,14 @@ async fn create(State(app): State<Shared>, change: Change<CreateKeypair>) -> Res
 }
 
 /// List key pairs by name.
-#[utoipa::path(get, path = "/v1/keypairs", tag = "keypairs", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/keypairs", tag = "keypairs", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Keypair>)))]
 async fn list(request: ListRequest<Keypair>) -> Result<Answer<List<Keypair>>> {
     request.answer().await
 }
 
 /// Show a key pair.
-#[utoipa::path(get, path = "/v1/keypairs/{keypair}", tag = "keypairs",
+#[documented(get, path = "/v1/keypairs/{keypair}", tag = "keypairs",
     params(("keypair" = String, Path, description = "Name"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Keypair)))]
 async fn show(request: ShowRequest<Keypair>) -> Result<Answer<Keypair>> {
@@ -52,7 +53,7 @@ async fn show(request: ShowRequest<Keypair>) -> Result<Answer<Keypair>> {
 /// Delete a key pair.
 ///
 /// VMs that were created with the key keep it.
-#[utoipa::path(delete, path = "/v1/keypairs/{keypair}", tag = "keypairs",
+#[documented(delete, path = "/v1/keypairs/{keypair}", tag = "keypairs",
     params(("keypair" = String, Path, description = "Name"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {

@@ -3,6 +3,7 @@
 use axum::extract::{FromRequest, Request, State};
 use axum::response::{IntoResponse, Response};
 use holm_api::{MigrateVm, MigrateVmQuery, MigrationPlan, Operation, VmMigration};
+use holm_macros::documented;
 use holm_model::State as Model;
 use holm_model::vm::Vm;
 
@@ -22,7 +23,7 @@ pub fn routes() -> Vec<Route> {
 /// The response is the operation that does the work. A running guest keeps running, unless `cold` is set. If no node can take
 /// the VM, the request is refused with `wrong_state` and the obstacles. A dry run responds with the plan, which lists the
 /// obstacles instead. So does a request for the node that already has the VM, which changes nothing.
-#[utoipa::path(post, path = "/v1/vms/{vm}/migrate", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/migrate", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), MigrateVmQuery, WriteHeaders, MatchHeader),
     request_body = Option<MigrateVm>,
     responses((status = 202, body = Operation),

@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{PatchVmNetworks, SetVmNetworks, Vm};
+use holm_macros::documented;
 
 use crate::app::{App, Shared};
 use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, changed, route};
@@ -17,7 +18,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The VM must be off to change its networks. `closed_ports` in the response lists the ports that are no longer
 /// published.
-#[utoipa::path(put, path = "/v1/vms/{vm}/networks", tag = "vms",
+#[documented(put, path = "/v1/vms/{vm}/networks", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = SetVmNetworks,
     responses((status = 200, body = Vm)))]
@@ -33,7 +34,7 @@ async fn set_networks(
 /// Publish or close single ports of a VM, or set its security groups.
 ///
 /// The other ports stay published, including ports that a concurrent request publishes.
-#[utoipa::path(patch, path = "/v1/vms/{vm}/networks", tag = "vms",
+#[documented(patch, path = "/v1/vms/{vm}/networks", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchVmNetworks,
     responses((status = 200, body = Vm)))]

@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use holm_api::{DeleteVmQuery, Deleted, List, ReadQuery, RebootVm, StopVm, Vm, VmListQuery};
+use holm_macros::documented;
 use holm_model::cell_vm::CellVm;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::vm::{self, VmStatus};
@@ -19,6 +20,7 @@ use crate::ops::admission::Admitted;
 use crate::ops::placement::convert as placement;
 use crate::ops::vms::metadata::Filter;
 use crate::ops::vms::power;
+use crate::ops::volumes::LeftVolumes;
 use crate::ops::{self, Failure, Intent, Project, Result, Snapshot, run_blocking};
 
 pub fn routes() -> Vec<Route> {
@@ -33,7 +35,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// List VMs, oldest first.
-#[utoipa::path(get, path = "/v1/vms", tag = "vms",
+#[documented(get, path = "/v1/vms", tag = "vms",
     params(VmListQuery, ProjectHeader,
         ("tag" = Option<Vec<String>>, Query, description = "Returns only VMs with this tag. If you repeat this parameter, a VM must have all the tags.")),
     responses((status = 200, body = List<Vm>)))]
@@ -45,7 +47,7 @@ pub async fn list(State(app): State<Shared>, project: Project, uri: Uri) -> Resu
 }
 
 /// Show a VM.
-#[utoipa::path(get, path = "/v1/vms/{vm}", tag = "vms",
+#[documented(get, path = "/v1/vms/{vm}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
     responses((status = 200, body = Vm)))]
 async fn show(
@@ -74,7 +76,7 @@ async fn show(
 /// Delete a VM with its root disk, and keep its volumes.
 ///
 /// The deletion is complete when a request for the VM returns 404.
-#[utoipa::path(delete, path = "/v1/vms/{vm}", tag = "vms",
+#[documented(delete, path = "/v1/vms/{vm}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), DeleteVmQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(_: Query<DeleteVmQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {
@@ -83,21 +85,15 @@ async fn delete(_: Query<DeleteVmQuery>, request: DeleteRequest) -> Result<Answe
     let mut answer = request.answer::<Vm>(&accepted)?;
     let (state, id) = (&accepted.published.state, Vm::changed(&accepted.done.outcome));
     if let Some(vm) = id.and_then(|id| state.vms.get(&id).or(before.state.vms.get(&id))) {
-        // The empty volumes of an unfinished restore are deleted with the VM.
-        let mut kept = vm.spec.volumes.clone();
-        kept.retain(|id| {
-            state
-                .volumes
-                .get(id)
-                .is_some_and(|volume| !volume.file.awaits_restore && !volume.file.is_deleting)
-        });
-        answer.body.kept_volumes = ops::volumes::volume_names(state, &kept);
+        let LeftVolumes { kept, warnings } = ops::volumes::left_by(state, vm);
+        answer.body.kept_volumes = kept;
+        answer.body.warnings.extend(warnings);
     }
     Ok(answer)
 }
 
 /// Start a VM that is off, or retry the placement of a VM that found no node.
-#[utoipa::path(post, path = "/v1/vms/{vm}/start", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/start", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Vm)))]
 async fn start(
@@ -112,7 +108,7 @@ async fn start(
 ///
 /// Holm presses the power button, and powers the VM off after the timeout. With `force`, the VM is powered off
 /// immediately.
-#[utoipa::path(post, path = "/v1/vms/{vm}/stop", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/stop", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = Option<StopVm>,
     responses((status = 202, body = Vm)))]
@@ -122,7 +118,7 @@ async fn stop(State(app): State<Shared>, name: Named, change: Change<StopVm>) ->
 }
 
 /// Reboot a running VM.
-#[utoipa::path(post, path = "/v1/vms/{vm}/reboot", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/reboot", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = Option<RebootVm>,
     responses((status = 202, body = Vm)))]

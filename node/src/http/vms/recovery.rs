@@ -4,6 +4,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{EvacuateVm, PatchVm, Vm};
+use holm_macros::documented;
 use holm_model::reply::Outcome;
 use holm_raft::Published;
 
@@ -26,7 +27,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// `pinned` takes effect immediately. `failover` takes effect when the node has bound the VM to its lease.
 /// `availability_in_force` shows the setting that is in effect.
-#[utoipa::path(patch, path = "/v1/vms/{vm}", tag = "vms",
+#[documented(patch, path = "/v1/vms/{vm}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchVm,
     responses((status = 200, body = Vm)))]
@@ -41,7 +42,7 @@ async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) 
 ///
 /// Use this only if you know that the machine is off. The VM is placed again, without its disk on that machine. The
 /// request is refused while the node is up.
-#[utoipa::path(post, path = "/v1/vms/{vm}/evacuate", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/evacuate", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = EvacuateVm,
     responses((status = 202, body = Vm)))]
@@ -55,7 +56,7 @@ async fn evacuate(State(app): State<Shared>, name: Named, change: Change<Evacuat
 /// Reset the task state of a VM that is stuck.
 ///
 /// The next report of its node restores the VM's status.
-#[utoipa::path(post, path = "/v1/vms/{vm}/reset-state", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/reset-state", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Vm)))]
 async fn reset_state(

@@ -4,6 +4,7 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{PendingHardware, ResizeVm, Vm};
+use holm_macros::documented;
 use holm_model::port::Port;
 use holm_model::vm::{self, Hardware, Obstacle};
 use holm_model::{State as Model, VolumeId};
@@ -22,7 +23,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The change is complete when the VM no longer has the field `pending`. If `pending.needs_restart` is true, reboot the VM
 /// to complete it. A disk cannot shrink.
-#[utoipa::path(post, path = "/v1/vms/{vm}/resize", tag = "vms",
+#[documented(post, path = "/v1/vms/{vm}/resize", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = ResizeVm,
     responses((status = 202, body = Vm)))]

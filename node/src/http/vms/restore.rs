@@ -4,6 +4,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::restore::CloseRestoreQuery;
 use holm_api::{BeginRestore, Vm};
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::{
@@ -18,7 +19,7 @@ pub fn routes() -> Vec<Route> {
 
 /// Begin the operation that restores the disk of a VM that is off. The VM cannot be started until `PUT /v1/vms/{vm}/disk` has
 /// stored that disk. The response names the operation in `restore.operation`.
-#[utoipa::path(put, path = "/v1/vms/{vm}/restore", tag = "vms",
+#[documented(put, path = "/v1/vms/{vm}/restore", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = BeginRestore,
     responses((status = 200, body = Vm)))]
@@ -34,7 +35,7 @@ async fn begin_restore(
 
 /// Close a restore whose disk has arrived, or abandon an unfinished one. To abandon a restore that created its VM, cancel its
 /// operation or delete the VM.
-#[utoipa::path(delete, path = "/v1/vms/{vm}/restore", tag = "vms",
+#[documented(delete, path = "/v1/vms/{vm}/restore", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), CloseRestoreQuery, WriteHeaders, MatchHeader),
     responses((status = 200, body = Vm)))]
 async fn close_restore(

@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{Code, Deleted, List, ProjectListQuery, SetSnapshotSchedule, SnapshotSchedule};
+use holm_macros::documented;
 use holm_model::VmId;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::vm::Vm;
@@ -26,7 +27,7 @@ pub fn routes() -> Vec<Route> {
 /// List the snapshot schedules of all VMs.
 ///
 /// At a top, the list does not include the VMs of cells.
-#[utoipa::path(get, path = "/v1/snapshot-schedules", tag = "snapshots", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/snapshot-schedules", tag = "snapshots", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<SnapshotSchedule>)))]
 async fn list_schedules(request: ListRequest<SnapshotSchedule>) -> Result<Answer<List<SnapshotSchedule>>> {
     request.answer().await
@@ -35,7 +36,7 @@ async fn list_schedules(request: ListRequest<SnapshotSchedule>) -> Result<Answer
 /// Set the snapshot schedule of a VM.
 ///
 /// The first snapshot is taken after one interval. `If-Match` refers to the VM's revision.
-#[utoipa::path(put, path = "/v1/vms/{vm}/snapshot-schedule", tag = "snapshots",
+#[documented(put, path = "/v1/vms/{vm}/snapshot-schedule", tag = "snapshots",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = SetSnapshotSchedule,
     responses((status = 200, body = SnapshotSchedule)))]
@@ -52,7 +53,7 @@ async fn set_schedule(
 }
 
 /// Remove the snapshot schedule of a VM, and keep its snapshots.
-#[utoipa::path(delete, path = "/v1/vms/{vm}/snapshot-schedule", tag = "snapshots",
+#[documented(delete, path = "/v1/vms/{vm}/snapshot-schedule", tag = "snapshots",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn remove_schedule(

@@ -6,6 +6,7 @@ use holm_api::{
     Consistency, CreateSnapshot, CreateSnapshotQuery, Deleted, List, ListQuery, Operation, ProjectListQuery,
     ReadQuery, RestoreSnapshot, Snapshot, SnapshotCost,
 };
+use holm_macros::documented;
 use holm_model::SnapshotId;
 use holm_model::reply::Outcome;
 
@@ -36,7 +37,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The response is the operation that does the work. Its `details` name the snapshot. A dry run responds with the cost instead,
 /// or with the refusal that the request would get.
-#[utoipa::path(post, path = "/v1/vms/{vm}/snapshots", tag = "snapshots",
+#[documented(post, path = "/v1/vms/{vm}/snapshots", tag = "snapshots",
     params(("vm" = String, Path, description = "Name or id"), CreateSnapshotQuery, WriteHeaders),
     request_body = Option<CreateSnapshot>,
     responses((status = 202, body = Operation), (status = 200, body = SnapshotCost, description = "A dry run")))]
@@ -63,14 +64,14 @@ async fn create(
 /// List the snapshots of all VMs, oldest first.
 ///
 /// At a top, the list does not include the VMs of cells.
-#[utoipa::path(get, path = "/v1/snapshots", tag = "snapshots", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/snapshots", tag = "snapshots", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Snapshot>)))]
 async fn list_all(request: ListRequest<Snapshot>) -> Result<Answer<List<Snapshot>>> {
     request.answer().await
 }
 
 /// List the snapshots of a VM, oldest first.
-#[utoipa::path(get, path = "/v1/vms/{vm}/snapshots", tag = "snapshots",
+#[documented(get, path = "/v1/vms/{vm}/snapshots", tag = "snapshots",
     params(("vm" = String, Path, description = "Name or id"), ListQuery, ProjectHeader),
     responses((status = 200, body = List<Snapshot>)))]
 async fn list(
@@ -91,7 +92,7 @@ async fn list(
 }
 
 /// Show a snapshot.
-#[utoipa::path(get, path = "/v1/vms/{vm}/snapshots/{snapshot}", tag = "snapshots",
+#[documented(get, path = "/v1/vms/{vm}/snapshots/{snapshot}", tag = "snapshots",
     params(("vm" = String, Path, description = "Name or id"), ("snapshot" = String, Path, description = "Name or id"),
         ReadQuery, ProjectHeader),
     responses((status = 200, body = Snapshot)))]
@@ -110,7 +111,7 @@ async fn show(
 ///
 /// A running VM is shut down first, and is started again when the operation ends. The operation's `details` list the volumes that
 /// are not restored, separated by commas: `skipped_volumes`, `newer_volumes` and `shared_volumes`.
-#[utoipa::path(post, path = "/v1/vms/{vm}/snapshots/{snapshot}/restore", tag = "snapshots",
+#[documented(post, path = "/v1/vms/{vm}/snapshots/{snapshot}/restore", tag = "snapshots",
     params(("vm" = String, Path, description = "Name or id"), ("snapshot" = String, Path, description = "Name or id"),
         WriteHeaders, MatchHeader),
     request_body = Option<RestoreSnapshot>,
@@ -127,7 +128,7 @@ async fn restore(
 ///
 /// Its record and its charge remain until the node has removed the files. The request is refused while an operation is taking or
 /// reading the snapshot.
-#[utoipa::path(delete, path = "/v1/vms/{vm}/snapshots/{snapshot}", tag = "snapshots",
+#[documented(delete, path = "/v1/vms/{vm}/snapshots/{snapshot}", tag = "snapshots",
     params(("vm" = String, Path, description = "Name or id"), ("snapshot" = String, Path, description = "Name or id"),
         WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]

@@ -4,6 +4,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use holm_api::TunnelQuery;
 use holm_api::header::TUNNEL_PROTOCOL;
+use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::server::framing::GuestError;
@@ -24,7 +25,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The connection is upgraded to `holm-tunnel`, and then carries raw bytes in both directions. `guest_unreachable`
 /// means that the guest may still be booting, or that no process listens on the port.
-#[utoipa::path(get, path = "/v1/vms/{vm}/tunnel", tag = "vms",
+#[documented(get, path = "/v1/vms/{vm}/tunnel", tag = "vms",
     params(
         ("vm" = String, Path, description = "Name or id"),
         TunnelQuery,

@@ -1,6 +1,7 @@
 //! `/v1/disks`: the root disks and local volumes that the cluster stores.
 
 use holm_api::{Disk, List, ProjectListQuery};
+use holm_macros::documented;
 use holm_model::disk::{self, DiskOwner};
 use holm_model::{DiskId, VmId};
 
@@ -15,7 +16,7 @@ pub fn routes() -> Vec<Route> {
 /// List root disks and local volumes, with the nodes that hold them.
 ///
 /// The list does not include the disks in cells.
-#[utoipa::path(get, path = "/v1/disks", tag = "disks", params(ProjectListQuery, ProjectHeader),
+#[documented(get, path = "/v1/disks", tag = "disks", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Disk>)))]
 async fn list(request: ListRequest<Disk>) -> Result<Answer<List<Disk>>> {
     request.answer().await

@@ -54,7 +54,7 @@ fn follow_top(app: &Shared, query: &UpdateQuery) {
         let command = Command::SetTop(SetTop { top: Some(now) });
         let proposal = Proposal { key: None, seen: state.revision, actor, command };
         // It is asked for again with the next question.
-        tokio::spawn(async move { app.raft.propose(proposal, WRITE_TIMEOUT).await });
+        holm_vmm::task::spawn(async move { app.raft.propose(proposal, WRITE_TIMEOUT).await });
     }
 }
 

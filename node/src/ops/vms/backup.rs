@@ -87,7 +87,7 @@ pub async fn start(
     };
     let (parts, receiver) = mpsc::channel::<Bytes>(PARTS);
     let stopping = app.stopping.clone().cancelled_owned();
-    tokio::spawn(async move {
+    holm_vmm::task::spawn(async move {
         let backup = Backup { app, vm, epoch, disks, parts };
         if let Err(Some((detail, hint))) = backup.make(record, pause_limit).await {
             tracing::warn!(%vm, detail, "the backup of a VM failed");
@@ -232,7 +232,7 @@ impl Backup {
 
     async fn send(&self, mut packer: Packer) -> std::result::Result<(), Interruption> {
         let parts = self.parts.clone();
-        let sending = tokio::task::spawn_blocking(move || {
+        let sending = holm_vmm::task::spawn_blocking(move || {
             while let Some(frame) = packer.next_frame().map_err(|error| refused(&error.into()))? {
                 let sent = BackupProgress::Sent { done_bytes: packer.done_bytes() };
                 for part in [BackupPart::Disk(frame), BackupPart::News(sent)] {

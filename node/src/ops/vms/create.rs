@@ -133,9 +133,12 @@ async fn admit(
     // All VMs of a batch have the same specification.
     if let Some(vm) = created.ids.iter().find_map(|id| state.vms.get(id)) {
         warnings.extend(ignored(state, &vm.spec));
-        warnings.extend(limits::odd_size(&vm.spec.size));
         warnings.extend(names::odd_host_name(state, vm));
-        warnings.extend(guest::login_warning(state, vm));
+        // A restored VM has its size and its logins from the backup.
+        if body.restore.is_none() {
+            warnings.extend(limits::odd_size(&vm.spec.size));
+            warnings.extend(guest::login_warning(state, vm));
+        }
         warnings.extend(metadata::protection_warning(vm));
         warnings.extend(replication::disk_loss_warning(vm));
         warnings.extend(replication::plain_text_warning(state, vm));

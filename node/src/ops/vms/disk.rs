@@ -117,7 +117,7 @@ async fn store(app: &App, target: &Target, staged: Staged) -> Result<()> {
     let storage = app.hypervisor.storage();
     let turn =
         app.until_disks_are_offline(vm).await.map_err(|cause| Failure::new(Code::WrongState, cause))?;
-    let committed = tokio::task::spawn_blocking(move || {
+    let committed = holm_vmm::task::spawn_blocking(move || {
         let _turn = turn;
         storage.commit(placement, staged)
     });

@@ -112,7 +112,7 @@ pub fn read_all(field: &str, texts: &[String]) -> Result<Vec<Publish>> {
 fn read(field: &str, text: &str) -> Result<Publish> {
     parse(text).ok_or_else(|| {
         let message = format!(
-            "{text:?} is not a pair of ports. Write the node's port first, as in 8080:80 or 5353:53/udp"
+            "{text:?} is not a pair of ports between 1 and 65535. Write the node's port first, as in 8080:80 or 5353:53/udp"
         );
         Failure::invalid(field, message)
     })

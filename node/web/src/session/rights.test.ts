@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { isAllowed, RIGHTS } from './rights';
 
-const { paths } = JSON.parse(readFileSync(new URL('../../generated/openapi.json', import.meta.url), 'utf8'));
+const { paths } = JSON.parse(readFileSync(new URL('../../../openapi.json', import.meta.url), 'utf8'));
 
 test.each(Object.entries(RIGHTS))('%s has the rights that the API declares', (route, [role, scope]) => {
   const [method = '', path = ''] = route.split(' ');

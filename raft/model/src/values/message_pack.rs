@@ -1,8 +1,8 @@
-//! MessagePack with named fields, which `rmp-serde` encodes and this module decodes.
+//! MessagePack, which `rmp-serde` encodes and this module decodes.
 //!
 //! The deserializer of `rmp-serde` accepts every MessagePack type for every Rust type, so the compiler generates a complete
 //! parser for each type of the model. This one parses in [`Reader`], which is not generic, and accepts only the form that
-//! each type is written in. It does not read structs without field names, floats or extensions, but it can skip them.
+//! each type is written in. It does not read floats or extensions, but it can skip them.
 
 mod reader;
 
@@ -29,19 +29,30 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 /// # Errors
 /// When the bytes are not a value of this type.
 pub fn decode<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T> {
-    T::deserialize(&mut Reader::new(bytes))
+    T::deserialize(&mut Decoder::<true>(Reader::new(bytes)))
 }
+
+/// Decodes a value whose structs are arrays without field names, as `rmp_serde::to_vec` writes them.
+///
+/// # Errors
+/// When the bytes are not a value of this type.
+pub fn decode_unnamed<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T> {
+    T::deserialize(&mut Decoder::<false>(Reader::new(bytes)))
+}
+
+/// Reads structs as maps if `NAMED`, and otherwise as arrays. As a constant, it lets the compiler omit the other form.
+struct Decoder<'de, const NAMED: bool>(Reader<'de>);
 
 /// Implements methods that read one value with `$read` and pass it to `$visit`.
 macro_rules! scalars {
     ($($read:ident => $visit:ident for $($method:ident)+;)+) => {$($(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-            visitor.$visit(self.$read()?)
+            visitor.$visit(self.0.$read()?)
         }
     )+)+};
 }
 
-impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
+impl<'de, const NAMED: bool> de::Deserializer<'de> for &mut Decoder<'de, NAMED> {
     type Error = Error;
 
     fn is_human_readable(&self) -> bool {
@@ -59,7 +70,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
     serde::forward_to_deserialize_any! { f32 f64 unit }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.token()? {
+        match self.0.token()? {
             Token::Nil => visitor.visit_unit(),
             Token::Boolean(value) => visitor.visit_bool(value),
             Token::Unsigned(value) => visitor.visit_u64(value),
@@ -73,12 +84,12 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        self.skip()?;
+        self.0.skip()?;
         visitor.visit_unit()
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        if self.take_nil() { visitor.visit_none() } else { visitor.visit_some(self) }
+        if self.0.take_nil() { visitor.visit_none() } else { visitor.visit_some(self) }
     }
 
     fn deserialize_unit_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value> {
@@ -106,43 +117,43 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value> {
-        self.deserialize_map(visitor)
+        if NAMED { self.deserialize_map(visitor) } else { self.deserialize_seq(visitor) }
     }
 
     #[inline(never)]
     fn deserialize_enum<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value> {
-        let has_data = self.enter_variant()?;
-        let value = visitor.visit_enum(Variant { reader: self, has_data });
-        self.leave();
+        let has_data = self.0.enter_variant()?;
+        let value = visitor.visit_enum(Variant { decoder: self, has_data });
+        self.0.leave();
         value
     }
 }
 
 /// The remaining elements of an array, or entries of a map. Their visitors are never inlined, because the optimiser
 /// would merge the decoders of all nested types into one function and then need minutes for it.
-struct Items<'a, 'de> {
-    reader: &'a mut Reader<'de>,
+struct Items<'a, 'de, const NAMED: bool> {
+    decoder: &'a mut Decoder<'de, NAMED>,
     left: u32,
 }
 
-impl<'a, 'de> Items<'a, 'de> {
-    fn array(reader: &'a mut Reader<'de>) -> Result<Self> {
-        let Token::Array(length) = reader.token()? else { return Err(Error::expected("an array")) };
-        Self::enter(reader, length)
+impl<'a, 'de, const NAMED: bool> Items<'a, 'de, NAMED> {
+    fn array(decoder: &'a mut Decoder<'de, NAMED>) -> Result<Self> {
+        let Token::Array(length) = decoder.0.token()? else { return Err(Error::expected("an array")) };
+        Self::enter(decoder, length)
     }
 
-    fn map(reader: &'a mut Reader<'de>) -> Result<Self> {
-        let Token::Map(length) = reader.token()? else { return Err(Error::expected("a map")) };
-        Self::enter(reader, length)
+    fn map(decoder: &'a mut Decoder<'de, NAMED>) -> Result<Self> {
+        let Token::Map(length) = decoder.0.token()? else { return Err(Error::expected("a map")) };
+        Self::enter(decoder, length)
     }
 
-    fn enter(reader: &'a mut Reader<'de>, left: u32) -> Result<Self> {
-        reader.enter()?;
-        Ok(Self { reader, left })
+    fn enter(decoder: &'a mut Decoder<'de, NAMED>, left: u32) -> Result<Self> {
+        decoder.0.enter()?;
+        Ok(Self { decoder, left })
     }
 
     fn leave(self) -> Result<()> {
-        self.reader.leave();
+        self.decoder.0.leave();
         if self.left == 0 { Ok(()) } else { Err(Error::expected("fewer elements")) }
     }
 
@@ -163,14 +174,14 @@ impl<'a, 'de> Items<'a, 'de> {
     fn next<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
         let Some(left) = self.left.checked_sub(1) else { return Ok(None) };
         self.left = left;
-        match seed.deserialize(&mut *self.reader) {
+        match seed.deserialize(&mut *self.decoder) {
             Ok(value) => Ok(Some(value)),
             Err(error) => Err(error),
         }
     }
 }
 
-impl<'de> de::SeqAccess<'de> for &mut Items<'_, 'de> {
+impl<'de, const NAMED: bool> de::SeqAccess<'de> for &mut Items<'_, 'de, NAMED> {
     type Error = Error;
 
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
@@ -182,7 +193,7 @@ impl<'de> de::SeqAccess<'de> for &mut Items<'_, 'de> {
     }
 }
 
-impl<'de> de::MapAccess<'de> for &mut Items<'_, 'de> {
+impl<'de, const NAMED: bool> de::MapAccess<'de> for &mut Items<'_, 'de, NAMED> {
     type Error = Error;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
@@ -190,36 +201,36 @@ impl<'de> de::MapAccess<'de> for &mut Items<'_, 'de> {
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
-        seed.deserialize(&mut *self.reader)
+        seed.deserialize(&mut *self.decoder)
     }
 }
 
 /// A variant of an enum: its bare name, or a map from its name to its data.
-struct Variant<'a, 'de> {
-    reader: &'a mut Reader<'de>,
+struct Variant<'a, 'de, const NAMED: bool> {
+    decoder: &'a mut Decoder<'de, NAMED>,
     has_data: bool,
 }
 
-impl<'a, 'de> Variant<'a, 'de> {
-    fn data(self) -> Result<&'a mut Reader<'de>> {
-        if self.has_data { Ok(self.reader) } else { Err(Error::expected("a variant with data")) }
+impl<'a, 'de, const NAMED: bool> Variant<'a, 'de, NAMED> {
+    fn data(self) -> Result<&'a mut Decoder<'de, NAMED>> {
+        if self.has_data { Ok(self.decoder) } else { Err(Error::expected("a variant with data")) }
     }
 }
 
-impl<'de> de::EnumAccess<'de> for Variant<'_, 'de> {
+impl<'de, const NAMED: bool> de::EnumAccess<'de> for Variant<'_, 'de, NAMED> {
     type Error = Error;
     type Variant = Self;
 
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self)> {
-        Ok((seed.deserialize(&mut *self.reader)?, self))
+        Ok((seed.deserialize(&mut *self.decoder)?, self))
     }
 }
 
-impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
+impl<'de, const NAMED: bool> de::VariantAccess<'de> for Variant<'_, 'de, NAMED> {
     type Error = Error;
 
     fn unit_variant(self) -> Result<()> {
-        if !self.has_data || self.reader.take_nil() {
+        if !self.has_data || self.decoder.0.take_nil() {
             Ok(())
         } else {
             Err(Error::expected("a variant without data"))
@@ -235,7 +246,7 @@ impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
     }
 
     fn struct_variant<V: Visitor<'de>>(self, _: &[&str], visitor: V) -> Result<V::Value> {
-        Items::map(self.data()?)?.visit_map(visitor)
+        de::Deserializer::deserialize_struct(self.data()?, "", &[], visitor)
     }
 }
 

@@ -7,7 +7,7 @@ mod cells;
 mod commands;
 mod copies;
 mod copy_rules;
-#[path = "../mirrors/healthy.rs"]
+#[path = "../apply/mirrors/healthy.rs"]
 mod healthy;
 mod messages;
 mod migration_rules;

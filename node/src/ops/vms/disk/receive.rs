@@ -52,7 +52,7 @@ pub async fn unpack(
 ) -> Result<Staged> {
     let (queue, receiver) = mpsc::channel(QUEUED_CHUNKS);
     let (vm, parts) = (vm.to_owned(), parts.to_vec());
-    let unpacking = tokio::task::spawn_blocking(move || {
+    let unpacking = holm_vmm::task::spawn_blocking(move || {
         unpack_parts(
             ChunkReader { receiver, chunk: Bytes::new(), digest: Sha256::new() },
             &storage,

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
-use super::{decode, encode};
+use super::{decode, decode_unnamed, encode};
 use crate::values::secret::Digest;
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -28,6 +28,7 @@ fn shapes() -> Vec<Shape> {
 
 fn assert_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: T) {
     assert_eq!(decode::<T>(&encode(&value)).unwrap(), value);
+    assert_eq!(decode_unnamed::<T>(&rmp_serde::to_vec(&value).unwrap()).unwrap(), value);
 }
 
 #[test]
@@ -74,6 +75,18 @@ fn unknown_fields_of_any_type_are_skipped() {
         let bytes = [&[0x82, 0xa1, b'a'], unknown, &[0xa1, b'z', 9]].concat();
         assert_eq!(decode::<Known>(&bytes).unwrap(), Known { z: 9 });
     }
+}
+
+#[test]
+fn unnamed_struct_may_lack_defaults_but_has_no_extra_fields() {
+    #[derive(Debug, PartialEq, Deserialize)]
+    struct Pair {
+        first: u8,
+        #[serde(default)]
+        second: u8,
+    }
+    assert_eq!(decode_unnamed::<Pair>(&[0x91, 7]).unwrap(), Pair { first: 7, second: 0 });
+    assert_eq!(decode_unnamed::<Pair>(&[0x93, 7, 8, 9]).unwrap_err().to_string(), "expected fewer elements");
 }
 
 #[test]

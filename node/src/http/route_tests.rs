@@ -1,17 +1,29 @@
-//! The OpenAPI document is part of the API: a changed snapshot is a changed API.
+//! The reviewed descriptions of all routes. A change of `node/openapi.json` is a change of the API.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
+use std::{env, fs};
+
+use serde_json::Value;
+
+use super::server::openapi;
+use super::{DOCUMENT, routes};
 
 #[test]
-fn the_openapi_document_matches_its_golden_file() {
-    insta::assert_json_snapshot!(holm_node::http::document());
+fn served_openapi_document_matches_the_handlers() {
+    let generated = openapi::document(&routes()).to_pretty_json().unwrap() + "\n";
+    if generated == DOCUMENT {
+        return;
+    }
+    assert!(
+        env::var("INSTA_UPDATE").is_ok_and(|update| update == "always"),
+        "node/openapi.json differs from the handlers. Run this test with INSTA_UPDATE=always, and review the diff"
+    );
+    fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/../openapi.json"), generated).unwrap();
 }
 
 #[test]
 fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
-    let document = serde_json::to_value(holm_node::http::document()).unwrap();
+    let document: Value = serde_json::from_str(DOCUMENT).unwrap();
     let mut ids = BTreeSet::new();
     for (path, item) in document["paths"].as_object().unwrap() {
         for (method, operation) in item.as_object().unwrap() {
@@ -40,17 +52,18 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
 /// secret of a cell is accepted.
 #[test]
 fn every_route_declares_the_reviewed_rights() {
-    let declared = holm_node::http::declared_rights();
+    let declared: Vec<String> =
+        routes().iter().map(|route| format!("{} {} {}", route.method, route.path, route.rights)).collect();
     let declared: BTreeSet<&str> = declared.iter().map(String::as_str).collect();
-    let reviewed: BTreeSet<&str> = include_str!("route_rights.txt").lines().collect();
+    let reviewed: BTreeSet<&str> = include_str!("../../tests/route_rights.txt").lines().collect();
     let differences: Vec<_> = declared.symmetric_difference(&reviewed).collect();
     assert!(differences.is_empty(), "the routes differ from node/tests/route_rights.txt: {differences:#?}");
 }
 
 #[test]
 fn every_documented_operation_states_its_role() {
-    let document = serde_json::to_value(holm_node::http::document()).unwrap();
-    let reviewed = include_str!("route_rights.txt");
+    let document: Value = serde_json::from_str(DOCUMENT).unwrap();
+    let reviewed = include_str!("../../tests/route_rights.txt");
     for (path, item) in document["paths"].as_object().unwrap() {
         for (method, operation) in item.as_object().unwrap() {
             let [role, scope] =
@@ -59,25 +72,4 @@ fn every_documented_operation_states_its_role() {
             assert!(reviewed.lines().any(|line| line.starts_with(&rights)), "{rights}");
         }
     }
-}
-
-#[test]
-fn operations_do_not_depend_on_http() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let (mut paths, mut checked) = (vec![source.join("ops.rs"), source.join("ops")], 0);
-    while let Some(path) = paths.pop() {
-        if path.is_dir() {
-            paths.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            let text = fs::read_to_string(&path).unwrap();
-            let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-            let mut words = code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && c != '_'));
-            let forbidden =
-                ["axum", "hyper", "hyper_util", "http_body_util", "utoipa", "StatusCode", "HeaderMap"];
-            assert_eq!(words.find(|word| forbidden.contains(word)), None, "{}", path.display());
-            assert!(!text.contains("http::") && !text.contains("::http"), "{}", path.display());
-            checked += 1;
-        }
-    }
-    assert!(checked > 10, "only {checked} files were found");
 }

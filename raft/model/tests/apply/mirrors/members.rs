@@ -8,7 +8,7 @@ use holm_model::replication::ProtectionState::{Protected, Waiting};
 use holm_model::vm::{VmStatus, WantPower};
 use holm_model::*;
 
-use crate::site::*;
+use super::site::*;
 
 fn result(site: &Site, operation: OperationId) -> Option<OperationResult> {
     site.state.operations[&operation].end.clone().map(|end| end.result)

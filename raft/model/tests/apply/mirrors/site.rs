@@ -12,7 +12,8 @@ use holm_model::*;
 use holm_wording::Worded;
 use uuid::Uuid;
 
-use crate::{healthy, reports};
+use super::healthy;
+use crate::reports;
 
 pub const A: NodeId = NodeId(1);
 pub const B: NodeId = NodeId(2);

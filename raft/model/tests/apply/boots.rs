@@ -1,10 +1,10 @@
 //! Reports of a node that boots again and again: which boot is the current one.
 
-mod reports;
-
 use holm_model::command::*;
 use holm_model::*;
 use uuid::Uuid;
+
+use crate::reports;
 
 fn boot(n: u128) -> BootId {
     BootId(Uuid::from_u128(n))

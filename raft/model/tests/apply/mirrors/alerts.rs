@@ -8,8 +8,8 @@ use holm_model::secret::Secret;
 use holm_model::*;
 use holm_wording::Worded;
 
-use crate::healthy::leadership;
-use crate::site::*;
+use super::healthy::leadership;
+use super::site::*;
 
 fn target(name: &str, replace: bool) -> Command {
     let url = Secret::new(b"http://127.0.0.1:9/".to_vec());

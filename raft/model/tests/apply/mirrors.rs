@@ -6,6 +6,4 @@ mod disks;
 mod failover;
 mod healthy;
 mod members;
-#[path = "../reports/mod.rs"]
-mod reports;
 mod site;

@@ -1,7 +1,5 @@
 //! A VM does not run before the disk of its restore has arrived, and then has the identity of that disk.
 
-mod reports;
-
 use holm_model::command::*;
 use holm_model::flavor::Size;
 use holm_model::image::ImageKind;
@@ -13,6 +11,8 @@ use holm_model::vm::{
 use holm_model::*;
 use holm_wording::Worded;
 use uuid::Uuid;
+
+use crate::reports;
 
 const BOOT: BootId = BootId(Uuid::from_u128(4));
 const NODE: NodeId = NodeId(1);

@@ -9,8 +9,8 @@ use holm_model::replication::ProtectionState::{Degraded, InDoubt, Protected, Wai
 use holm_model::vm::{VmStatus, WantPower};
 use holm_model::*;
 
-use crate::healthy::leadership;
-use crate::site::*;
+use super::healthy::leadership;
+use super::site::*;
 
 /// Both nodes lost power while the VM ran, and only B has returned.
 fn after_double_power_loss() -> Site {

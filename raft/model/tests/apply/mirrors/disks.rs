@@ -8,7 +8,7 @@ use holm_model::replication::ProtectionState::{Protected, Resynchronising, Waiti
 use holm_model::vm::VmStatus;
 use holm_model::*;
 
-use crate::site::*;
+use super::site::*;
 
 const DETACH: Command = Command::DetachVolume(DetachVolume { vm: DB, volume: DATA, expected: None });
 const DELETE: Command = Command::DeleteVm(DeleteVm { vm: DB, expected: None });

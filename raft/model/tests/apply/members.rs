@@ -1,7 +1,5 @@
 //! Rules of apply about members: a node that takes the place of another, a witness, and the record of who votes.
 
-mod reports;
-
 use holm_model::access::Replacement;
 use holm_model::command::*;
 use holm_model::policy::SchedulerPolicy;
@@ -9,6 +7,8 @@ use holm_model::secret::{Certificate, Digest, Secret};
 use holm_model::*;
 use holm_wording::Worded;
 use uuid::Uuid;
+
+use crate::reports;
 
 const LEADERSHIP: Revision = Revision(2);
 const SECRET: Digest = Digest([7; 32]);

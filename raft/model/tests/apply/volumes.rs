@@ -1,9 +1,7 @@
 //! Shared volumes: one writer each, none deleted while a VM uses it, and failover only where the storage itself keeps
 //! an old writer out (FENCING.md, rule 22).
 
-#[path = "volumes/local.rs"]
 mod local;
-mod reports;
 
 use std::collections::BTreeMap;
 
@@ -16,6 +14,8 @@ use holm_model::volume::VolumeLock;
 use holm_model::*;
 use holm_wording::Worded;
 use uuid::Uuid;
+
+use crate::reports;
 
 fn tell(state: &mut State, command: Command) -> Result<(), String> {
     let actor = Actor { name: "admin".into(), project: "default".into() };

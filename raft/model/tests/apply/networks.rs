@@ -1,8 +1,6 @@
 //! Addresses, MACs and published ports belong to one VM each, from its creation to its end; a disk is large enough for
 //! its image; a guest's secrets appear nowhere else.
 
-mod reports;
-#[path = "networks/security_groups.rs"]
 mod security_groups;
 
 use std::collections::BTreeMap;
@@ -20,6 +18,8 @@ use holm_model::vm::{Availability, ObservedState, OnNoHost, StopMode, WantPower}
 use holm_model::*;
 use holm_wording::Worded;
 use uuid::Uuid;
+
+use crate::reports;
 
 const BOOT: BootId = BootId(Uuid::from_u128(4));
 

@@ -9,8 +9,8 @@ use holm_model::vm::{Availability, StopMode, VmStatus, WantPower};
 use holm_model::*;
 use holm_wording::Worded;
 
-use crate::healthy::leadership;
-use crate::site::*;
+use super::healthy::leadership;
+use super::site::*;
 
 /// The VM is placed on A, which has not created its files yet.
 fn placed() -> Site {

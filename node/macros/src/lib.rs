@@ -1,0 +1,44 @@
+//! The attribute that declares a documented REST handler.
+
+use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
+
+/// Takes the arguments of `#[utoipa::path]`, which must begin with the method and `path = "…"`.
+///
+/// For a handler `start`, it defines the constant `START_ENDPOINT` with the method and the path, which `route!` reads. It
+/// applies `#[utoipa::path]` only in tests. A test writes the OpenAPI document, so the daemon does not contain the code that
+/// builds it.
+#[proc_macro_attribute]
+pub fn documented(arguments: TokenStream, handler: TokenStream) -> TokenStream {
+    let mut output = endpoint(&arguments, &handler).unwrap_or_else(|| {
+        parse(r#"compile_error!("use `#[documented(get, path = \"…\", …)]` on a function");"#)
+    });
+    let described = call("test, utoipa::path", arguments);
+    output.extend(parse("#"));
+    output.extend([TokenTree::from(Group::new(Delimiter::Bracket, call("cfg_attr", described)))]);
+    output.extend(handler);
+    output
+}
+
+fn endpoint(arguments: &TokenStream, handler: &TokenStream) -> Option<TokenStream> {
+    let arguments: Vec<String> = words(arguments).take(5).collect();
+    let [method, _, key, _, path] = &arguments[..] else { return None };
+    let name = words(handler).skip_while(|word| word != "fn").nth(1)?.to_uppercase();
+    let method = method.to_uppercase();
+    let constant = format!(
+        "const {name}_ENDPOINT: (axum::http::Method, &str) = (axum::http::Method::{method}, {path});"
+    );
+    (key == "path").then(|| parse(&constant))
+}
+
+fn words(tokens: &TokenStream) -> impl Iterator<Item = String> {
+    tokens.clone().into_iter().map(|token| token.to_string())
+}
+
+/// Keeps the positions of `arguments`, so that errors point to them.
+fn call(name: &str, arguments: TokenStream) -> TokenStream {
+    parse(name).into_iter().chain([Group::new(Delimiter::Parenthesis, arguments).into()]).collect()
+}
+
+fn parse(code: &str) -> TokenStream {
+    code.parse().expect("the code consists of whole tokens")
+}

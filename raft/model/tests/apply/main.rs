@@ -1,0 +1,14 @@
+//! The refusals and effects of apply, by subject. They share one program, which compiles faster than one per subject.
+
+mod access;
+mod boots;
+mod members;
+mod mirrors;
+mod networks;
+mod openstack;
+mod projects;
+mod reports;
+mod restores;
+mod rules;
+mod token_expiry;
+mod volumes;
