@@ -19,6 +19,7 @@ mod cluster;
 mod cluster_policy;
 mod common;
 mod context;
+mod described;
 mod disk_snapshot;
 mod drain;
 mod empty_network;

@@ -20,6 +20,7 @@ pub use records::{
     project, scheduling, token_expiry, vm, volume,
 };
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
+pub use records::description;
 pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{

@@ -7,6 +7,7 @@ pub mod cell;
 pub mod cell_vm;
 pub mod cluster_policy;
 pub mod condition;
+pub mod description;
 pub mod device_request;
 pub mod disk;
 pub mod disk_snapshot;

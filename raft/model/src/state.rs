@@ -5,6 +5,7 @@ mod alerts;
 pub mod cells;
 mod clock;
 mod copies;
+mod description;
 mod disk_snapshots;
 pub mod disks;
 pub mod event;

@@ -9,6 +9,7 @@ mod cells;
 mod cluster;
 mod copies;
 mod copy_placement;
+mod descriptions;
 mod destinations;
 mod disks;
 mod fields;
@@ -50,6 +51,7 @@ const TEMPLATES: Templates = Templates {
         cluster::TEXTS,
         copies::TEXTS,
         copy_placement::TEXTS,
+        descriptions::TEXTS,
         destinations::TEXTS,
         disks::TEXTS,
         fields::TEXTS,

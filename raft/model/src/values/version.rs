@@ -13,9 +13,10 @@
 //! | 4 | 5 | the repair of a cluster, and new keys for it |
 //! | 5 | 6 | cells |
 //! | 6 | 7 | operations such as restores, and messages as codes |
+//! | 7 | 8 | the record of each root disk, the trash, and the comparison of records with files |
 
 /// The highest cluster version that this binary knows, and the version of new clusters that it creates.
-pub const CLUSTER_VERSION: u32 = 6;
+pub const CLUSTER_VERSION: u32 = 7;
 
 /// The highest rules by which apply judges. Every entry names its rules and is always judged by them, so that a replica
 /// that replays the log reaches the same state as a replica that restored a snapshot. A rule that refuses more than a
@@ -30,7 +31,8 @@ pub const CLUSTER_VERSION: u32 = 6;
 /// | 5 | Cluster version 4. |
 /// | 6 | Cluster version 5. |
 /// | 7 | Cluster version 6. Messages are stored as codes with arguments. |
-pub const RULES: u32 = 7;
+/// | 8 | Cluster version 7. |
+pub const RULES: u32 = 8;
 
 /// The rules that a leader writes into the entries of a cluster of `version`.
 pub const fn rules_of(version: u32) -> u32 {
@@ -40,6 +42,7 @@ pub const fn rules_of(version: u32) -> u32 {
         3 => 4,
         4 => 5,
         5 => 6,
+        6 => 7,
         _ => RULES,
     }
 }
@@ -52,6 +55,7 @@ pub const fn version_of(rules: u32) -> u32 {
         4 => 3,
         5 => 4,
         6 => 5,
+        7 => 6,
         _ => CLUSTER_VERSION,
     }
 }

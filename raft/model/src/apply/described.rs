@@ -1,0 +1,1 @@
+//! Creates a VM from a description.

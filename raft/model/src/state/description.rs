@@ -1,0 +1,1 @@
+//! Builds the description of a VM from its records.
