@@ -14,13 +14,13 @@ mod values;
 
 pub use apply::{Applied, apply, apply_hypothetically, begin_generation, changed_metadata, restore};
 pub use command::{Actor, Command, Entry, IdempotencyKey, Proposal};
+pub use records::description;
 pub use records::{
     access, aggregate, cell, cell_vm, cluster_policy, condition, device_request, disk, flavor, free_capacity,
     group, guest, host_devices, image, migration_facts, network, node, openstack, operation, policy, port,
     project, scheduling, token_expiry, vm, volume,
 };
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
-pub use records::description;
 pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{

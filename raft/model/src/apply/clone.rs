@@ -4,12 +4,13 @@
 //! volumes are deleted with it.
 
 use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
+use crate::apply::described::Described;
 use crate::apply::restored_volumes::{prefixed, volume_id};
-use crate::command::{CloneVm, CreateLocalVolume, CreateVm, NewGuest, NewPort, Placement};
+use crate::command::{CloneVm, CreateLocalVolume, Placement};
+use crate::records::description::VmDescription;
 use crate::records::disk_snapshot::{Snapshot, SnapshotDisk};
 use crate::records::operation::{CloneDisks, CopiedDisk, Job, OperationResult, SourceSnapshot, Work};
-use crate::records::port::{Port, PortOptions};
-use crate::records::vm::{Origin, TaskState, Vm, VmMetadata, VmStatus, WantPower};
+use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
 use crate::records::volume::{Volume, serial};
 use crate::rules::actions::VmAction;
 use crate::values::codes;
@@ -47,7 +48,14 @@ impl Cx<'_> {
             self.check_disk_quota(&source.project, source.spec.size.disk_gib + volumes_gib)?;
             self.check_node_space(node, source.spec.size.disk_gib + volumes_gib)?;
         }
-        self.create_vm(&self.creation_of_clone(c, &source, image))?;
+        let new = Described {
+            id: c.id,
+            name: c.name.clone(),
+            off: c.off,
+            admitted: c.admitted,
+            keeps_identity: false,
+        };
+        self.create_copy(&self.describe_for_clone(c, &source, image), &new)?;
         self.place_one(&Placement { vm: c.id, node, choice: None }).map_err(|reason| match reason {
             Reason::Infeasible { message, .. } => {
                 let node = &self.state.nodes[&node].name;
@@ -63,11 +71,6 @@ impl Cx<'_> {
             let Some(volume) = volume else { continue };
             let copy = self.create_copy_of_volume(&mut vm, VolumeId(id.0), &volume, size_gib)?;
             disks.push(CopiedDisk { from: id, to: copy.into(), size_gib });
-        }
-        // The clone's instance id is new, so cloud-init would run the user data on disks that already have its results.
-        let has_user_data = self.state.seeds.get(&vm.id).is_some_and(|seed| seed.user_data.is_some());
-        if has_user_data && !c.runs_user_data && (source.power.run > 0 || source.origin.is_some()) {
-            vm.origin = Some(Box::new(Origin { skips_user_data: true, ..Origin::default() }));
         }
         vm.clone_of = Some(source.id);
         let snapshot = snapshot.map(|Snapshot { id, name, .. }| SourceSnapshot { id, name });
@@ -97,40 +100,17 @@ impl Cx<'_> {
         Ok(self.state.snapshot_disks_of(vm))
     }
 
-    fn creation_of_clone(&self, c: &CloneVm, source: &Vm, image: ImageId) -> CreateVm {
-        let spec = &source.spec;
-        // Only an administrator can allow extra addresses, and a copy of a router must not take over its address.
-        let port = |port: &Port| NewPort {
-            options: Some(PortOptions { extra_addresses: Vec::new(), ..port.options.clone() })
-                .filter(|options| *options != PortOptions::default()),
-            ..NewPort::on(port.network)
-        };
-        // The flavor provides the extra specs. Without any, the clone does not need a flavor that is gone.
-        let needs_flavor = !spec.extra_specs.is_empty() || self.state.flavors.contains_key(&spec.flavor);
-        CreateVm {
-            id: c.id,
-            name: c.name.clone(),
-            flavor: if needs_flavor { spec.flavor } else { Default::default() },
-            image,
-            kernel: spec.kernel,
-            cmdline: spec.cmdline.clone(),
-            node: None,
-            availability: spec.availability,
-            policies: spec.policies,
-            on_no_host: spec.on_no_host,
-            scheduling: spec.scheduling.without_other_vms(),
-            admitted: c.admitted,
-            volumes: Vec::new(),
-            size: Some(spec.size),
-            guest: NewGuest {
-                ports: self.state.ports_of(source.id).iter().map(port).collect(),
-                seed: self.state.seeds.get(&source.id).cloned(),
-                off: c.off,
-                metadata: VmMetadata { protected: false, ..source.metadata.clone() },
-                ..NewGuest::default()
-            },
-            from_top: false,
+    /// The settings of `source` for a clone whose root disk was made from `image`.
+    fn describe_for_clone(&self, c: &CloneVm, source: &Vm, image: ImageId) -> VmDescription {
+        let mut described = self.state.describe(source);
+        // Clones are often short-lived, and scheduled snapshots would use the project's quota.
+        described.snapshot_schedule = None;
+        described.has_booted &= !c.runs_user_data;
+        if image != source.spec.image {
+            let properties = self.state.images.get(&image).map(|image| image.properties.clone());
+            (described.spec.image, described.spec.image_properties) = (image, properties.unwrap_or_default());
         }
+        described
     }
 
     /// Gives `clone` a volume for the data of the volume `source`, which may have been deleted since a snapshot.

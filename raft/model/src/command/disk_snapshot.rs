@@ -57,12 +57,7 @@ pub struct SetSnapshotSchedule {
 }
 
 /// The settings of a snapshot schedule.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewSchedule {
-    pub every_s: u32,
-    pub keep: u32,
-    pub max_pause_s: u32,
-}
+pub type NewSchedule = crate::records::disk_snapshot::ScheduleSettings;
 
 /// Begins a scheduled snapshot that is due, or records why it cannot be taken. The VM's node proposes this.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

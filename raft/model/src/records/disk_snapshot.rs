@@ -13,7 +13,7 @@ mod schedule;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::schedule::{EVERY_S, KEEP, ScheduleFailure, SnapshotSchedule};
+pub use self::schedule::{EVERY_S, KEEP, ScheduleFailure, ScheduleSettings, SnapshotSchedule};
 use crate::records::vm::Origin;
 use crate::values::id::{DiskId, ImageId, NodeId, Revision, SnapshotId, Timestamp, VmId};
 

@@ -1,1 +1,66 @@
 //! Builds the description of a VM from its records.
+
+use crate::records::description::VmDescription;
+use crate::records::disk_snapshot::VmSnapshots;
+use crate::records::vm::{Power, Vm, WantPower};
+use crate::state::replicated::State;
+
+impl State {
+    /// The settings of `vm`. Add a new field of [`Vm`] to the description if a user chooses its value and expects to keep it.
+    pub fn describe(&self, vm: &Vm) -> VmDescription {
+        let Vm {
+            id,
+            project,
+            name,
+            spec,
+            metadata,
+            origin,
+            power: Power { want, run, stop: _ },
+            snapshots: VmSnapshots { schedule, ids: _, last_number: _ },
+            // The status of the guest.
+            paused: _,
+            status: _,
+            task_state: _,
+            fault: _,
+            observed: _,
+            rescue: _,
+            has_failed_rebuild: _,
+            // The placement and the disks.
+            claim: _,
+            destination: _,
+            handed_over: _,
+            excluded: _,
+            refusals: _,
+            batch: _,
+            reserved: _,
+            decision: _,
+            waiting_since: _,
+            recovery: _,
+            mirror: _,
+            from_top: _,
+            // Unfinished work.
+            operation: _,
+            restored: _,
+            pending: _,
+            clone_of: _,
+            unconfirmed: _,
+            // The history of the record.
+            created_at: _,
+            updated_at: _,
+            revision: _,
+        } = vm;
+        VmDescription {
+            id: *id,
+            project: project.clone(),
+            name: name.clone(),
+            spec: spec.clone(),
+            metadata: metadata.clone(),
+            ports: self.ports_of(*id).to_vec(),
+            seed: self.seeds.get(id).cloned(),
+            snapshot_schedule: schedule.as_ref().map(|schedule| schedule.settings()),
+            origin: origin.as_deref().cloned().unwrap_or_default(),
+            is_on: *want == WantPower::On,
+            has_booted: *run > 0 || origin.is_some(),
+        }
+    }
+}

@@ -29,6 +29,22 @@ pub struct SnapshotSchedule {
     pub failure: Option<ScheduleFailure>,
 }
 
+/// The part of a schedule that the user chooses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScheduleSettings {
+    pub every_s: u32,
+    pub keep: u32,
+    pub max_pause_s: u32,
+}
+
+impl ScheduleSettings {
+    /// A schedule whose first snapshot is due one interval after `now`.
+    pub fn begin(self, now: Timestamp) -> SnapshotSchedule {
+        let Self { every_s, keep, max_pause_s } = self;
+        SnapshotSchedule { every_s, keep, max_pause_s, last_at: now, failure: None }
+    }
+}
+
 /// Consecutive failures of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleFailure {
@@ -39,6 +55,11 @@ pub struct ScheduleFailure {
 }
 
 impl SnapshotSchedule {
+    pub fn settings(&self) -> ScheduleSettings {
+        let Self { every_s, keep, max_pause_s, last_at: _, failure: _ } = *self;
+        ScheduleSettings { every_s, keep, max_pause_s }
+    }
+
     /// The time of the next attempt, which may be in the past.
     pub fn next_at(&self, now: Timestamp) -> Timestamp {
         let every_ms = u64::from(self.every_s) * 1_000;
