@@ -5,6 +5,8 @@
 
 mod available;
 mod identity;
+#[cfg(test)]
+mod tests;
 
 use crate::apply::context::Cx;
 use crate::apply::resize::growth;
