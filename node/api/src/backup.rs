@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use crate::image::ImageKind;
 use crate::restore::Predecessor;
+use crate::snapshot::SetSnapshotSchedule;
 use crate::time::Timestamp;
 use crate::vm::CreateVm;
 
@@ -82,6 +83,11 @@ pub struct VmBackup {
     /// Whether an interface kept its name in the guest when an earlier one was detached. In a new VM, it gets another name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_shifted_interfaces: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot_schedule: Option<SetSnapshotSchedule>,
+    /// The extra specs that the VM took from its flavor. Earlier releases did not record them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub extra_specs: BTreeMap<String, String>,
 }
 
 /// A local volume in a backup.

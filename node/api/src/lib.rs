@@ -50,6 +50,7 @@ pub mod scheduling;
 pub mod security_group;
 pub mod sentences;
 pub mod session;
+pub mod settings;
 pub mod snapshot;
 pub mod ssh_key;
 pub mod text;

@@ -213,6 +213,10 @@ fn free_subnet(state: &Model, hosts: &[Host]) -> Result<Ipv4Net> {
 
 /// The interfaces of a VM, in the order in which its guest has them.
 pub fn ports(state: &Model, vm: VmId) -> Vec<Port> {
+    shown_ports(state, state.ports_of(vm))
+}
+
+pub fn shown_ports(state: &Model, ports: &[port::Port]) -> Vec<Port> {
     let group = |id: &SecurityGroupId| state.security_groups.get(id).map(|group| group.name.clone());
     let port = |port: &port::Port| Port {
         network: state.networks.get(&port.network).map(|network| network.name.clone()).unwrap_or_default(),
@@ -226,7 +230,7 @@ pub fn ports(state: &Model, vm: VmId) -> Vec<Port> {
         egress_bits_per_s: port.options.egress_bits_per_s,
         extra_addresses: port.options.extra_addresses.iter().map(ToString::to_string).collect(),
     };
-    state.ports_of(vm).iter().map(port).collect()
+    ports.iter().map(port).collect()
 }
 
 #[cfg(test)]

@@ -44,6 +44,8 @@ fn record() -> VmBackup {
         copies: None,
         has_shifted_interfaces: false,
         metadata: Default::default(),
+        snapshot_schedule: None,
+        extra_specs: Default::default(),
     }
 }
 

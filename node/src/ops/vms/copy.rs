@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use holm_api::settings::{Setting, Settings};
 use holm_api::{CloneVm, Code, CreateVmImage};
 use holm_model::access::AccessRole;
 use holm_model::operation::{CloneDisks, Job, Operation};
@@ -12,9 +13,10 @@ use holm_model::{Command, ImageId, SnapshotId, State, VmId, VolumeId, command, n
 use uuid::Uuid;
 
 use super::node_fit;
+use super::recipe::recipe;
 use crate::app::Shared;
 use crate::ops::admission::{Admitted, perform_admitted};
-use crate::ops::{Accepted, Basis, Failure, Intent, Result, checked_name, images, node_name, perform};
+use crate::ops::{Accepted, Basis, Failure, Intent, Project, Result, checked_name, images, perform};
 
 /// Creates a clone of the VM `source`, and begins the operation that copies its disks.
 pub async fn clone_vm(app: &Shared, intent: &Intent, source: &str, body: &CloneVm) -> Result<Admitted> {
@@ -47,7 +49,7 @@ pub async fn clone_vm(app: &Shared, intent: &Intent, source: &str, body: &CloneV
     if let Some((Job::Clone(job), clone)) = begun_job(&accepted)
         && let Some(source) = state.vms.get(&job.source)
     {
-        warnings.extend(differences(state, job, source, clone));
+        warnings.extend(differences(state, &intent.project, job, source, clone));
         warnings.extend(names::odd_host_name(state, clone));
     }
     Ok(Admitted { accepted, warnings })
@@ -148,30 +150,38 @@ fn begun_job(accepted: &Accepted) -> Option<(&Job, &Vm)> {
 }
 
 /// Everything of `source` that its clone does not have, one sentence each.
-fn differences(state: &State, job: &CloneDisks, source: &Vm, clone: &Vm) -> Vec<String> {
+fn differences(state: &State, project: &Project, job: &CloneDisks, source: &Vm, clone: &Vm) -> Vec<String> {
+    let settings = |vm: &Vm| Settings::of_backup(&recipe(state, project, vm, vm.updated_at));
     let mut missing = Vec::new();
-    for port in state.ports_of(source.id) {
-        missing.extend(port.publish.iter().map(|publish| format!("the published port {publish}")));
+    for difference in settings(source).differences(&settings(clone)) {
+        let mut add = |text: &str| missing.push(text.to_owned());
+        match difference.setting {
+            // A clone has its own identity, and the image of its snapshot. Addresses and user data follow below.
+            Setting::Name
+            | Setting::Mac
+            | Setting::InstanceId
+            | Setting::Image
+            | Setting::ImageDigest
+            | Setting::Address
+            | Setting::UserData => {}
+            Setting::Volume => {
+                difference.before.iter().for_each(|name| add(&format!("the shared volume {name}")))
+            }
+            Setting::Group => add(&format!("the membership in server group {}", difference.before.concat())),
+            Setting::SameHost => add("the rule to share a node with other VMs"),
+            Setting::DifferentHost => add("the rule to avoid the nodes of other VMs"),
+            Setting::SnapshotSchedule => add("the snapshot schedule"),
+            _ => difference.missing().for_each(|item| add(&format!("the {item}"))),
+        }
     }
-    missing.extend(state.shared_volume_names(source).iter().map(|name| format!("the shared volume {name}")));
     let is_copied = |id: VolumeId| job.disks.iter().any(|disk| disk.from == id.into());
     let newer =
         source.spec.volumes.iter().filter(|id| state.disk_of_volume(**id).is_some() && !is_copied(**id));
     let newer = newer.filter_map(|id| state.volumes.get(id));
     missing.extend(newer.map(|volume| format!("the volume {}, which is not in the snapshot", volume.name)));
-    missing
-        .extend(source.spec.node.map(|node| format!("the restriction to node {}", node_name(state, node))));
-    let scheduling = &source.spec.scheduling;
-    let group = scheduling.group.and_then(|id| state.groups.get(&id));
-    missing.extend(group.map(|group| format!("the membership in server group {}", group.name)));
-    let settings = [
-        (!scheduling.same_host.is_empty(), "the rule to share a node with other VMs"),
-        (!scheduling.different_host.is_empty(), "the rule to avoid the nodes of other VMs"),
-        (source.metadata.protected, "the protection against deletion"),
-        (source.snapshots.schedule.is_some(), "the snapshot schedule"),
-        (source.snapshots.ids.len() > usize::from(job.snapshot.is_some()), "the snapshots"),
-    ];
-    missing.extend(settings.iter().filter(|(has, _)| *has).map(|(_, setting)| (*setting).to_owned()));
+    if source.snapshots.ids.len() > usize::from(job.snapshot.is_some()) {
+        missing.push("the snapshots".to_owned());
+    }
     for (old, new) in state.ports_of(source.id).iter().zip(state.ports_of(clone.id)) {
         missing
             .extend(old.ip.zip(new.ip).map(|(old, new)| format!("the address {old}. Its address is {new}")));

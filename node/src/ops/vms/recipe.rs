@@ -1,26 +1,45 @@
-//! Describes a VM without its disks, so that a restore or a move can create it again.
+//! Translates the description of a VM into the form that backups and moves between cells carry, with names in place of ids.
 
-use holm_api::{BackupImage, BackupVolume, CreateVm, Port, PortRequest, VmBackup, backup};
+use holm_api::{BackupImage, BackupVolume, CreateVm, Port, SetSnapshotSchedule, VmBackup, backup};
+use holm_model::description::VmDescription;
+use holm_model::disk_snapshot::ScheduleSettings;
+use holm_model::guest::GuestSeed;
 use holm_model::image::Image;
 use holm_model::port::PortOptions;
-use holm_model::vm::{Vm, WantPower};
+use holm_model::vm::{Vm, VmMetadata, VmPolicies, VmSpec};
 use holm_model::{ImageId, State, limits};
 
-use super::restore::shown_origin;
-use crate::ops::networks::ports;
+use super::restore::to_api_origin;
+use crate::ops::networks::shown_ports;
 use crate::ops::placement::convert::scheduling;
 use crate::ops::volumes::volume_names;
 use crate::ops::{Project, node_name, timestamp};
 
 /// The description of `vm` in a backup at `now`. The caller adds the size of the disk and the length of the pause.
 pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timestamp) -> VmBackup {
-    let image = |id: ImageId| state.images.get(&id);
-    let images = [Some(vm.spec.image), vm.spec.kernel];
-    let left_out = match shared_volumes(state, vm).as_slice() {
+    let VmDescription {
+        id,
+        project: owner,
+        name,
+        spec,
+        metadata: VmMetadata { description, tags, protected, pairs },
+        ports,
+        seed,
+        snapshot_schedule,
+        origin,
+        is_on,
+        // A restore knows this from the disk in the backup.
+        has_booted: _,
+    } = state.describe(vm);
+    let seed = seed.map(|GuestSeed { ssh_keys, user_data }| GuestSeed {
+        ssh_keys,
+        user_data: user_data.filter(|_| !origin.skips_user_data),
+    });
+    let request = request(state, project, name, &spec, shown_ports(state, &ports), seed);
+    let left_out = match request.volumes.as_slice() {
         [] => Vec::new(),
         names => vec![format!("the data on its shared volumes ({})", names.join(", "))],
     };
-    let origin = shown_origin(vm).unwrap_or_default();
     let volumes = state.local_volumes_of(vm).map(|(volume, disk)| BackupVolume {
         name: volume.name.clone(),
         serial: volume.serial(),
@@ -32,56 +51,43 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         (false, false) => backup::FORMAT_WITH_VOLUMES,
         (false, true) => backup::FORMAT,
     };
+    let images = [Some(spec.image), spec.kernel].into_iter().flatten().filter_map(|id| state.images.get(&id));
+    let origin = to_api_origin(&origin);
     // Higher slots are those of attached interfaces, which guests configure under any name.
-    let mut slots = state.ports_of(vm.id).iter().filter_map(|port| port.slot);
+    let mut slots = ports.iter().filter_map(|port| port.slot);
     VmBackup {
         format,
-        id: vm.id.0,
+        id: id.0,
         cluster: state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default(),
         cluster_id: state.cluster.as_ref().map(|cluster| cluster.id.0),
         instance_id: origin.instance_id,
         predecessors: origin.predecessors,
-        project: vm.project.clone(),
+        project: owner,
         taken_at: timestamp(now),
-        vm: request(state, project, vm),
-        was_on: vm.power.want == WantPower::On,
-        images: images.into_iter().flatten().filter_map(image).map(described).collect(),
+        vm: request,
+        was_on: is_on,
+        images: images.map(described).collect(),
         disk_bytes: None,
         paused_ms: 0,
         left_out,
         volumes,
-        profile: Some(vm.spec.profile),
-        description: vm.metadata.description.clone(),
-        tags: vm.metadata.tags.iter().cloned().collect(),
-        metadata: vm.metadata.pairs.clone(),
-        protected: vm.metadata.protected,
-        copies: vm.spec.policies.is_replicated.then_some(holm_api::replication::COPIES),
+        profile: Some(spec.profile),
+        description,
+        tags: tags.into_iter().collect(),
+        metadata: pairs,
+        protected,
+        copies: spec.policies.is_replicated.then_some(holm_api::replication::COPIES),
         has_shifted_interfaces: slots.any(|slot| usize::from(slot) < limits::VM_PORTS_MAX),
+        snapshot_schedule: snapshot_schedule.map(|ScheduleSettings { every_s, keep, max_pause_s }| {
+            SetSnapshotSchedule { every_s, keep, max_pause_s: Some(max_pause_s) }
+        }),
+        extra_specs: spec.extra_specs,
     }
 }
 
 /// Whether an interface of `vm` has security groups, bandwidth limits or extra addresses.
 pub fn has_interface_options(state: &State, vm: &Vm) -> bool {
     state.ports_of(vm.id).iter().any(|port| port.options != PortOptions::default())
-}
-
-/// Omits the options that are not set, so that earlier releases accept the request for an interface without any.
-fn port_request(port: Port) -> PortRequest {
-    let unless_empty = |list: Vec<String>| Some(list).filter(|list| !list.is_empty());
-    PortRequest {
-        network: port.network,
-        ip: port.ip,
-        mac: Some(port.mac),
-        security_groups: unless_empty(port.security_groups),
-        ingress_bits_per_s: port.ingress_bits_per_s,
-        egress_bits_per_s: port.egress_bits_per_s,
-        extra_addresses: unless_empty(port.extra_addresses),
-    }
-}
-
-fn shared_volumes(state: &State, vm: &Vm) -> Vec<String> {
-    let shared = vm.spec.volumes.iter().filter(|id| state.disk_of_volume(**id).is_none());
-    volume_names(state, &shared.copied().collect::<Vec<_>>())
 }
 
 fn described(image: &Image) -> BackupImage {
@@ -94,45 +100,81 @@ fn described(image: &Image) -> BackupImage {
     }
 }
 
-/// The request that creates `vm`. Its sizes are given beside its flavor, which may have changed since.
-fn request(state: &State, project: &Project, vm: &Vm) -> CreateVm {
-    let image =
+/// The request that creates the VM. It has the sizes in addition to the flavor, which may have changed since.
+fn request(
+    state: &State,
+    project: &Project,
+    name: String,
+    spec: &VmSpec,
+    ports: Vec<Port>,
+    seed: Option<GuestSeed>,
+) -> CreateVm {
+    let VmSpec {
+        flavor_name,
+        size,
+        image,
+        kernel,
+        cmdline,
+        node,
+        availability,
+        on_no_host,
+        scheduling: demands,
+        volumes,
+        // `is_replicated` and the next two fields are at the top level of the backup.
+        policies: VmPolicies { disk_loss, restart_policy, start_order, start_delay_s, is_replicated: _ },
+        profile: _,
+        extra_specs: _,
+        // A new VM takes these from its flavor and its image.
+        flavor: _,
+        image_properties: _,
+    } = spec;
+    let holm_api::Scheduling {
+        availability_zone,
+        node_selector,
+        tolerations,
+        group,
+        different_host,
+        same_host,
+        near,
+        priority,
+        preemptible,
+    } = scheduling(state, project, demands);
+    let image_name =
         |id: &ImageId| state.images.get(id).map_or_else(|| id.to_string(), |image| image.name.clone());
-    let (spec, seed) = (&vm.spec, state.seeds.get(&vm.id));
-    let demands = scheduling(state, project, &spec.scheduling);
-    let ports = ports(state, vm.id);
+    let shared: Vec<_> = volumes.iter().copied().filter(|id| state.disk_of_volume(*id).is_none()).collect();
+    let (ssh_keys, user_data) = seed.map(|seed| (seed.ssh_keys, seed.user_data)).unwrap_or_default();
     CreateVm {
-        name: vm.name.clone(),
-        flavor: spec.flavor_name.clone(),
-        vcpus: Some(spec.size.vcpus),
-        memory_mib: Some(spec.size.memory_mib),
-        disk_gib: Some(spec.size.disk_gib),
-        image: image(&spec.image),
-        kernel: spec.kernel.as_ref().map(image),
-        cmdline: spec.cmdline.clone(),
+        name,
+        flavor: flavor_name.clone(),
+        vcpus: Some(size.vcpus),
+        memory_mib: Some(size.memory_mib),
+        disk_gib: Some(size.disk_gib),
+        image: image_name(image),
+        kernel: kernel.as_ref().map(image_name),
+        cmdline: cmdline.clone(),
         cell: None,
-        node: spec.node.map(|node| node_name(state, node)),
-        on_no_host: spec.on_no_host,
-        availability: Some(spec.availability),
-        disk_loss: spec.policies.disk_loss,
-        restart_policy: spec.policies.restart_policy,
-        start_order: spec.policies.start_order,
-        start_delay_s: spec.policies.start_delay_s,
-        availability_zone: demands.availability_zone,
-        node_selector: demands.node_selector,
-        tolerations: demands.tolerations,
-        group: demands.group,
-        different_host: demands.different_host,
-        same_host: demands.same_host,
-        near: demands.near,
-        priority: Some(demands.priority).filter(|priority| *priority != 0),
-        preemptible: demands.preemptible,
-        volumes: shared_volumes(state, vm),
+        node: node.map(|node| node_name(state, node)),
+        on_no_host: *on_no_host,
+        availability: Some(*availability),
+        disk_loss: *disk_loss,
+        restart_policy: *restart_policy,
+        start_order: *start_order,
+        start_delay_s: *start_delay_s,
+        availability_zone,
+        node_selector,
+        tolerations,
+        group,
+        different_host,
+        same_host,
+        near,
+        priority: Some(priority).filter(|priority| *priority != 0),
+        preemptible,
+        volumes: volume_names(state, &shared),
         publish: ports.iter().flat_map(|port| port.publish.iter().cloned()).collect(),
         allow_reserved_ports: false,
-        networks: Some(ports.into_iter().map(port_request).collect()),
-        ssh_keys: seed.map(|seed| seed.ssh_keys.clone()).unwrap_or_default(),
-        user_data: seed.and_then(|seed| seed.user_data.clone()).filter(|_| !vm.skips_user_data()),
+        networks: Some(ports.into_iter().map(Port::into_request).collect()),
+        ssh_keys,
+        user_data,
         keypairs: Vec::new(),
         default_ssh_keys: Vec::new(),
         // Earlier releases refuse these fields inside the request of a backup.

@@ -96,15 +96,19 @@ pub fn shown_restore(state: &State, vm: &vm::Vm) -> Option<api::Restore> {
 }
 
 pub fn shown_origin(vm: &vm::Vm) -> Option<api::Origin> {
-    let origin = vm.origin.as_deref()?;
+    vm.origin.as_deref().map(to_api_origin)
+}
+
+pub fn to_api_origin(origin: &vm::Origin) -> api::Origin {
+    let vm::Origin { instance_id, skips_user_data, predecessors } = origin;
     let predecessor = |predecessor: &vm::Predecessor| api::Predecessor {
         vm: predecessor.vm.0,
         cluster: predecessor.cluster.clone(),
         taken_at: predecessor.taken_at.clone().map(holm_api::Timestamp),
     };
-    Some(api::Origin {
-        instance_id: origin.instance_id.map(|id| id.0),
-        skips_user_data: origin.skips_user_data,
-        predecessors: origin.predecessors.iter().map(predecessor).collect(),
-    })
+    api::Origin {
+        instance_id: instance_id.map(|id| id.0),
+        skips_user_data: *skips_user_data,
+        predecessors: predecessors.iter().map(predecessor).collect(),
+    }
 }
