@@ -14,6 +14,7 @@ mod metadata;
 mod prepare;
 mod repeat;
 mod security_groups;
+mod settings;
 
 use holm_api::{Problem, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellPort, CellVm, MovePhase};
@@ -72,8 +73,7 @@ impl CellClient {
     ) -> Result<MoveStep, MoveError> {
         let path = format!("/v1/vms/{}", vm.id);
         let record = self.movable_vm(&path).await?;
-        let recipe = self.find::<VmBackup>(&format!("{VM}/{}", vm.id)).await?;
-        let recipe = recipe.ok_or_else(|| MoveError::abandon(codes::move_vm_deleted()))?;
+        let recipe = self.recipe_of(vm).await?;
         let (changes, restore) = self.prepare(there, state, vm, moving, &record, &recipe).await?;
         if moving.is_preparing {
             // The top's own list may be behind the cell, so only the cell knows whether the VM is on.
@@ -84,17 +84,20 @@ impl CellClient {
         for change in changes.iter().filter(|change| !moving.changes.contains(change)) {
             tracing::warn!(vm = vm.name(), change, "a VM that moves to another cell loses a setting");
         }
-        let prepared_ports = record.ports;
+        let prepared = settings::of_original(&record, &recipe);
         let record = self.shut_down(&path, moving).await?;
-        // The switch detects only later changes, and the copy would lack a security group that was added meanwhile.
-        if record.ports != prepared_ports {
-            return Err(MoveError::abandon(codes::move_networks_changed()));
-        }
+        // The switch detects only changes after this record.
+        settings::check_unchanged(&prepared, &settings::of_original(&record, &self.recipe_of(vm).await?))?;
         self.copy_disk(there, &path, &record.ports, restore)
             .await
             .map_err(|error| error.about(|why| codes::move_disk_failed(why)))?;
         there.copy_metadata(&path, &record).await?;
         Ok(MoveStep::Phase(MovePhase::Switching { copied: Revision(record.revision) }))
+    }
+
+    async fn recipe_of(&self, vm: &CellVm) -> Result<VmBackup, MoveError> {
+        let recipe = self.find(&format!("{VM}/{}", vm.id)).await?;
+        recipe.ok_or_else(|| MoveError::abandon(codes::move_vm_deleted()))
     }
 
     /// The VM's record in its cell, if a node there can stop it and send its disk.

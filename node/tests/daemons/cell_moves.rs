@@ -9,7 +9,7 @@ use crate::cells::{MoveState, disk_of, listed, top_with_cells, until_listed, vm}
 use crate::daemon::Daemon;
 
 /// Waits until the move of `web` has ended and its cell has completed every step. Returns its record.
-async fn until_settled(top: &Daemon, cells: &[Daemon]) -> Value {
+pub async fn until_settled(top: &Daemon, cells: &[Daemon]) -> Value {
     let state = MoveState::default();
     top.until("the move has ended", async |top| {
         let web = state.read("ended", top, cells).await?;

@@ -6,6 +6,7 @@ mod action_manual;
 mod action_table;
 mod allocator;
 mod backup;
+mod cell_move_settings;
 mod cell_moves;
 mod cell_news;
 mod cell_silent;

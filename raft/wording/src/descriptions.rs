@@ -32,6 +32,10 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("described_without_failover", "the VM is pinned and has one copy of its disks: {cause}"),
     (
+        "move_settings_changed",
+        "these settings of the VM were changed during the move: {settings}. Repeat the move",
+    ),
+    (
         "copy_without_placement",
         "a copy of a VM does not get --node, --group, --same-host or --different-host",
     ),

@@ -6,7 +6,6 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::vm::OnNoHost;
 use holm_api::{BeginRestore, Code, CreateVm, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellVm};
 use holm_model::vm::VmStatus;
@@ -17,36 +16,12 @@ use serde::de::IgnoredAny;
 use super::error::MoveError;
 use super::identity::Arrival;
 use super::repeat::{CREATE_TRIES, POLL_INTERVAL, create_key};
+use super::settings;
 use crate::cells::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_final};
 use crate::cells::exchange::VM;
 
 /// Longest wait until the new cell has given the copy a host.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Names the differences between a VM and its copy, apart from their network settings.
-fn other_changes(record: &Vm, copy: &Vm) -> Vec<String> {
-    let mut changes = Vec::new();
-    let kernels = record.kernel.iter().zip(&copy.kernel);
-    for (before, now) in [(&record.image, &copy.image)].into_iter().chain(kernels) {
-        if before.name != now.name {
-            changes.push(format!("image `{}` is named `{}` in the new cell", before.name, now.name));
-        }
-    }
-    if record.flavor.name != copy.flavor.name {
-        changes.push(format!(
-            "flavor `{}` is not shared with the new cell. The VM keeps its sizes, but not the flavor's extra specs",
-            record.flavor.name
-        ));
-    }
-    if record.snapshot_schedule.is_some() && copy.snapshot_schedule.is_none() {
-        changes
-            .push("the snapshot schedule was removed. Set it again with `holm snapshot schedule`".to_owned());
-    }
-    if let Some(node) = &record.requested_node {
-        changes.push(format!("the VM is no longer limited to node {node}, which belongs to its former cell"));
-    }
-    changes
-}
 
 impl CellClient {
     /// Makes sure that `there` has a copy of the VM on a host. Returns the settings that the copy lacks, one sentence each, and
@@ -75,10 +50,14 @@ impl CellClient {
         }
         let copy = there.until_placed(&path).await?;
         let mut changes = there.add_network_settings(&path, &record.ports, copy.ports.clone()).await?;
-        changes.extend(other_changes(record, &copy));
-        changes.extend(self.group_changes(there, record).await?);
+        // A move never raises the version of a cell.
+        if let Some(schedule) = record.snapshot_schedule.as_ref().filter(|_| arrival.is_tracked) {
+            there.copy_schedule(&path, schedule.request()).await?;
+        }
         let copy =
             there.find::<Vm>(&path).await?.ok_or_else(|| MoveError::abandon(codes::move_copy_deleted()))?;
+        changes.extend(there.compare_copy(&settings::of_original(record, recipe), &copy).await?);
+        changes.extend(self.group_changes(there, record).await?);
         there.unprotect(&path, &copy).await?;
         changes.extend(arrival.change(&copy));
         Ok((changes, arrival.restore(&copy)))
@@ -107,13 +86,10 @@ impl CellClient {
             kernel: images.next(),
             flavor: flavor.map(|flavor| flavor.name.clone()).unwrap_or_default(),
             node: None,
-            on_no_host: OnNoHost::Fail,
             off: true,
-            description: record.description.clone(),
-            tags: record.tags.clone(),
-            metadata: record.metadata.clone(),
-            copies: recipe.copies,
-            ..recipe.vm.clone()
+            // Protection would prevent the move from writing the disk.
+            protected: false,
+            ..recipe.request()
         })
     }
 
@@ -175,7 +151,9 @@ impl CellClient {
                 self.find::<Vm>(path).await?.ok_or_else(|| MoveError::abandon(codes::move_copy_deleted()))?;
             match copy.status {
                 VmStatus::Shutoff if copy.task_state.is_none() => return Ok(copy),
-                VmStatus::Build | VmStatus::Shutoff if begin.elapsed() < PLACEMENT_TIMEOUT => {
+                VmStatus::Build | VmStatus::Shutoff
+                    if begin.elapsed() < PLACEMENT_TIMEOUT && !copy.fits_nowhere() =>
+                {
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
                 status => {

@@ -16,6 +16,7 @@ codes! {
     described_interface_unfiltered(network);
     described_instance_id_taken(vm);
     described_without_failover(cause);
+    move_settings_changed(settings);
     copy_without_placement();
     copy_without_published_port(port);
     copy_without_extra_address(address);
