@@ -69,7 +69,8 @@ impl Cx<'_> {
         let mut disks = Vec::from_iter(root);
         for SnapshotDisk { id, volume, size_gib } in volumes {
             let Some(volume) = volume else { continue };
-            let copy = self.create_copy_of_volume(&mut vm, VolumeId(id.0), &volume, size_gib)?;
+            let kept_serial = snapshot.as_ref().and_then(|snapshot| snapshot.kept_serials.get(&id));
+            let copy = self.create_copy_of_volume(&mut vm, VolumeId(id.0), &volume, kept_serial, size_gib)?;
             disks.push(CopiedDisk { from: id, to: copy.into(), size_gib });
         }
         vm.clone_of = Some(source.id);
@@ -119,10 +120,12 @@ impl Cx<'_> {
         clone: &mut Vm,
         source: VolumeId,
         name: &str,
+        kept_serial: Option<&String>,
         size_gib: u64,
     ) -> Result<VolumeId, Reason> {
         // The copied guest finds the volume by this number, for example in its fstab.
-        let serial = self.state.volumes.get(&source).map_or_else(|| serial(source, name), Volume::serial);
+        let recorded = || kept_serial.cloned().unwrap_or_else(|| serial(source, name));
+        let serial = self.state.volumes.get(&source).map_or_else(recorded, Volume::serial);
         // The volumes of an earlier clone with this name may still exist.
         let is_free = |name: &String| self.state.volumes_of(&clone.project).all(|other| other.name != *name);
         let name = (1..).map(|number| prefixed(clone, name, number)).find(is_free);

@@ -73,6 +73,9 @@ impl Cx<'_> {
     ) -> Outcome {
         let prefix = if is_scheduled { "auto" } else { "snap" };
         let name = c.name.clone().unwrap_or_else(|| self.next_snapshot_name(&mut vm, prefix));
+        let volumes =
+            vm.used_volumes().filter_map(|id| self.state.volumes.get(&id)).filter(|_| self.knows(8));
+        let kept_serials = volumes.filter_map(|volume| Some((volume.id.into(), volume.kept_serial.clone()?)));
         let snapshot = Snapshot {
             id: c.id,
             project: vm.project.clone(),
@@ -81,6 +84,7 @@ impl Cx<'_> {
             node,
             state: SnapshotState::Creating,
             disks: self.state.snapshot_disks_of(&vm),
+            kept_serials: kept_serials.collect(),
             shared_volumes: self.state.shared_volume_names(&vm),
             image: vm.spec.image,
             origin: vm.origin.clone(),

@@ -11,6 +11,8 @@
 
 mod schedule;
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 pub use self::schedule::{EVERY_S, KEEP, ScheduleFailure, ScheduleSettings, SnapshotSchedule};
@@ -37,6 +39,9 @@ pub struct Snapshot {
     pub state: SnapshotState,
     /// The root disk, if the VM has one, and then its local volumes.
     pub disks: Vec<SnapshotDisk>,
+    /// The [kept serial numbers](crate::records::volume::Volume::kept_serial) of the volumes, which may be deleted later.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub kept_serials: BTreeMap<DiskId, String>,
     /// Names of the VM's shared volumes, which a snapshot does not contain.
     pub shared_volumes: Vec<String>,
     /// The image that the root disk was made from. It cannot be deleted while the snapshot exists.

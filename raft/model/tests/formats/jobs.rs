@@ -38,11 +38,11 @@ fn jobs(disks: &[SnapshotDisk]) -> Vec<Job> {
     ]
 }
 
-#[test]
-fn snapshot_with_jobs_and_their_records_is_read_and_written_unchanged() {
+/// A state with one VM, and a snapshot of that VM which is not stored yet.
+fn state_and_snapshot(rules: u32) -> (State, Snapshot) {
     let cluster = super::samples().into_iter().take(1);
-    let mut state = state_under(
-        7,
+    let state = state_under(
+        rules,
         cluster.chain([networks::disk_image(), vm_actions::create(), volumes::local_volume(16)]),
     );
     let (id, image, volume) = (*state.vms.keys().next().unwrap(), ImageId(uuid(60)), VolumeId(uuid(16)));
@@ -54,7 +54,8 @@ fn snapshot_with_jobs_and_their_records_is_read_and_written_unchanged() {
         name: "before-upgrade".into(),
         node: NodeId(1),
         state: SnapshotState::Ready,
-        disks: disks.clone(),
+        disks,
+        kept_serials: Default::default(),
         shared_volumes: vec!["san".into()],
         image,
         origin: Some(Box::new(Origin { skips_user_data: true, ..Origin::default() })),
@@ -64,6 +65,22 @@ fn snapshot_with_jobs_and_their_records_is_read_and_written_unchanged() {
         created_at: Timestamp(5),
         revision: Revision(3),
     };
+    (state, snapshot)
+}
+
+#[test]
+fn kept_serial_numbers_of_a_snapshot_are_read_and_written_unchanged() {
+    let (mut state, mut snapshot) = state_and_snapshot(8);
+    snapshot.kept_serials.insert(snapshot.disks[0].id, "logs".into());
+    state.snapshots.insert(snapshot.id, snapshot);
+    check("snapshot-kept-serials.mp", &state);
+}
+
+#[test]
+fn snapshot_with_jobs_and_their_records_is_read_and_written_unchanged() {
+    let (mut state, snapshot) = state_and_snapshot(7);
+    let (id, image, volume, disks) =
+        (snapshot.vm, snapshot.image, VolumeId(uuid(16)), snapshot.disks.clone());
     let failure = Some(ScheduleFailure { reason: "the disk is full".into(), since: Timestamp(6), count: 2 });
     let schedule =
         SnapshotSchedule { every_s: 86_400, keep: 7, max_pause_s: 60, last_at: Timestamp(7), failure };
