@@ -11,13 +11,14 @@ mod disk;
 mod fit;
 mod identity;
 mod images;
+mod settings;
 mod source;
 mod volumes;
 
 use std::time::Instant;
 
 use holm_api::vm::Power;
-use holm_api::{Code, PatchVm, Vm, VmBackup, VmStatus};
+use holm_api::{Code, Vm, VmBackup, VmStatus};
 use hyper::Method;
 
 use self::begin::Begun;
@@ -48,13 +49,8 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
         Ok(vm) => vm,
         Err(error) => return Err(Box::pin(abandon::after_failure(cx, &begun, error)).await),
     };
-    // An unfinished restore must be able to delete its VM, and a copy is as unprotected as a clone.
-    if backup.protected && begun.created_vm && vm.name == backup.vm.name && vm.restore.is_some() {
-        let (target, body) = (
-            path::of("vms", &vm.id.to_string(), "")?,
-            PatchVm { protected: Some(true), ..PatchVm::default() },
-        );
-        vm = cx.client.write(Method::PATCH, &target, &body, &format!("holm vm show {}", vm.name)).await?;
+    if begun.created_vm {
+        vm = Box::pin(settings::complete(cx, backup, vm)).await?;
     }
     if !typed.off && backup.was_on {
         vm = start(cx, vm).await?;

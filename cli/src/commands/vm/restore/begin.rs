@@ -6,7 +6,7 @@ use hyper::Method;
 
 use super::choose::{self, Destination};
 use super::source::Source;
-use super::{abandon, create, fit, has_code, identity, volumes, warn};
+use super::{abandon, create, has_code, identity, settings, volumes, warn};
 use crate::args::vm_backup::Restore;
 use crate::client::path;
 use crate::commands::Context;
@@ -178,14 +178,8 @@ impl<'a> Step<'a, '_> {
             vm.name, backup.taken_at
         ));
         let created_vm = vm.restore.as_ref().is_some_and(|restore| restore.created_vm);
-        let saved = holm_api::CreateVm { copies: backup.copies, ..backup.vm.clone() };
-        let lacking = if created_vm { fit::lacking(&saved, &vm) } else { Vec::new() };
-        if !lacking.is_empty() {
-            warn(&format!(
-                "VM {} was created without these settings of the backup: {}",
-                vm.name,
-                lacking.join(", ")
-            ));
+        if created_vm {
+            settings::warn_if_lacking(backup, &vm);
         }
         match created_vm {
             true => identity::warn_if_created_as_new_machine(&entry.kept, &vm),
@@ -203,6 +197,7 @@ impl<'a> Step<'a, '_> {
         let Self { cx, typed, source, here, name } = *self;
         let backup = &entry.kept.backup;
         check_can_take_disk(&vm, entry)?;
+        settings::warn_if_image_differs(cx, backup, &vm).await?;
         let is_own = here.is_backup_of(&vm, backup);
         if !is_own {
             warn(&format!(

@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 use super::choose::Destination;
 use super::fit::{self, Setting};
 use super::source::Source;
-use super::{begin, identity, images, volumes, warn};
+use super::{begin, identity, images, settings, volumes, warn};
 use crate::args::vm_backup::Restore;
 use crate::client::path;
 use crate::commands::Context;
@@ -40,10 +40,10 @@ pub async fn run(
     let mut is_on_default = false;
     let vm: Vm = loop {
         // Like volumes and the tracking of restores, tags and descriptions need cluster version 6.
-        (body.description, body.tags, body.metadata) = match is_tracked {
-            true => (backup.description.clone(), backup.tags.clone(), backup.metadata.clone()),
-            false => volumes::refuse_untracked(backup).map(|()| Default::default())?,
-        };
+        if !is_tracked {
+            volumes::refuse_untracked(backup)?;
+            (body.description, body.tags, body.metadata) = Default::default();
+        }
         if !is_tracked && body.copies.is_some() {
             warn(&format!(
                 "VM {name} is restored as a pinned VM with one copy, because two copies need cluster version 6"
@@ -91,6 +91,7 @@ pub async fn run(
         }
     };
     output::warn(&vm.warnings);
+    settings::warn_if_flavor_differs(cx, backup, &vm).await?;
     if is_tracked {
         identity::warn_if_created_as_new_machine(kept, &vm);
     } else {
@@ -138,9 +139,10 @@ async fn request(
         image,
         kernel: images.next(),
         node,
-        copies: backup.copies,
         off: true,
-        ..backup.vm.clone()
+        // The VM gets its protection after its disks.
+        protected: false,
+        ..backup.request()
     })
 }
 

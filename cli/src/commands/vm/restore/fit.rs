@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use holm_api::{Availability, Code, CreateVm, PortRequest, Problem, Vm};
+use holm_api::{Availability, Code, CreateVm, PortRequest, Problem};
 
 /// A field of the request that a VM can run without. Security groups and bandwidth limits are never left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,56 +149,6 @@ pub fn restricted_default(saved: &CreateVm) -> Option<PortRequest> {
         ..PortRequest::default()
     };
     (port != PortRequest::default()).then(|| PortRequest { network: "default".to_owned(), ..port })
-}
-
-/// Names the settings in `saved` that `vm` does not have. The record of a VM does not show its keys.
-pub fn lacking(saved: &CreateVm, vm: &Vm) -> Vec<String> {
-    use Setting::{
-        Address, Copies, DifferentHost, ExtraAddress, Failover, Flavor, Group, Mac, Network, Node,
-        PublishedPort, SameHost, Volume, Zone,
-    };
-    let port = |port: &holm_api::Port| PortRequest {
-        network: port.network.clone(),
-        ip: port.ip.clone(),
-        mac: Some(port.mac.clone()),
-        extra_addresses: Some(port.extra_addresses.clone()),
-        ..Default::default()
-    };
-    let present = CreateVm {
-        flavor: vm.flavor.name.clone(),
-        node: vm.requested_node.clone(),
-        availability_zone: vm.scheduling.availability_zone.clone(),
-        group: vm.scheduling.group.clone(),
-        availability: Some(vm.availability),
-        copies: vm.copies,
-        different_host: vm.scheduling.different_host.clone(),
-        same_host: vm.scheduling.same_host.clone(),
-        volumes: vm.volumes.clone(),
-        networks: Some(vm.ports.iter().map(port).collect()),
-        publish: vm.ports.iter().flat_map(|port| port.publish.clone()).collect(),
-        ..CreateVm::default()
-    };
-    let shown = [
-        Flavor,
-        Node,
-        Zone,
-        Group,
-        Failover,
-        Copies,
-        DifferentHost,
-        SameHost,
-        Volume,
-        Network,
-        Mac,
-        Address,
-        ExtraAddress,
-        PublishedPort,
-    ];
-    let lacking = shown.into_iter().flat_map(|setting| {
-        let present = setting.items(&present);
-        setting.items(saved).into_iter().filter(move |item| !present.contains(item))
-    });
-    lacking.collect()
 }
 
 #[cfg(test)]
