@@ -41,6 +41,8 @@ mod vm_copy;
 mod vm_migrate;
 mod vm_restore;
 mod vm_restore_killed;
+mod vm_settings_kept;
 mod vms;
 mod volumes;
+mod volumes_interrupted;
 mod web_server;

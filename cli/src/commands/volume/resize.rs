@@ -24,12 +24,17 @@ pub async fn run(cx: &Context, typed: &Resize) -> Result<(), Error> {
         return cx.output.done(&volume, &format!("volume {name}: resize to {size} accepted"));
     };
     let mut incomplete = None;
+    if !volume.vms.is_empty() {
+        if let Some(vm) = user(cx, &volume).await? {
+            incomplete = pending::wait_unless_deleted(cx, vm, limit).await?.as_ref().and_then(notice);
+        }
+        let target = path::of("volumes", &volume.id.to_string(), "")?;
+        volume = cx.client.find(&target).await?.ok_or_else(|| deleted(&name))?;
+    }
+    // Without a VM, the node confirms the size for the volume itself.
     if volume.vms.is_empty() {
         volume =
             wait::while_status(cx, volume, status::GROWING, limit).await?.ok_or_else(|| deleted(&name))?;
-    } else if let Some(vm) = user(cx, &volume).await? {
-        incomplete = notice(&pending::wait(cx, vm, Some(limit)).await?);
-        volume = cx.client.get(&path::of("volumes", &volume.id.to_string(), "")?).await?;
     }
     if let Some(problem) = volume.problem.take() {
         return Err(Error::failed(problem));
