@@ -79,7 +79,7 @@ impl Cx<'_> {
     }
 
     /// Checks that a local volume is on the VM's node, or that the VM's node has space for it.
-    fn check_volume_node(&self, vm: &Vm, volume: &Volume) -> Result<(), Reason> {
+    pub(super) fn check_volume_node(&self, vm: &Vm, volume: &Volume) -> Result<(), Reason> {
         let Some(disk) = self.state.disk_of_volume(volume.id) else { return Ok(()) };
         let claimed = vm.claim.as_ref().map(|claim| claim.node);
         if disk.nodes.is_empty() {

@@ -30,7 +30,7 @@ impl Cx<'_> {
         if vm.power.want == WantPower::On || vm.task_state.is_some() && vm.status != VmStatus::Build {
             return Err(wrong_state(codes::restore_needs_vm_off(name)));
         }
-        self.check_takes_volumes(&vm, &c.request.volumes)?;
+        self.provide_volumes(&mut vm, &c.request.volumes)?;
         let created_vm = self.state.awaited_restore(&vm).is_some_and(|(_, restore)| restore.created_vm);
         // Otherwise the end of the drain would start the VM.
         vm.recovery.stopped_for = None;

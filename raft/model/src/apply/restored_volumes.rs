@@ -1,7 +1,7 @@
 //! The local volumes of a restore. A VM that a restore creates gets new volumes with the serial numbers of the backup. An
-//! existing VM must have a volume for each one in the backup.
+//! existing VM must have a volume for each one in the backup, unless that volume exists and cannot be attached.
 //!
-//! New volumes hold no data until the restore succeeds, so until then they are deleted with their VM.
+//! The volumes of a new VM hold no data until the restore succeeds, so until then they are deleted with their VM.
 
 use std::collections::BTreeSet;
 
@@ -10,16 +10,55 @@ use sha2::{Digest as _, Sha256};
 use crate::apply::context::{Cx, invalid, wrong_state};
 use crate::command::{CreateLocalVolume, DeleteVolume};
 use crate::records::vm::{RestoredVolume, Vm};
-use crate::records::volume::SERIAL_MAX;
+use crate::records::volume::{SERIAL_MAX, Volume};
 use crate::values::id::{VmId, VolumeId};
 use crate::values::reply::Reason;
 use crate::values::secret::Digest;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
-    /// Checks that each volume of a backup fits into a volume of `vm`.
-    pub(super) fn check_takes_volumes(&self, vm: &Vm, saved: &[RestoredVolume]) -> Result<(), Reason> {
-        for one in saved {
+    /// Makes sure that each volume of a backup fits into a volume of `vm`. The caller stores the VM.
+    ///
+    /// After an evacuation, the VM's former volume is on another node and still has its name. The user can neither attach it nor
+    /// create it again, so the VM gets a new volume with the same serial number.
+    pub(super) fn provide_volumes(&mut self, vm: &mut Vm, saved: &[RestoredVolume]) -> Result<(), Reason> {
+        let is_replaced = |one: &&RestoredVolume| {
+            let mut volumes = self.state.volumes_of(&vm.project);
+            self.state.volume_for_restore(vm, one, saved).is_none()
+                && volumes.any(|volume| volume.name == one.name && !self.can_attach_local(vm, volume))
+        };
+        // A second copy needs capacity on another node, which only an attachment checks.
+        let may_replace = self.knows(8) && vm.mirror.is_none();
+        let replaced: Vec<_> = saved.iter().filter(|_| may_replace).filter(is_replaced).cloned().collect();
+        self.check_takes_volumes(vm, saved, &replaced)?;
+        let mut new = self.volumes_to_restore(vm, &replaced);
+        // An earlier restore of this VM may have created the unavailable volume.
+        new.iter_mut().for_each(|new| new.id = volume_id(vm.id, &format!("{}/{}", new.name, self.revision)));
+        self.check_volumes_for(vm, &new)?;
+        if !new.is_empty() {
+            self.create_volumes_for(vm, &new);
+        }
+        // The VM keeps these volumes if the restore is abandoned, so they are not marked as awaiting data.
+        for (new, one) in new.iter().zip(&replaced) {
+            self.keep_serial(new.id, &one.serial);
+        }
+        Ok(())
+    }
+
+    fn can_attach_local(&self, vm: &Vm, volume: &Volume) -> bool {
+        volume.is_local()
+            && volume.check_usable().is_ok()
+            && self.check_no_other_writer(volume, Some(vm.id)).is_ok()
+            && self.check_volume_node(vm, volume).is_ok()
+    }
+
+    fn check_takes_volumes(
+        &self,
+        vm: &Vm,
+        saved: &[RestoredVolume],
+        replaced: &[RestoredVolume],
+    ) -> Result<(), Reason> {
+        for one in saved.iter().filter(|one| !replaced.contains(one)) {
             let Some(volume) = self.state.volume_for_restore(vm, one, saved) else {
                 return Err(wrong_state(codes::restore_lacks_volume(&vm.name, &one.name, &one.size_gib)));
             };
@@ -68,9 +107,13 @@ impl Cx<'_> {
 
     /// Marks a new volume that is to get the data and the serial number of another.
     pub(super) fn await_data(&mut self, id: VolumeId, serial: &str) {
+        self.keep_serial(id, serial).file.awaits_restore = true;
+    }
+
+    fn keep_serial(&mut self, id: VolumeId, serial: &str) -> &mut Volume {
         let volume = self.state.volumes.get_mut(&id).expect("the volume has just been created");
         volume.kept_serial = Some(serial.to_owned()).filter(|serial| *serial != volume.serial());
-        volume.file.awaits_restore = true;
+        volume
     }
 
     /// Records that the files of the volumes in `saved` have arrived.
