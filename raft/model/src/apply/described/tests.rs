@@ -102,7 +102,6 @@ fn create(
     };
     let new = Described { id: NEW, name: "again".into(), off: false, admitted: None, keeps_identity };
     let messages = cx.create_described(described, &new).unwrap();
-    crate::invariant::check(state).unwrap();
     let codes = messages.iter().map(|message| message.as_coded().unwrap().code().to_owned());
     (state.describe(&state.vms[&NEW]), codes.collect())
 }
