@@ -16,6 +16,12 @@ fn entries_of_cluster_version_5_store_the_same_sentences() {
     replay("history-5.bin");
 }
 
+/// Most of these entries are accepted commands about VMs, their disks and their nodes.
+#[test]
+fn entries_of_cluster_version_6_change_disks_in_the_same_way() {
+    replay("history-6.bin");
+}
+
 fn replay(file: &str) {
     #[allow(clippy::disallowed_methods, reason = "a test reads its golden files")]
     let bytes = std::fs::read(golden(file)).unwrap();
