@@ -30,6 +30,7 @@ pub mod resize;
 pub mod scheduler;
 pub mod security_group;
 pub mod snapshot;
+pub mod trash;
 pub mod ui;
 pub mod usage;
 pub mod value;
@@ -196,6 +197,12 @@ pub enum Noun {
     /// Show the disks that the nodes store.
     #[command(subcommand)]
     Disk(volume::DiskVerb),
+    /// Restore or delete the disks in the trash.
+    #[command(subcommand)]
+    Trash(trash::Verb),
+    /// Adopt or delete the disks that nodes have without a record.
+    #[command(subcommand)]
+    Orphan(trash::OrphanVerb),
     /// Follow and cancel long operations, such as restores.
     #[command(subcommand)]
     Operation(operation::Verb),
@@ -312,6 +319,8 @@ impl Noun {
             Self::Keypair(verb) => matches!(verb, keypair::Verb::List(_) | keypair::Verb::Show(_)),
             Self::Volume(verb) => matches!(verb, volume::Verb::List(_) | volume::Verb::Show(_)),
             Self::Disk(_) => true,
+            Self::Trash(verb) => matches!(verb, trash::Verb::List(_)),
+            Self::Orphan(verb) => matches!(verb, trash::OrphanVerb::List),
             Self::Openstack(verb) => matches!(verb, openstack::Verb::Show),
             Self::Aggregate(verb) => matches!(verb, aggregate::Verb::List | aggregate::Verb::Show(_)),
             Self::Group(verb) => matches!(verb, group::Verb::List(_) | group::Verb::Show(_)),

@@ -26,12 +26,14 @@ mod network;
 mod node;
 mod openstack;
 mod operation;
+mod orphan;
 mod project;
 mod quota;
 mod scheduler;
 mod security_group;
 mod snapshot;
 mod ssh_keys;
+mod trash;
 mod ui;
 mod usage;
 mod vm;
@@ -163,6 +165,8 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Image(verb) => image::run(cx, verb).boxed_local().await,
         Noun::Network(verb) => network::run(cx, verb).boxed_local().await,
         Noun::SecurityGroup(verb) => security_group::run(cx, verb).boxed_local().await,
+        Noun::Trash(verb) => trash::run(cx, verb).boxed_local().await,
+        Noun::Orphan(verb) => orphan::run(cx, verb).boxed_local().await,
         Noun::Keypair(verb) => keypair::run(cx, verb).boxed_local().await,
         Noun::Volume(verb) => volume::run(cx, verb).boxed_local().await,
         Noun::Disk(verb) => disk::run(cx, verb).boxed_local().await,

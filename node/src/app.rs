@@ -5,7 +5,9 @@ pub mod imports;
 pub mod mirrored_files;
 pub mod mirrors;
 pub mod networks;
+pub mod recognition;
 pub mod replication_links;
+pub mod storage;
 pub mod transfers;
 
 use std::collections::BTreeMap;
@@ -21,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 use self::imports::Imports;
 use self::mirrors::Mirrors;
 use self::networks::HostNetworks;
+use self::recognition::OwnStorage;
 use self::replication_links::ReplicationLinks;
 use self::transfers::Transfers;
 use crate::audit::Audit;
@@ -54,6 +57,8 @@ pub struct App {
     pub networks: HostNetworks,
     /// The addresses between which DRBD may connect to other nodes.
     pub replication_links: ReplicationLinks,
+    /// Whether the directory of VMs is on this node's own file system.
+    pub storage: OwnStorage,
     /// The transfers of migrating VMs to and from this node.
     pub transfers: Arc<Transfers>,
     /// The resource use of this host and its VMs.
@@ -116,6 +121,7 @@ impl App {
             imports: Arc::default(),
             networks: HostNetworks::default(),
             replication_links: ReplicationLinks::default(),
+            storage: OwnStorage::default(),
             transfers: Arc::default(),
             usage: Usage::default(),
             links: Arc::default(),

@@ -58,8 +58,10 @@ fn log(event: &Event) {
         | Kind::Alert
         | Kind::AlertTarget
         | Kind::SecurityGroup
+        | Kind::Trash
+        | Kind::Orphan
         | Kind::Cell => true,
-        Kind::Vm => what == "error" || what == "waiting",
+        Kind::Vm => what == "error" || what == "waiting" || what == "disk-missing",
         Kind::Flavor | Kind::Image | Kind::Group | Kind::Zone | Kind::Label => false,
     };
     if matters {

@@ -15,10 +15,12 @@ mod networks;
 mod nodes;
 mod openstack;
 mod operations;
+mod orphans;
 mod placement;
 #[cfg(test)]
 mod route_tests;
 mod server;
+mod trash;
 mod usage;
 mod vms;
 mod volumes;
@@ -93,6 +95,8 @@ fn routes() -> Vec<Route> {
         incoming::routes(),
         networks::routes(),
         volumes::routes(),
+        trash::routes(),
+        orphans::routes(),
         operations::routes(),
         usage::routes(),
         alerts::routes(),

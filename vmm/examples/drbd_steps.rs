@@ -71,9 +71,15 @@ fn perform(drbd: &Drbd, slot: u16, step: &[&str]) -> Outcome<()> {
         ["grow-device", disk] => resource.grow_device(disk_id(slot, disk)?)?,
         ["step-down"] => drbd::step_down_after_kill(Path::new(RUN_DIR), vm)?,
         ["down"] => resource.down()?,
-        ["forget", disk, ref keep @ ..] => resource.forget_disk(disk_id(slot, disk)?, keep == ["keep"])?,
+        ["forget", disk, ref keep @ ..] => {
+            let disposal = if keep == ["keep"] { holm_model::Disposal::NOTHING } else { everything() };
+            resource.forget_disk(disk_id(slot, disk)?, &disposal)?;
+        }
         ["delete", ref kept @ ..] => {
-            resource.delete(&kept.iter().map(|disk| disk_id(slot, disk)).collect::<Outcome<Vec<_>>>()?)?;
+            resource.delete(
+                &kept.iter().map(|disk| disk_id(slot, disk)).collect::<Outcome<Vec<_>>>()?,
+                &everything(),
+            )?;
         }
         ["dissolve", epoch] => resource.dissolve(Placement { vm, epoch: Epoch(epoch.parse()?), cluster })?,
         _ => return Err(format!("unknown step: {}", step.join(" ")).into()),
@@ -100,4 +106,9 @@ fn laid_out(slot: u16, text: &str) -> Outcome<LaidOutDisk> {
     };
     let (id, number) = (disk_id(slot, number)?, number.parse()?);
     Ok(LaidOutDisk { id, number, size_gib: size_gib.parse()?, lineage: lineage.parse()?, origin })
+}
+
+/// The permission to delete any file. The scratch host belongs to no cluster.
+fn everything() -> holm_model::Disposal {
+    holm_model::State::default().disposal_before_trash().expect("an empty state has no trash")
 }

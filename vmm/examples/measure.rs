@@ -156,6 +156,7 @@ fn spec(n: u128, kernel: &Path) -> StartSpec {
         cluster: None,
         start_order: 0,
         again: false,
+        keeps_root_disk: false,
         is_replicated: false,
     }
 }

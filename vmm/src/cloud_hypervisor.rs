@@ -32,7 +32,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use holm_model::node::{HypervisorFacts, HypervisorKind};
 use holm_model::vm::{Hardware, StopMode};
-use holm_model::{BootId, Epoch, VmId};
+use holm_model::{BootId, Disposal, Epoch, VmId};
 use parking_lot::Mutex;
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
@@ -241,18 +241,18 @@ impl Hypervisor for CloudHypervisor {
         })
     }
 
-    fn delete_disks(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>> {
+    fn delete_disks(&self, vm: VmId, disposal: Disposal) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let dir = self.dir(vm);
-            vm_files::delete_disks(&dir)?;
+            vm_files::delete_disks(&dir, vm, &disposal)?;
             give_up_volumes(&dir, &WantedHardware::default().as_hardware()).await;
             Ok(())
         })
     }
 
-    fn forget(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>> {
+    fn forget(&self, vm: VmId, disposal: Disposal) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            vm_files::forget(&self.dir(vm), || self.remove_leftovers(vm))?;
+            vm_files::forget(&self.dir(vm), vm, &disposal, || self.remove_leftovers(vm))?;
             Ok(())
         })
     }

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::disk_floor::{self, Shortage};
 use crate::disk_image::next_data;
+use crate::disposal::remove_scratch;
 use crate::durable;
 use crate::hypervisor::DiskFormat;
 
@@ -84,10 +85,7 @@ pub fn remove_unfinished(target: &Path) -> io::Result<()> {
     for entry in std::fs::read_dir(parent(target))? {
         let entry = entry?;
         if entry.file_name().to_str().is_some_and(|name| name.starts_with(&prefix)) {
-            match std::fs::remove_file(entry.path()) {
-                Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
-                Ok(()) | Err(_) => {}
-            }
+            remove_scratch(&entry.path())?;
         }
     }
     Ok(())
@@ -123,7 +121,7 @@ fn build(target: &Path, fill: impl FnOnce(&mut File) -> Result<(), Error>) -> Re
         durable::sync_parent(target)?;
         Ok(())
     })();
-    let _ = std::fs::remove_file(&temporary);
+    let _ = remove_scratch(&temporary);
     outcome.map_err(|error| match error {
         Error::Io(e) if matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => {
             Error::NoSpace(Shortage::found(parent(target)))

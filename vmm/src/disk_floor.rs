@@ -4,6 +4,7 @@
 
 use std::path::Path;
 
+use crate::disposal;
 use crate::host::{self, DiskSpace};
 
 /// Bytes that are kept free, unless [`SHARE`] of the file system is less.
@@ -31,10 +32,18 @@ impl Shortage {
     }
 }
 
-/// Checks that `needed_bytes` more leave enough free space on the file system of `dir`. If its free space
-/// cannot be read, the write goes ahead and fails by itself when the disk is full.
+/// Checks that `needed_bytes` more leave enough free space on the file system of `dir`. The trash gives way first. If the
+/// free space cannot be read, the write goes ahead and fails by itself when the disk is full.
 pub(crate) fn admit(dir: &Path, needed_bytes: u64) -> Result<(), Shortage> {
-    host::disk_space(dir).map_or(Ok(()), |space| judge(space, needed_bytes))
+    loop {
+        let Err(shortage) = host::disk_space(dir).map_or(Ok(()), |space| judge(space, needed_bytes)) else {
+            return Ok(());
+        };
+        let lacking_bytes = needed_bytes.saturating_add(shortage.floor_bytes) - shortage.free_bytes;
+        if !disposal::give_way(dir, lacking_bytes, needed_bytes == 0) {
+            return Err(shortage);
+        }
+    }
 }
 
 /// Whether the file system of `dir` has free space above the floor.

@@ -12,36 +12,33 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use holm_model::DiskId;
+use holm_model::{DiskId, Disposal, TrashId};
 use parking_lot::Mutex;
 
-use crate::durable;
+use crate::disposal::{self, ROOT_DISK, remove_scratch};
+use crate::durable::{self, Sync};
 use crate::vm_dir::VmDir;
 
-/// The name of the root disk in the journal. An empty file removes the root disk.
-pub const ROOT: &str = "root.img";
+/// The file in the journal that names the item for the former disks.
+const TRASH: &str = "trash.json";
 const STAGED: &str = "staged";
 const COMMITTED: &str = "committed";
-
-/// The name of a local volume in the journal and in the directory of volumes, and of any disk in a snapshot.
-pub fn file_name(disk: DiskId) -> String {
-    format!("{disk}.img")
-}
-
-/// The directory of local volumes, which is next to the directories of VMs in `root`.
-pub fn volumes_dir(root: &Path) -> PathBuf {
-    root.join("volumes")
-}
-
-pub fn volume_path(root: &Path, disk: DiskId) -> PathBuf {
-    volumes_dir(root).join(file_name(disk))
-}
 
 /// Held while the journal of a copy is used. Only the daemon uses it, and the VM may have no directory to lock.
 static COPY_JOURNALS: Mutex<()> = Mutex::new(());
 
 /// Replaces disks by the durable files that `fill` puts into the given directory. The caller holds the VM's lock.
-pub fn replace(dir: &VmDir, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+pub fn replace(
+    dir: &VmDir,
+    disposal: &Disposal,
+    fill: impl FnOnce(&Path) -> io::Result<()>,
+) -> io::Result<()> {
+    let fill = |journal: &Path| {
+        disposal
+            .trash()
+            .map_or(Ok(()), |item| durable::write_json(&journal.join(TRASH), &item, Sync::Yes))?;
+        fill(journal)
+    };
     settle_plain(dir)?;
     if dir.uses_copy() {
         let _changing = COPY_JOURNALS.lock();
@@ -79,16 +76,17 @@ pub fn settle_copy(dir: &VmDir) -> io::Result<()> {
 struct Journal {
     /// The directory that contains the journal and the root disk.
     home: PathBuf,
-    volumes: PathBuf,
+    /// The directory that contains the directories of VMs.
+    root: PathBuf,
 }
 
 impl Journal {
     fn plain(dir: &VmDir) -> Self {
-        Self { home: dir.path().to_owned(), volumes: volumes_dir(dir.root()) }
+        Self { home: dir.path().to_owned(), root: dir.root().to_owned() }
     }
 
     fn of_copy(dir: &VmDir) -> Self {
-        Self { home: dir.copy_dir(), volumes: volumes_dir(dir.root()) }
+        Self { home: dir.copy_dir(), root: dir.root().to_owned() }
     }
 
     fn replace(&self, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
@@ -108,38 +106,25 @@ impl Journal {
 
     /// Discards a replacement that was not decided, and completes one that was.
     fn settle(&self) -> io::Result<()> {
-        remove_dir(&self.home.join(STAGED))?;
+        remove_scratch(&self.home.join(STAGED))?;
         let committed = self.home.join(COMMITTED);
         if !committed.try_exists()? {
             return Ok(());
         }
         // The decision must be durable before the first disk is replaced.
         durable::sync_parent(&committed)?;
-        for entry in std::fs::read_dir(&committed)?.collect::<io::Result<Vec<_>>>()? {
-            let is_root = entry.file_name() == ROOT;
-            let parent = if is_root { &self.home } else { &self.volumes };
-            let target = parent.join(entry.file_name());
-            if is_root && entry.metadata()?.len() == 0 {
-                ignore_missing(std::fs::remove_file(&target))?;
-            } else {
-                std::fs::rename(entry.path(), &target)?;
+        let trash: Option<TrashId> = durable::read_json(&committed.join(TRASH))?;
+        for name in disposal::names(&committed)? {
+            let (id, target) = match name.as_str() {
+                ROOT_DISK => (self.home.file_name().and_then(|vm| vm.to_str()), self.home.join(ROOT_DISK)),
+                _ => (name.strip_suffix(".img"), disposal::volumes_dir(&self.root).join(&name)),
+            };
+            if let Some(disk) = id.and_then(|id| id.parse::<DiskId>().ok()) {
+                disposal::replace_disk(&self.root, &committed.join(&name), &target, disk, trash)?;
             }
-            durable::sync_parent(&target)?;
         }
-        remove_dir(&committed)?;
-        // A journal that came back after a power cut would remove the root disk again.
+        remove_scratch(&committed)?;
+        // A journal that came back after a power cut would replace the disks again.
         durable::sync_parent(&committed)
-    }
-}
-
-/// Removes a directory with its content, if it exists.
-pub fn remove_dir(path: &Path) -> io::Result<()> {
-    ignore_missing(std::fs::remove_dir_all(path))
-}
-
-fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
     }
 }

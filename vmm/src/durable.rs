@@ -29,6 +29,22 @@ pub fn write_json<T: Serialize>(path: &Path, record: &T, sync: Sync) -> io::Resu
     replace(path, &bytes, 0o600, sync)
 }
 
+/// As [`write_json`] with a sync, but on a full file system it overwrites the existing file. That needs no new block on ext4
+/// and XFS. It is atomic for a record that fits into one sector.
+pub fn write_json_even_if_full<T: Serialize>(path: &Path, record: &T) -> io::Result<()> {
+    let full = match write_json(path, record, Sync::Yes) {
+        Err(error) if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => {
+            error
+        }
+        written => return written,
+    };
+    let Ok(mut file) = OpenOptions::new().write(true).open(path) else { return Err(full) };
+    let mut bytes = serde_json::to_vec(record).map_err(io::Error::other)?;
+    bytes.resize(bytes.len().max(file.metadata()?.len() as usize), b' ');
+    file.write_all(&bytes)?;
+    file.sync_data()
+}
+
 /// Replaces `path` by a file with these bytes and the permissions `mode`.
 pub fn replace(path: &Path, bytes: &[u8], mode: u32, sync: Sync) -> io::Result<()> {
     let temporary = path.with_extension("tmp");

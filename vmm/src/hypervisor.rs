@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use holm_model::node::HypervisorFacts;
 use holm_model::vm::{GuestProfile, Hardware, StopMode};
-use holm_model::{BootId, ClusterId, Epoch, VmId};
+use holm_model::{BootId, ClusterId, Disposal, Epoch, VmId};
 use nix::errno::Errno;
 use nix::sys::socket::{MsgFlags, recv};
 use serde::{Deserialize, Serialize};
@@ -83,11 +83,12 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// Refused while a VMM runs.
     fn release(&self, vm: VmId, epoch: Epoch) -> BoxFuture<'_, Result<(), Error>>;
 
-    /// Deletes the disks of a released VM; the released mark stays.
-    fn delete_disks(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>>;
+    /// Removes the disks of a released VM that `disposal` covers. The released mark stays.
+    fn delete_disks(&self, vm: VmId, disposal: Disposal) -> BoxFuture<'_, Result<(), Error>>;
 
-    /// Removes the VM's directory, mark included. Refused while a VMM runs or the epoch is not released.
-    fn forget(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>>;
+    /// Removes the VM's directory, mark included. Refused while a VMM runs, if the epoch is not released, and if the
+    /// directory has a disk that `disposal` does not cover.
+    fn forget(&self, vm: VmId, disposal: Disposal) -> BoxFuture<'_, Result<(), Error>>;
 
     /// The directory that contains the directories of VMs. Use `storage()` for the disks in it.
     fn vm_root(&self) -> &Path;
@@ -243,6 +244,9 @@ pub struct StartSpec {
     /// Whether the root disk and the local volumes are DRBD devices. They must exist, and their files are not touched.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replicated: bool,
+    /// Whether the cluster records that the root disk exists. The start then fails if the file is missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_root_disk: bool,
 }
 
 fn is_zero(n: &i32) -> bool {

@@ -8,6 +8,7 @@ pub mod disk;
 pub mod disk_floor;
 pub mod disk_image;
 mod disk_journal;
+mod disposal;
 pub mod drbd;
 pub mod durable;
 mod hardware;

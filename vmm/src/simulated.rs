@@ -17,7 +17,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use holm_model::node::{HypervisorFacts, HypervisorKind};
 use holm_model::vm::{Hardware, StopMode};
-use holm_model::{BootId, Epoch, VmId};
+use holm_model::{BootId, Disposal, Epoch, VmId};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::net::UnixStream;
 use tokio::sync::{broadcast, mpsc};
@@ -166,7 +166,7 @@ impl Simulated {
         Ok(Observation::Known(instance))
     }
 
-    fn begin(&self, spec: &StartSpec) -> Result<(), Error> {
+    async fn begin(&self, spec: &StartSpec) -> Result<(), Error> {
         let dir = self.dir(spec.vm);
         match self.running(spec.vm)? {
             Some(run) if run.migration.is_some() || seal::of(&dir, run.epoch)?.is_some() => {
@@ -183,6 +183,11 @@ impl Simulated {
         self.prepare_epoch(spec)?;
         vm_files::settle_disks(&dir)?;
         if !spec.is_replicated {
+            vm_files::require_root_disk(&dir, spec)?;
+            let (boot, disk_gib) = (spec.boot.clone(), spec.disk_gib);
+            let created =
+                crate::task::spawn_blocking(move || vm_files::create_root_disk(&dir, &boot, disk_gib));
+            created.await.map_err(|error| Error::Unknown(error.to_string()))??;
             self.storage().provide(spec.vm, &spec.hardware())?;
         }
         self.print(spec.vm, format!("Holm simulated guest {}\r\n", spec.name).as_bytes());
@@ -205,9 +210,9 @@ impl Simulated {
         }
         let mark = dir.epoch().map_err(unreadable())?;
         if mark.as_ref().is_none_or(|mark| mark.epoch != spec.epoch) {
-            if mark.is_some() {
+            if dir.path().exists() {
                 let _lock = vm_files::lock_stopped(&dir)?;
-                vm_files::remove_boot_files(&dir)?;
+                vm_files::clear_for_new_epoch(&dir)?;
             }
             let begun = dir.begin_epoch(spec.epoch, spec.cluster);
             begun.map_err(io_error("cannot write the epoch of", dir.path()))?;
@@ -228,6 +233,7 @@ impl Simulated {
             paused: false,
             migration: None,
             is_replicated: spec.is_replicated,
+            has_disks: true,
         }
     }
 
@@ -313,7 +319,7 @@ impl Hypervisor for Simulated {
     fn start(&self, spec: StartSpec) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             vm_files::require_complete_disks(&self.dir(spec.vm), spec.epoch)?;
-            self.begin(&spec)
+            self.begin(&spec).await
         })
     }
 
@@ -379,17 +385,17 @@ impl Hypervisor for Simulated {
         })
     }
 
-    fn delete_disks(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>> {
+    fn delete_disks(&self, vm: VmId, disposal: Disposal) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             self.refuse_running(vm)?;
-            vm_files::delete_disks(&self.dir(vm))
+            vm_files::delete_disks(&self.dir(vm), vm, &disposal)
         })
     }
 
-    fn forget(&self, vm: VmId) -> BoxFuture<'_, Result<(), Error>> {
+    fn forget(&self, vm: VmId, disposal: Disposal) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             self.refuse_running(vm)?;
-            vm_files::forget(&self.dir(vm), || {})
+            vm_files::forget(&self.dir(vm), vm, &disposal, || {})
         })
     }
 

@@ -2,8 +2,10 @@
 //!
 //! ```text
 //! <root>/<vm>/root.img                            the root disk, whose disk id is the UUID of the VM
-//! <root>/<vm>/snapshots/<snapshot>/<disk>.img     read-only, and deleted with the VM's epoch
+//! <root>/<vm>/snapshots/<snapshot>/<disk>.img     read-only
 //! <root>/volumes/<disk>.img
+//! <root>/trash/<item>/                            see `disposal`
+//! <root>/storage.json                             the identity of this file system
 //! <root>/copies/<vm>/{root.img,snapshots/}        used instead for a replicated VM, and independent of its epoch
 //!
 //! capture ───────┐             ┌─► keep_snapshot
@@ -20,11 +22,14 @@ mod disk_copy;
 mod error;
 mod estimate;
 pub(crate) mod files;
+mod identity;
+mod inventory;
 mod live_copy;
 mod packed_snapshot;
 mod progress;
 mod replace;
 mod snapshots;
+mod trash;
 mod volumes;
 
 use std::path::{Path, PathBuf};
@@ -33,13 +38,14 @@ use holm_model::{ClusterId, DiskId, Epoch, VmId};
 
 pub use self::captured::{Captured, CapturedDisk};
 pub use self::error::Error;
+pub use self::inventory::{FoundCopy, FoundVm};
 pub use self::progress::{CancelOnDrop, Progress};
 pub use self::replace::{Staged, Target};
-pub(crate) use self::replace::{enter_epoch, has_epoch, lock_stopped};
+pub(crate) use self::replace::{clear_for_new_epoch, enter_epoch, has_epoch, lock_stopped};
 pub(crate) use self::volumes::DETACHED;
 use crate::hypervisor::Hypervisor;
 use crate::vm_dir::{VmDir, copies_dir};
-use crate::{disk_journal, vm_files};
+use crate::{disposal, vm_files};
 
 /// The disk files below one directory. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -110,6 +116,11 @@ impl Storage {
         vm_files::settle_disks(&self.dir(vm)).map_err(Error::Directory)
     }
 
+    /// Whether no replacement of the VM's disks is in progress or interrupted.
+    pub fn is_settled(&self, vm: VmId) -> bool {
+        matches!(crate::disk_journal::is_unsettled(&self.dir(vm)), Ok(false))
+    }
+
     /// Whether this host has a copy directory for `vm`.
     pub fn has_copy(&self, vm: VmId) -> bool {
         self.dir(vm).has_copy()
@@ -132,7 +143,7 @@ impl Storage {
 
     /// The path of a local volume. The file may not exist.
     pub fn volume_path(&self, disk: DiskId) -> PathBuf {
-        disk_journal::volume_path(&self.root, disk)
+        disposal::volume_path(&self.root, disk)
     }
 
     /// The path of the kernel with which the VM has last started. It may not exist.
@@ -147,7 +158,7 @@ impl Storage {
 
     /// The directory of all local volumes. It may not exist.
     pub fn volumes_dir(&self) -> PathBuf {
-        disk_journal::volumes_dir(&self.root)
+        disposal::volumes_dir(&self.root)
     }
 
     /// The path of the root disk or of a local volume of `vm`.

@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use crate::host::ProcessId;
 use crate::vm_dir::VmDir;
-use crate::{disk_journal, durable};
+use crate::{disposal, durable};
 
 /// The counters and levels of a VM or a host at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -108,7 +108,7 @@ impl Reader {
                 reading = Reading { interfaces: take_taps(&run.taps, &mut interfaces), ..of_process };
                 self.runs.insert(*vm, run);
             }
-            let volumes = volumes.iter().map(|disk| disk_journal::volume_path(&self.vm_root, *disk));
+            let volumes = volumes.iter().map(|disk| disposal::volume_path(&self.vm_root, *disk));
             reading.disk_used_bytes = volumes.chain([dir.root_disk()]).map(|disk| occupied(&disk)).sum();
             readings.vms.insert(*vm, reading);
         }

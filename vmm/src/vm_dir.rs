@@ -10,7 +10,7 @@
 //!   root.img      root disk of this epoch
 //!   root.tmp-*    unfinished root disk; removed when the next one is made, or with the VM
 //!   restored.img  left by an earlier release during a restore, and removed with the disks
-//!   snapshots/    snapshots of the disks, removed with the disks of the epoch
+//!   snapshots/    snapshots of the disks. Only `disposal` removes them and the root disk
 //!   staged/, committed/  the journal of a replacement of disks, see `disk_journal`
 //!   attached/     hard links to the volumes of the present run, see `volume_links.rs`
 //!   rescue/       the temporary disk and kernel of a rescue, and the image that they came from
@@ -41,6 +41,7 @@ use holm_model::{BootId, ClusterId, Epoch, VmId};
 use serde::{Deserialize, Serialize};
 
 pub use self::lock::{Lock, SharedLock};
+use crate::disposal::{ROOT_DISK, SNAPSHOTS, remove_scratch};
 use crate::durable::{self, FORMAT, Sync};
 use crate::hardware::Headroom;
 use crate::host::ProcessId;
@@ -51,8 +52,6 @@ use crate::vm_state::ExitCause;
 const RESERVE_BYTES: usize = 16 * 1024;
 const SEAL: &str = "sealed.json";
 const INCOMPLETE: &str = "incomplete.json";
-const ROOT_DISK: &str = "root.img";
-const SNAPSHOTS: &str = "snapshots";
 
 /// `epoch.json`: the epoch that the directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,6 +134,9 @@ pub struct SimulatedRecord {
     /// As [`crate::hypervisor::StartSpec::is_replicated`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replicated: bool,
+    /// Whether the run has files for all its disks. The simulated driver of earlier releases created no root disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_disks: bool,
 }
 
 /// Why a migration keeps a simulated guest from running.
@@ -297,7 +299,9 @@ impl VmDir {
     pub fn set_mark(&self, record: &EpochRecord) -> io::Result<()> {
         std::fs::create_dir_all(&self.path)?;
         durable::sync_parent(&self.path)?;
-        durable::write_json(&self.epoch_mark(), record, Sync::Yes)
+        // A deletion needs the lock, and a full file system may have no inode for it.
+        let _ = std::fs::OpenOptions::new().append(true).create(true).open(self.lock_file());
+        durable::write_json_even_if_full(&self.epoch_mark(), record)
     }
 
     /// Records durably that the disks of `epoch` are about to be received.
@@ -307,7 +311,7 @@ impl VmDir {
 
     /// Records durably that all disks have been received. A removal needs one sync less than a new file.
     pub fn mark_disks_complete(&self) -> io::Result<()> {
-        std::fs::remove_file(self.file(INCOMPLETE))?;
+        remove_scratch(&self.file(INCOMPLETE))?;
         durable::sync_parent(&self.file(INCOMPLETE))
     }
 
@@ -329,7 +333,7 @@ impl VmDir {
 
     /// Removes the seal durably.
     pub fn remove_seal(&self) -> io::Result<()> {
-        std::fs::remove_file(self.file(SEAL))?;
+        remove_scratch(&self.file(SEAL))?;
         durable::sync_parent(&self.file(SEAL))
     }
 
@@ -361,15 +365,12 @@ impl VmDir {
 
     /// Gives back the space that [`reserve_exit`](Self::reserve_exit) set aside.
     pub fn free_reserve(&self) {
-        let _ = std::fs::remove_file(self.file("reserve"));
+        let _ = remove_scratch(&self.file("reserve"));
     }
 
     /// Removes the record of how an earlier run ended.
     pub fn clear_exit(&self) -> io::Result<()> {
-        match std::fs::remove_file(self.file("exit.json")) {
-            Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
-            Ok(()) | Err(_) => Ok(()),
-        }
+        remove_scratch(&self.file("exit.json")).map(drop)
     }
 
     /// The latest simulated run.
@@ -379,7 +380,7 @@ impl VmDir {
 
     /// Writes the latest simulated run durably.
     pub fn set_simulated(&self, record: &SimulatedRecord) -> io::Result<()> {
-        durable::write_json(&self.file("simulated.json"), record, Sync::Yes)
+        durable::write_json_even_if_full(&self.file("simulated.json"), record)
     }
 }
 

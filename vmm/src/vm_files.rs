@@ -4,18 +4,21 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use holm_model::{Epoch, VmId};
+use holm_model::{Disposal, Epoch, VmId};
 
 use crate::bounded_log;
-use crate::hypervisor::{Error, StartSpec};
+use crate::disposal::{self, has_guest_data, remove_scratch};
+use crate::hypervisor::{Boot, Error, StartSpec};
 use crate::vm_dir::{EpochRecord, Lock, VmDir};
 use crate::{disk, disk_journal, durable, volume_links};
 
 /// A file that an earlier release left when a restore was interrupted.
 const RESTORED: &str = "restored.img";
+pub const OCCUPIED: &str =
+    "the node has disks from another placement of the VM, which `holm orphan list` may show";
 
 /// How long a lock may outlast its shim's socket: both end with the process, within microseconds.
 const LOCK_PATIENCE: Duration = Duration::from_secs(1);
@@ -28,7 +31,7 @@ pub fn io_error(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Er
     move |source| Error::Io { what, path, source }
 }
 
-/// Every VM that has a directory below `root` with an epoch mark or a running process.
+/// Every VM that has a directory below `root` with an epoch mark, guest data or a running process.
 pub fn list(root: &Path) -> Result<Vec<VmId>, Error> {
     let mut vms = directories(root)?;
     vms.retain(|vm| !is_remainder(&VmDir::new(root, *vm)));
@@ -51,7 +54,7 @@ pub fn remove_remainders(root: &Path) {
             && let Ok(_lock) = lock_stopped(&dir)
             && matches!(dir.epoch(), Ok(None))
         {
-            let _ = std::fs::remove_dir_all(dir.path());
+            let _ = remove_scratch(dir.path());
         }
     }
 }
@@ -61,10 +64,10 @@ fn directories(root: &Path) -> Result<Vec<VmId>, Error> {
     Ok(entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect())
 }
 
-/// Whether the making or removal of a directory was cut short: it has no mark, and no process. A directory
+/// Whether the making or removal of a directory was cut short: it has no mark, no guest data and no process. A directory
 /// that cannot be read is no remainder.
 fn is_remainder(dir: &VmDir) -> bool {
-    matches!(dir.epoch(), Ok(None)) && matches!(dir.is_locked(), Ok(false))
+    matches!(dir.epoch(), Ok(None)) && matches!(dir.is_locked(), Ok(false)) && !has_guest_data(dir.path())
 }
 
 /// Takes the lock of a VM that does not run.
@@ -142,6 +145,33 @@ pub fn require_plain_disks(dir: &VmDir, spec: &StartSpec) -> Result<(), Error> {
     Ok(())
 }
 
+/// Creates the root disk in `dir` from `boot`, unless it exists.
+pub fn create_root_disk(dir: &VmDir, boot: &Boot, disk_gib: u64) -> Result<(), Error> {
+    let target = dir.plain_root_disk();
+    let created = match boot {
+        _ if target.exists() => Ok(()),
+        Boot::Kernel { .. } if disk_gib == 0 => Ok(()),
+        Boot::Kernel { .. } => disk::blank(&target, disk_gib),
+        Boot::Disk { source, format, .. } => disk::from_image(source, *format, &target, disk_gib),
+    };
+    created.map_err(|e| match e {
+        disk::Error::Io(source) => io_error("cannot create the root disk", &target)(source),
+        disk::Error::Superseded => Error::Refused(e.to_string()),
+        told => Error::BuildFailed(told.to_string()),
+    })
+}
+
+/// Refuses a run that would get a new root disk in place of one that holds data.
+pub fn require_root_disk(dir: &VmDir, spec: &StartSpec) -> Result<(), Error> {
+    if spec.keeps_root_disk && !spec.is_replicated && !dir.plain_root_disk().exists() {
+        return Err(Error::BuildFailed(format!(
+            "the root disk {} is missing",
+            dir.plain_root_disk().display()
+        )));
+    }
+    Ok(())
+}
+
 /// Refuses to resume a received guest without a lease if its epoch needs one.
 pub fn check_lease_need(dir: &VmDir, is_armed: bool) -> Result<(), Error> {
     match dir.epoch().map_err(io_error("cannot read the epoch of", dir.path()))? {
@@ -170,76 +200,75 @@ fn settle_locked(dir: &VmDir) -> Result<(), Error> {
         .map_err(io_error("cannot complete the replacement of the disks in", dir.path()))
 }
 
-/// Deletes disks and kernel of a released VM.
-pub fn delete_disks(dir: &VmDir) -> Result<(), Error> {
+/// Removes the disks, the snapshots and the kernel of a released VM, as far as `disposal` permits.
+pub fn delete_disks(dir: &VmDir, vm: VmId, disposal: &Disposal) -> Result<(), Error> {
     let _lock = lock_stopped(dir)?;
     require_released(dir)?;
-    remove_boot_files(dir)
+    dispose_locked(dir, vm, disposal)
 }
 
-/// Removes the kernel, the disks and the snapshots of the epoch, and nothing of a copy. The caller holds the lock.
-pub fn remove_boot_files(dir: &VmDir) -> Result<(), Error> {
-    // Local volumes outlive the epoch, so they must not stay half replaced.
-    settle_locked(dir)?;
-    let snapshots = dir.plain_snapshots();
-    disk_journal::remove_dir(&snapshots).map_err(io_error("cannot delete", &snapshots))?;
-    volume_links::keep_only(dir, &[]).map_err(io_error("cannot remove the volume links in", dir.path()))?;
-    remove_rescue(dir)?;
-    remove(dir, &[dir.plain_root_disk(), dir.kernel(), dir.seed_disk(), dir.file(RESTORED)])
+fn dispose_locked(dir: &VmDir, vm: VmId, disposal: &Disposal) -> Result<(), Error> {
+    remove_boot_files(dir)?;
+    disposal::dispose_of_home(dir.root(), dir.path(), vm, disposal)
+        .map_err(io_error("cannot remove the disks in", dir.path()))
 }
 
-/// Removes the temporary disk and kernel of a rescue.
-pub fn remove_rescue(dir: &VmDir) -> Result<(), Error> {
-    let rescue = dir.rescue();
-    match std::fs::remove_dir_all(rescue.path()) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(io_error("cannot delete", rescue.path())(e)),
-        _ => Ok(()),
-    }
-}
-
-fn remove(dir: &VmDir, files: &[PathBuf]) -> Result<(), Error> {
-    disk::remove_unfinished(&dir.plain_root_disk()).map_err(io_error("cannot clear", dir.path()))?;
-    for path in files {
-        match std::fs::remove_file(path) {
-            Ok(()) => {}
-            Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-            Err(e) => return Err(io_error("cannot delete", path)(e)),
-        }
+/// Prepares the directory for a new epoch. The caller holds the lock.
+///
+/// # Errors
+/// [`Error::NotYet`] while the directory has the disks of another epoch, which only a [`Disposal`] removes.
+pub fn clear_for_new_epoch(dir: &VmDir) -> Result<(), Error> {
+    remove_boot_files(dir)?;
+    if has_guest_data(dir.path()) {
+        return Err(Error::NotYet(OCCUPIED.to_owned()));
     }
     Ok(())
 }
 
+/// Removes the files of the epoch that hold no guest data. The caller holds the lock.
+fn remove_boot_files(dir: &VmDir) -> Result<(), Error> {
+    // Local volumes outlive the epoch, so they must not stay half replaced.
+    settle_locked(dir)?;
+    volume_links::keep_only(dir, &[]).map_err(io_error("cannot remove the volume links in", dir.path()))?;
+    remove_rescue(dir)?;
+    disk::remove_unfinished(&dir.plain_root_disk()).map_err(io_error("cannot clear", dir.path()))?;
+    [dir.kernel(), dir.seed_disk(), dir.file(RESTORED)].iter().try_for_each(|path| remove(path))
+}
+
+/// Removes the temporary disk and kernel of a rescue.
+pub fn remove_rescue(dir: &VmDir) -> Result<(), Error> {
+    remove(dir.rescue().path())
+}
+
+fn remove(path: &Path) -> Result<(), Error> {
+    remove_scratch(path).map(drop).map_err(io_error("cannot delete", path))
+}
+
 /// Removes the directory of a released VM, after `leftovers` of its processes were removed.
-pub fn forget(dir: &VmDir, leftovers: impl FnOnce()) -> Result<(), Error> {
+pub fn forget(dir: &VmDir, vm: VmId, disposal: &Disposal, leftovers: impl FnOnce()) -> Result<(), Error> {
     let _lock = match lock_stopped(dir) {
         Ok(lock) => lock,
         Err(Error::NotHere) => return Ok(()),
         Err(e) => return Err(e),
     };
-    // A directory without a mark never held a VM: its making was cut short.
+    // Without a mark, nothing shows which placement the disks belong to.
     if dir.epoch().map_err(io_error("cannot read the epoch of", dir.path()))?.is_some() {
         require_released(dir)?;
+        dispose_locked(dir, vm, disposal)?;
     }
-    settle_locked(dir)?;
+    clear_for_new_epoch(dir)?;
     leftovers();
     // The mark goes last, so that an interrupted removal is still a released VM.
     let mark = dir.epoch_mark();
     remove_all_but(dir.path(), &[&mark, &dir.lock_file()]).map_err(io_error("cannot clear", dir.path()))?;
     durable::sync_parent(&mark).map_err(io_error("cannot sync the removal of files in", dir.path()))?;
-    std::fs::remove_dir_all(dir.path()).map_err(io_error("cannot remove", dir.path()))?;
+    remove(dir.path())?;
     durable::sync_parent(dir.path()).map_err(io_error("cannot sync the removal of", dir.path()))
 }
 
 fn remove_all_but(dir: &Path, kept: &[&Path]) -> io::Result<()> {
-    for entry in std::fs::read_dir(dir)? {
-        let entry = entry?;
-        match entry.path() {
-            path if kept.contains(&path.as_path()) => {}
-            path if entry.file_type()?.is_dir() => std::fs::remove_dir_all(path)?,
-            path => std::fs::remove_file(path)?,
-        }
-    }
-    Ok(())
+    let paths = disposal::names(dir)?.into_iter().map(|name| dir.join(name));
+    paths.filter(|path| !kept.contains(&path.as_path())).try_for_each(|path| remove_scratch(&path).map(drop))
 }
 
 fn require_released(dir: &VmDir) -> Result<(), Error> {
@@ -316,12 +345,18 @@ mod tests {
             ));
             return;
         }
-        let cut_short = forget(&dir, || {});
+        let cut_short = forget(
+            &dir,
+            VmId::default(),
+            &holm_model::State::default().disposal_before_trash().unwrap(),
+            || {},
+        );
         nix::mount::umount2(&stuck, nix::mount::MntFlags::MNT_DETACH).expect("unmounted");
         assert!(cut_short.is_err());
         assert_eq!(dir.epoch().expect("mark").map(|mark| mark.released), Some(true));
         assert_eq!(list(root.path()).expect("list"), [vm]);
-        forget(&dir, || {}).expect("forgotten");
+        forget(&dir, VmId::default(), &holm_model::State::default().disposal_before_trash().unwrap(), || {})
+            .expect("forgotten");
         assert!(!dir.path().exists());
     }
 

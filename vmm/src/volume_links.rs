@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use holm_model::VolumeId;
 
+use crate::disposal::{names, remove_scratch, remove_volume_link};
 use crate::host::VmmUser;
 use crate::vm_dir::VmDir;
 
@@ -27,7 +28,7 @@ pub fn exist(dir: &VmDir) -> bool {
 pub fn create(dir: &VmDir, volume: VolumeId, file: &Path, owner: Option<VmmUser>) -> io::Result<PathBuf> {
     let link = path(dir, volume);
     std::fs::create_dir_all(dir.file(DIRECTORY))?;
-    ignore_missing(std::fs::remove_file(&link))?;
+    remove_volume_link(dir.root(), &link)?;
     std::fs::hard_link(file, &link)?;
     if let Some(owner) = owner {
         std::os::unix::fs::chown(file, Some(owner.uid), Some(owner.gid))?;
@@ -38,23 +39,13 @@ pub fn create(dir: &VmDir, volume: VolumeId, file: &Path, owner: Option<VmmUser>
 /// Removes the links of all volumes except those in `kept`.
 pub fn keep_only(dir: &VmDir, kept: &[VolumeId]) -> io::Result<()> {
     let links = dir.file(DIRECTORY);
-    if kept.is_empty() {
-        return ignore_missing(std::fs::remove_dir_all(links));
-    }
-    ignore_missing(std::fs::read_dir(links).and_then(|entries| {
-        for entry in entries {
-            let link = entry?.path();
-            if !kept.iter().any(|volume| path(dir, *volume) == link) {
-                std::fs::remove_file(link)?;
-            }
+    for link in names(&links)?.iter().map(|name| links.join(name)) {
+        if !kept.iter().any(|volume| path(dir, *volume) == link) {
+            remove_volume_link(dir.root(), &link)?;
         }
-        Ok(())
-    }))
-}
-
-fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
     }
+    if kept.is_empty() {
+        remove_scratch(&links)?;
+    }
+    Ok(())
 }

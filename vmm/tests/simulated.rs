@@ -38,6 +38,7 @@ fn spec(n: u128) -> StartSpec {
         cluster: None,
         start_order: 0,
         again: false,
+        keeps_root_disk: false,
         is_replicated: false,
     }
 }
@@ -92,9 +93,9 @@ async fn a_run_begins_once_and_a_released_epoch_never() {
     spec.run = 2;
     assert!(matches!(driver.start(spec.clone()).await, Err(Error::Refused(_))));
     assert!(matches!(driver.console(spec.vm).await, Err(Error::Refused(_))));
-    driver.delete_disks(spec.vm).await.expect("deleted");
-    driver.forget(spec.vm).await.expect("forgotten");
-    driver.forget(spec.vm).await.expect("forgotten again");
+    driver.delete_disks(spec.vm, any_disposal()).await.expect("deleted");
+    driver.forget(spec.vm, any_disposal()).await.expect("forgotten");
+    driver.forget(spec.vm, any_disposal()).await.expect("forgotten again");
     assert_eq!(driver.observe(spec.vm).await, Observation::Absent);
 }
 
@@ -260,4 +261,9 @@ async fn users_pause_outlasts_the_daemon_and_ends_with_the_run() {
     driver(&dir).stop(spec.vm, StopMode::Force).await.expect("stopped");
     driver(&dir).start(StartSpec { run: 2, ..spec.clone() }).await.expect("started again");
     assert_eq!(state(&driver(&dir), spec.vm).await, InstanceState::Running);
+}
+
+/// The permission to delete any file, which a cluster without a trash gives.
+fn any_disposal() -> holm_model::Disposal {
+    holm_model::State::default().disposal_before_trash().unwrap()
 }

@@ -48,10 +48,17 @@ pub enum Verb {
     Maintenance(Maintenance),
     /// List the VMs that exist on nodes but not in the cluster state.
     ///
-    /// Holm does not stop or delete these VMs.
+    /// Holm does not stop or delete these VMs. `holm orphan` adopts or deletes them, and also covers volumes and snapshots.
     Orphans {
         /// Show only the orphans on this node, given by name or id.
         node: Option<String>,
+    },
+    /// Let a node use the file system that it has now, after its disk for VMs was replaced.
+    ///
+    /// Do not use this while the former file system is only unmounted. The disks that the new one lacks are reported as missing.
+    AcceptStorage {
+        /// The name or id of the node.
+        node: String,
     },
     /// Permanently remove a node from the cluster.
     Remove(Remove),

@@ -17,7 +17,7 @@ pub enum Verb {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
     .args(["lease_ttl", "margin", "autostart_wait", "migrations_per_node", "migration_bandwidth", "replace_copy_after",
-        "verify_copies_every", "resync_bandwidth", "trusted_link"])))]
+        "verify_copies_every", "resync_bandwidth", "trusted_link", "trash"])))]
 pub struct Set {
     /// How long a node can run failover VMs without contact with the cluster. A shorter lease gives faster failover,
     /// but shorter network outages then also stop failover VMs.
@@ -47,6 +47,9 @@ pub struct Set {
     /// The bytes per second that each resynchronisation or verification of copies uses at most, for example `50M`.
     #[arg(long, value_name = "SIZE", value_parser = bytes_per_s)]
     pub resync_bandwidth: Option<u64>,
+    /// How long the trash keeps deleted and replaced disks, or `off`. This also applies to the items that it has now.
+    #[arg(long, value_name = "DURATION", value_parser = trash_ms)]
+    pub trash: Option<u64>,
     /// The subnet of a dedicated link that carries the replication of disks in plain text, for example `10.9.0.0/24`, or
     /// `none`.
     #[arg(long, value_name = "CIDR")]
@@ -60,6 +63,18 @@ fn period_ms(text: &str) -> Result<u64, String> {
     }
     let positive = |ms| if ms == 0 { Err("the duration must not be zero".to_owned()) } else { Ok(ms) };
     milliseconds(text).and_then(positive).map_err(|why| format!("{why}. Use `never` to switch this off"))
+}
+
+/// A duration, or 0 for `off`. A forgotten unit would mean seconds, which empties the trash.
+fn trash_ms(text: &str) -> Result<u64, String> {
+    let duration = match text {
+        "off" | "0" => Ok(0),
+        _ if text.trim().parse::<f64>().is_ok() => {
+            Err("the duration needs a unit, for example `12h` or `3d`".to_owned())
+        }
+        _ => milliseconds(text),
+    };
+    duration.map_err(|why| format!("{why}. Use `off` to turn the trash off"))
 }
 
 /// A rate, or 0 for no limit.

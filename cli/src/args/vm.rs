@@ -254,6 +254,9 @@ pub struct Delete {
     /// If a VM's cell is disconnected, queue the request and delete the VM when the cell reconnects.
     #[arg(long)]
     pub when_back: bool,
+    /// Delete the data at once, instead of moving it to the trash.
+    #[arg(long)]
+    pub purge: bool,
     #[command(flatten)]
     pub wait: BoundedWait,
 }

@@ -76,9 +76,12 @@ pub struct Resize {
 pub struct Delete {
     #[command(flatten)]
     pub volumes: delete::Delete,
-    /// Delete the data of local volumes permanently. You cannot use this option for a shared volume.
+    /// Move the data of local volumes to the trash. You cannot use this option for a shared volume.
     #[arg(long)]
     pub delete_data: bool,
+    /// Delete the data at once, instead of moving it to the trash.
+    #[arg(long, requires = "delete_data")]
+    pub purge: bool,
     #[command(flatten)]
     pub wait: BoundedWait,
 }

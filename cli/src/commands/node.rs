@@ -9,6 +9,7 @@ mod orphans;
 mod remove;
 mod replace;
 mod show;
+mod storage;
 
 use futures::FutureExt;
 
@@ -33,6 +34,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Drain(typed) => drain::drain(cx, &typed).boxed_local().await,
         Verb::Maintenance(typed) => drain::maintenance(cx, &typed).boxed_local().await,
         Verb::Orphans { node } => orphans::run(cx, node.as_deref()).boxed_local().await,
+        Verb::AcceptStorage { node } => storage::accept(cx, &node).boxed_local().await,
         Verb::Remove(typed) => remove::run(cx, &typed).boxed_local().await,
         Verb::Replace(typed) => replace::run(cx, &typed).boxed_local().await,
         Verb::Token(verb) => join_token::run(cx, verb).boxed_local().await,

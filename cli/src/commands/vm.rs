@@ -4,7 +4,7 @@ mod attach;
 mod backup;
 mod console;
 mod copies;
-mod copy;
+pub(super) mod copy;
 mod create;
 mod delete;
 mod evacuate;

@@ -33,6 +33,7 @@ pub mod replication;
 mod scheduler;
 pub mod security_group;
 pub mod snapshot;
+pub mod trash;
 pub mod usage;
 pub mod vm;
 pub mod vm_backup;

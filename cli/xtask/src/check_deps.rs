@@ -8,6 +8,7 @@ mod cycles;
 mod layers;
 mod paths;
 mod plans;
+mod removals;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -151,10 +152,11 @@ pub fn run() -> anyhow::Result<()> {
     let inside = layers::check(&metadata.workspace_root)?;
     let mut inside: Vec<String> = inside.iter().map(ToString::to_string).collect();
     inside.extend(cycles::check(&metadata.workspace_root)?);
+    inside.extend(removals::check(&metadata.workspace_root)?);
     let forbidden = [between, inside].concat();
     forbidden.iter().for_each(|fault| eprintln!("{fault}"));
     if !forbidden.is_empty() {
-        bail!("{} arrows of the workspace are not allowed", forbidden.len());
+        bail!("{} dependencies or calls in the workspace are not allowed", forbidden.len());
     }
     println!(
         "check-deps: {} crates, every arrow between and inside them is allowed",

@@ -17,4 +17,7 @@ pub struct Deleted {
     /// Names of the volumes of a deleted VM, which are kept. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept_volumes: Vec<String>,
+    /// How long the trash keeps the deleted disks at most. Omitted if it does not keep them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trash_ms: Option<u64>,
 }

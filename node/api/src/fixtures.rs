@@ -66,6 +66,7 @@ pub fn building() -> Vm {
         message: message.into(),
     };
     Vm {
+        starts_again: false,
         cell_move: None,
         cell_up: None,
         phase: None,
@@ -236,6 +237,7 @@ pub fn node(n: u64, name: &str) -> Node {
         step_size: 1,
     };
     Node {
+        disk_differences: Vec::new(),
         id: n,
         name: name.into(),
         peer_addr: format!("10.0.0.{n}:7461"),
@@ -481,6 +483,7 @@ pub fn laggard() -> UpgradeBlocker {
 pub fn cluster_policy() -> ClusterPolicy {
     let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {
+        trash_ms: None,
         lease_ttl_ms: bounded(15_000, 8_400, 600_000),
         margin_ms: bounded(5_000, 2_000, 120_000),
         autostart_wait_ms: bounded(60_000, 0, 3_600_000),

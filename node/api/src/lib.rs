@@ -55,6 +55,7 @@ pub mod snapshot;
 pub mod ssh_key;
 pub mod text;
 pub mod time;
+pub mod trash;
 pub mod usage;
 pub mod user_data;
 pub mod vm;
@@ -143,6 +144,10 @@ pub use snapshot::{
     SnapshotDisk, SnapshotSchedule,
 };
 pub use time::Timestamp;
+pub use trash::{
+    AdoptOrphan, Adopted, DeleteOrphanQuery, DiskDifference, EmptyTrashQuery, OrphanFiles, RestoreTrash,
+    TrashCause, TrashEmptied, TrashItem, TrashRestore, TrashStatus,
+};
 pub use usage::{NodeUsage, Usage, UsageHistory, UsageHistoryQuery, UsageState, VmUsage};
 pub use vm::{CreateVm, CreatedVms, RebootVm, RefusedVm, StopVm, Vm, VmStatus};
 pub use volume::{

@@ -94,6 +94,9 @@ pub struct Node {
     /// VMs that exist on the host but that this cluster never placed there. Holm does not change them.
     #[serde(default)]
     pub orphans: Vec<Orphan>,
+    /// The differences between the records and the node's disk files. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disk_differences: Vec<crate::DiskDifference>,
     /// Names of the VMs that are migrating to the node. Their reservations count as `used` in the inventory. Omitted if there
     /// are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

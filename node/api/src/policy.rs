@@ -32,6 +32,9 @@ pub struct ClusterPolicy {
     /// The settings for replicated disks. Omitted if the node runs an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<crate::ReplicationPolicy>,
+    /// How long the trash keeps disks. 0 turns it off. Omitted until the cluster has version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trash_ms: Option<BoundedValue>,
     /// Revision of the policy's last change. It is 0 for the default.
     pub revision: u64,
 }
@@ -57,6 +60,9 @@ pub struct PatchClusterPolicy {
     pub autostart_wait_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migrations_per_node: Option<u32>,
+    /// How long the trash keeps disks, including those that it has now. 0 turns it off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trash_ms: Option<u64>,
     /// 0 removes the limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migration_bandwidth_bytes_per_s: Option<u64>,

@@ -250,6 +250,9 @@ pub struct DeleteVmQuery {
     /// If the VM's cell is not responding, stores the request and deletes the VM when the cell returns. Without this
     /// parameter, the request is refused.
     pub when_back: bool,
+    /// Deletes the data at once, instead of moving it to the trash.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub purge: bool,
 }
 
 /// Query parameters for leaving a top.

@@ -21,7 +21,7 @@ pub struct Snapshot {
     /// For a replicated VM, the names of the nodes that hold the complete snapshot. Omitted for other VMs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copies: Option<Vec<String>>,
-    /// `creating`, `ready` or `deleting`.
+    /// `creating`, `ready`, `deleting`, or `missing` if its node does not find its files.
     pub state: String,
     pub disks: Vec<SnapshotDisk>,
     /// Names of the VM's shared volumes, which the snapshot does not contain.

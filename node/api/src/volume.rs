@@ -59,6 +59,8 @@ pub mod status {
     pub const DETACHING: &str = "detaching";
     pub const GROWING: &str = "growing";
     pub const DELETING: &str = "deleting";
+    /// The node has not yet taken the volume's file from the trash.
+    pub const RESTORING: &str = "restoring";
     /// The volume's node does not find its file.
     pub const MISSING: &str = "missing";
     /// The volume's node was removed.
@@ -122,6 +124,9 @@ pub struct VolumeAttachment {
 #[serde(default)]
 #[into_params(parameter_in = Query)]
 pub struct DeleteVolumeQuery {
-    /// Confirms that the data is deleted permanently. Required for a local volume, and refused for a shared one.
+    /// Confirms that the data is deleted. Required for a local volume, and refused for a shared one.
     pub delete_data: bool,
+    /// Deletes the data at once, instead of moving it to the trash.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub purge: bool,
 }

@@ -40,9 +40,10 @@ impl Executor {
             }
             Step::GiveUp { epoch, run, reason } => self.give_up(vm, *epoch, *run, reason, retry).await,
             Step::FinishDelete(epoch) => {
-                hypervisor.delete_disks(vm).await?;
+                hypervisor.delete_disks(vm, self.disposal(vm)).await?;
                 self.released(vm, *epoch, ReleaseCause::Deleted).await
             }
+            Step::Abandon(epoch) => self.released(vm, *epoch, ReleaseCause::Deleted).await,
             Step::FinishVacate(epoch) => self.released(vm, *epoch, ReleaseCause::Vacated).await,
             Step::GiveBack { epoch, reason } => {
                 let reason = retry.build_failure.clone().unwrap_or_else(|| reason.clone());
@@ -61,7 +62,7 @@ impl Executor {
             Step::FailMigration { operation, restart } => self.fail_migration(vm, *operation, *restart).await,
             Step::Forget => {
                 super::volumes::delete_transferred(&self.app, vm).await?;
-                Ok(hypervisor.forget(vm).await?)
+                Ok(hypervisor.forget(vm, self.disposal(vm)).await?)
             }
         }
     }

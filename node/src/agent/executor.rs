@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReleaseCause, Released, VmReport};
 use holm_model::vm::{ObservedState, Vm, VmStatus, WantPower};
-use holm_model::{Epoch, Reply, State, VmId};
+use holm_model::{Disposal, Epoch, Reply, State, VmId};
 use holm_vmm::hypervisor::Error;
 use tokio::sync::Semaphore;
 
@@ -78,6 +78,15 @@ impl Executor {
         self.report(vm, Report { epoch, run, state, armed_for: None, note: None }).await
     }
 
+    /// The permission for the disks in the directory of `vm`, whose claim has ended or is being deleted.
+    pub(super) fn disposal(&self, vm: VmId) -> Disposal {
+        let mark = self.app.hypervisor.storage().epoch_of(vm).ok().flatten();
+        let of_epoch = |(epoch, _)| {
+            self.app.raft.state().state.disposal_of_placement(vm, self.app.raft.node_id(), epoch)
+        };
+        mark.filter(|_| self.app.storage_problem().is_none()).and_then(of_epoch).unwrap_or(Disposal::NOTHING)
+    }
+
     pub(super) async fn mark_released(&self, vm: VmId, epoch: Epoch) -> Result<(), Failure> {
         Ok(self.app.hypervisor.release(vm, epoch).await?)
     }
@@ -92,13 +101,24 @@ impl Executor {
                 && record.is_failover_in_force()
         };
         let needs_no_mark = self.app.raft.state().state.vms.get(&vm).is_some_and(is_leaving);
+        let is_deleted =
+            self.app.raft.state().state.vms.get(&vm).is_some_and(|it| it.status == VmStatus::Deleting);
         match self.mark_released(vm, epoch).await {
             Err(Failure::Hypervisor(error @ Error::Io { .. })) if needs_no_mark => {
                 tracing::warn!(%vm, %error, "a VM leaves this node although its disk cannot be written");
                 self.released(vm, epoch, ReleaseCause::Vacated).await
             }
+            // A full file system has no space for a new directory. A deletion is final, so the epoch needs no mark.
+            Err(Failure::Hypervisor(Error::Io { .. })) if is_deleted && self.has_no_files(vm) => {
+                self.released(vm, epoch, ReleaseCause::Deleted).await
+            }
             result => result,
         }
+    }
+
+    fn has_no_files(&self, vm: VmId) -> bool {
+        let storage = self.app.hypervisor.storage();
+        matches!(storage.epoch_of(vm), Ok(None)) && !storage.has_guest_data(vm)
     }
 
     pub(super) async fn released(&self, vm: VmId, epoch: Epoch, cause: ReleaseCause) -> Result<(), Failure> {

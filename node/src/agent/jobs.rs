@@ -7,6 +7,7 @@ mod context;
 mod copy;
 mod snapshot;
 mod snapshot_removal;
+mod trash;
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -24,6 +25,7 @@ use tokio_util::task::TaskTracker;
 use self::context::{BACKOFF, JobContext, JobError};
 use super::images::Images;
 use super::migration;
+use crate::app::recognition::Recognition;
 use crate::app::{App, Shared};
 use crate::propose::propose;
 
@@ -33,11 +35,12 @@ const BACKOFF_MAX: Duration = Duration::from_secs(15);
 fn perform<'a>(cx: &'a JobContext, images: &'a Images, job: &'a Job) -> BoxFuture<'a, Result<(), JobError>> {
     match job {
         Job::Snapshot(job) => snapshot::take(cx, job).boxed(),
-        Job::Revert(job) => snapshot::revert(cx, job).boxed(),
+        Job::Revert(job) => snapshot::revert(cx, images, job).boxed(),
 
-        Job::Clone(job) => copy::clone(cx, job).boxed(),
+        Job::Clone(job) => copy::clone(cx, images, job).boxed(),
         Job::Rebuild(job) => copy::rebuild(cx, images, job).boxed(),
         Job::Image(job) => copy::image(cx, images, job).boxed(),
+        Job::RestoreTrash(job) => trash::restore(cx, job).boxed(),
     }
 }
 
@@ -163,12 +166,20 @@ async fn attempt(
     blocking: &TaskTracker,
 ) -> Result<JobResult, String> {
     let (cx, job) = JobContext::read(app, operation, blocking).await?;
-    match perform(&cx, images, &job).await {
+    let performed = match app.storage_problem() {
+        Some(problem) if *app.storage.watch().borrow() == Recognition::Pending => {
+            Err(JobError::Retry(problem))
+        }
+        Some(problem) => Err(JobError::Failed(problem)),
+        None => perform(&cx, images, &job).await,
+    };
+    match performed {
         Ok(()) => Ok(JobResult::Done),
         Err(JobError::Retry(reason)) => Err(reason),
         // The disks may already be the new ones, so only a success can describe them.
-        Err(JobError::Failed(reason)) if cx.is_committing() => Err(reason),
-        Err(JobError::Failed(reason)) => Ok(JobResult::Failed { reason }),
+        Err(JobError::Failed(reason) | JobError::NoSpace(reason)) if cx.is_committing() => Err(reason),
+        Err(JobError::NoSpace(reason)) if cx.state().has_trash() => Ok(JobResult::NoSpace { reason }),
+        Err(JobError::Failed(reason) | JobError::NoSpace(reason)) => Ok(JobResult::Failed { reason }),
     }
 }
 

@@ -29,7 +29,10 @@ const PERIOD: Duration = Duration::from_secs(30);
 /// Runs a task for each VM that has a copy on this node or should have one, until cancelled.
 pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
     let mut states = app.raft.watch_part(|before, now| {
-        before.vms.ptr_eq(&now.vms) && before.nodes.ptr_eq(&now.nodes) && before.policy == now.policy
+        before.vms.ptr_eq(&now.vms)
+            && before.nodes.ptr_eq(&now.nodes)
+            && before.policy == now.policy
+            && before.trash.ptr_eq(&now.trash)
     });
     let mut period = tokio::time::interval(PERIOD);
     let (mut tasks, mut seen) = (JoinSet::new(), State::default());
@@ -57,6 +60,16 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
         let before = std::mem::replace(&mut seen, app.raft.state().state.clone());
         let changed = seen.vms.changes_since(&before.vms).filter_map(|(before, now)| now.or(before));
         due.extend(changed.filter(|vm| is_member(vm) || running.contains_key(&vm.id)).map(|vm| vm.id));
+        let items = seen
+            .trash
+            .changes_since(&before.trash)
+            .filter_map(|(before, now)| now.filter(|_| before.is_none()));
+        due.extend(items.filter(|item| item.node == app.raft.node_id()).filter_map(
+            |item| match item.source {
+                holm_model::trash::Source::Copy { vm, .. } => Some(vm),
+                _ => None,
+            },
+        ));
         if before.policy != seen.policy {
             due.extend(running.keys());
         }

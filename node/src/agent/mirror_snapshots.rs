@@ -120,9 +120,11 @@ async fn list(app: &App, vms: Vec<VmId>) -> BTreeMap<VmId, Vec<SnapshotId>> {
 }
 
 async fn delete(app: &App, vm: VmId, snapshot: SnapshotId) {
+    let disposal = app.raft.state().state.disposal_of_second_snapshot(vm, snapshot);
+    let Some(disposal) = disposal.filter(|_| app.storage_problem().is_none()) else { return };
     let storage = app.hypervisor.storage();
     if let Ok(Err(error)) =
-        holm_vmm::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot)).await
+        holm_vmm::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot, &disposal)).await
     {
         tracing::warn!(%vm, %snapshot, error = chain(&error), "cannot delete the copy of a snapshot");
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportNode};
-use holm_model::condition::CLONE_QUIET_MS;
+use holm_model::condition::{CLONE_QUIET_MS, DISK_READ_ONLY, STORAGE_UNRECOGNISED};
 use holm_model::host_devices::Offer;
 use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::reply::Done;
@@ -27,6 +27,7 @@ use super::orphans::Orphans;
 use super::recovery_survey::RecoverySurvey;
 use super::replication_facts;
 use crate::app::Shared;
+use crate::app::recognition::Recognition;
 use crate::clock;
 use crate::config::{InventoryConfig, RebootConfig};
 use crate::health::{self, Facts, HostProbe, ProbePaths};
@@ -70,8 +71,11 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut probe = HostProbe::new(here.places.clone());
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
     let migration = MigrationProbe::new(&app).await;
+    let mut storage = app.storage.watch();
     let mut inputs = app.raft.watch_part(|before, now| {
-        migration_facts::has_same_inputs(before, now) && replication_facts::has_same_inputs(before, now)
+        before.version() == now.version()
+            && migration_facts::has_same_inputs(before, now)
+            && replication_facts::has_same_inputs(before, now)
     });
     loop {
         inputs.mark_unchanged();
@@ -133,6 +137,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             () = stop.cancelled() => return,
             () = tokio::time::sleep(pause) => {}
             Ok(()) = inputs.changed() => {}
+            Ok(()) = storage.changed() => {}
         }
     }
 }
@@ -190,7 +195,13 @@ async fn next_report(
         Facts { missing_parts: missing, networks, orphan_volumes, ..host }
     };
     let before = last.map(|report| report.conditions.clone()).unwrap_or_default();
-    let found = health::evaluate(&host, &before.keys().map(String::as_str).collect());
+    let mut found = health::evaluate(&host, &before.keys().map(String::as_str).collect());
+    if let Recognition::Unrecognised(problem) = app.storage.watch().borrow().clone()
+        && !is_witness
+    {
+        // Members of an earlier release must also keep new VMs away, and do so only for the conditions that they know.
+        found.insert(if known.state.has_trash() { STORAGE_UNRECOGNISED } else { DISK_READ_ONLY }, problem);
+    }
     let vcpus_max = topology.kvm.map_or(u64::MAX, |kvm| kvm.max_vcpus as u64);
     let mut inventory =
         inventory(here.ratios, amounts(&host, shared_cpus(&topology, &offer)), vcpus_max, last);

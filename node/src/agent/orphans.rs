@@ -62,6 +62,9 @@ impl Orphans {
 /// Why the cluster cannot tell what became of the placement that is here, if it cannot: its disks may be the VM's only ones.
 pub fn stray(state: &State, me: NodeId, vm: VmId, observed: &Observation) -> Option<Message> {
     let Observation::Known(here) = observed else { return None };
+    if is_discarded(state, me, vm, observed) {
+        return None;
+    }
     if state.is_lost(here.epoch) {
         return Some(codes::orphan_of_lost_entry(&here.epoch));
     }
@@ -73,6 +76,14 @@ pub fn stray(state: &State, me: NodeId, vm: VmId, observed: &Observation) -> Opt
     // Each claim is on one node.
     let is_of_another = claim.epoch == here.epoch && claim.node != me;
     is_of_another.then(|| codes::orphan_of_former_node(&here.epoch))
+}
+
+/// Whether the placement that is here has ended, and the trash has an item for its files.
+pub fn is_discarded(state: &State, me: NodeId, vm: VmId, observed: &Observation) -> bool {
+    let Observation::Known(here) = observed else { return false };
+    let mut claims = state.vms.get(&vm).into_iter().flat_map(|record| &record.claim);
+    state.trash_of_placement(vm, me, here.epoch).is_some()
+        && !claims.any(|claim| (claim.node, claim.epoch) == (me, here.epoch))
 }
 
 /// Describes an orphan; none for a VM that this cluster placed.

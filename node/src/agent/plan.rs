@@ -15,7 +15,7 @@ mod power;
 mod step;
 
 use holm_model::Epoch;
-use holm_model::vm::{ObservedState, StopMode, Vm, VmStatus, WantPower};
+use holm_model::vm::{ObservedState, StopMode, TaskState, Vm, VmStatus, WantPower};
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState, Observation};
 
 use self::context::lags;
@@ -32,19 +32,23 @@ pub fn plan(on: PlanContext, vm: Option<&Vm>, observed: &Observation) -> Step {
         Observation::Known(instance) => Some(instance),
     };
     let ours = vm.and_then(|vm| vm.claim.as_ref().map(|claim| (vm, claim)).filter(|(_, c)| c.node == on.me));
+    if let Some(instance) = here.filter(|_| on.is_discarded) {
+        return clean_up(instance);
+    }
     // The epochs of another cluster's VM mean nothing to this one.
     if here.is_some_and(|instance| is_foreign(on.cluster, instance)) {
         return match ours {
-            Some(_) => Step::Wait("a VM of another cluster occupies this VM's directory"),
+            Some((vm, claim)) => displaced(on, vm, claim.epoch, None)
+                .unwrap_or(Step::Wait("a VM of another cluster occupies this VM's directory")),
             None => Step::Nothing,
         };
     }
     // Nothing is known of this placement: it may hold the only copy of the VM's disks.
     if on.is_stray {
         return match ours {
-            Some(_) => {
-                Step::Wait("this VM's directory contains a placement that is missing from the cluster state")
-            }
+            Some((vm, claim)) => displaced(on, vm, claim.epoch, here).unwrap_or(Step::Wait(
+                "this VM's directory contains a placement that is missing from the cluster state",
+            )),
             None => Step::Nothing,
         };
     }
@@ -62,6 +66,22 @@ pub fn plan(on: PlanContext, vm: Option<&Vm>, observed: &Observation) -> Step {
             Step::Wait("this node's copy of the cluster state is out of date")
         }
         (None, Some(instance)) => clean_up(instance),
+    }
+}
+
+/// The step for a request to stop or delete a VM whose directory belongs to an orphan. The orphan keeps its files. `same_vm`
+/// is the orphan if it is a later placement of this VM, whose guest a stop must end.
+fn displaced(on: PlanContext, vm: &Vm, epoch: Epoch, same_vm: Option<&Instance>) -> Option<Step> {
+    match (vm.status, vm.task_state) {
+        _ if !on.caught_up => None,
+        (VmStatus::Deleting, _) => Some(Step::Abandon(epoch)),
+        (_, Some(TaskState::PoweringOff)) if same_vm.is_some_and(|it| alive(&it.state)) => {
+            Some(Step::Stop(vm.power.stop))
+        }
+        (_, Some(TaskState::PoweringOff)) => {
+            Some(power::report(on, vm, epoch, vm.power.run, ObservedState::Stopped))
+        }
+        _ => None,
     }
 }
 
@@ -123,7 +143,7 @@ fn converge(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> 
             }
             None if vm.power.want == WantPower::On => {
                 let reason = "the VM's files are not on this host. A change that the cluster has lost may have moved or deleted the VM. Run \
-                 `holm node orphans` to look for it"
+                 `holm check` to look for it"
                     .to_owned();
                 return power::report(on, vm, epoch, run, ObservedState::Failed { reason });
             }
@@ -149,7 +169,7 @@ fn given_back(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -
         return Step::GiveBack { epoch, reason };
     }
     if vm.power.want == WantPower::Off {
-        return Step::Nothing;
+        return displaced(on, vm, epoch, None).unwrap_or(Step::Nothing);
     }
     let reason =
         "the node has released this VM. Its disk still exists, but the VM cannot start again".to_owned();

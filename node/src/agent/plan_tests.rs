@@ -44,6 +44,7 @@ fn on() -> PlanContext {
         lease: lease::Status::None,
         overdue: false,
         is_stray: false,
+        is_discarded: false,
         is_uncertain: false,
         is_seal_uncertain: false,
         migration: None,
@@ -69,6 +70,7 @@ pub fn record(node: NodeId) -> Vm {
         destination: None,
         handed_over: None,
         rescue: None,
+        root: Default::default(),
         id: VmId(Uuid::from_u128(7)),
         project: "default".into(),
         name: "a".into(),
@@ -436,7 +438,7 @@ fn vm_that_lost_changes_may_have_moved_is_not_built_again() {
     let Step::Report(Report { state: ObservedState::Failed { reason }, .. }) = step else {
         panic!("{step:?}")
     };
-    assert!(reason.contains("holm node orphans"), "{reason}");
+    assert!(reason.contains("holm check"), "{reason}");
     let behind = PlanContext { caught_up: false, ..uncertain };
     assert!(matches!(plan(behind, Some(&record(ME)), &Observation::Absent), Step::Wait(_)));
 }
@@ -454,4 +456,22 @@ fn clone_does_not_start_before_its_disks_are_complete() {
     for observed in [Observation::Absent, here(10, 0, InstanceState::Prepared)] {
         assert_eq!(plan(on(), Some(&clone), &observed), Step::Nothing);
     }
+}
+
+#[test]
+fn orphan_in_the_directory_does_not_block_a_stop_or_a_deletion() {
+    let step = |vm: Vm, state| plan(PlanContext { is_stray: true, ..on() }, Some(&vm), &here(20, 1, state));
+    let stopping = || off(Some(TaskState::PoweringOff));
+    assert_eq!(step(deleting(), InstanceState::Running), Step::Abandon(epoch(10)));
+    assert_eq!(step(stopping(), InstanceState::Running), Step::Stop(StopMode::Force));
+    assert_eq!(step(stopping(), InstanceState::Prepared), report(ObservedState::Stopped));
+    assert!(matches!(step(active(), InstanceState::Running), Step::Wait(_)));
+}
+
+#[test]
+fn orphan_ends_only_when_it_is_discarded() {
+    let step = |is_discarded| {
+        plan(PlanContext { is_stray: true, is_discarded, ..on() }, None, &here(20, 1, InstanceState::Running))
+    };
+    assert_eq!([step(false), step(true)], [Step::Nothing, Step::Stop(StopMode::Force)]);
 }

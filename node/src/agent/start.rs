@@ -4,12 +4,15 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use holm_model::command::{Command, ReportFiles};
+use holm_model::disk_faults::{has_root_disk, may_create_root_disk, root_missing};
 use holm_model::image::{Image, ImageKind};
 use holm_model::vm::{ObservedState, Vm, VmStatus};
-use holm_model::{Epoch, ImageId, State, VmId};
+use holm_model::{Epoch, ImageId, State, VmId, limits};
 use holm_raft::Published;
 use holm_vmm::hypervisor::{Boot, Error, NewRootDisk, Nic};
 use holm_vmm::lease::Lease;
+use holm_wording::Worded;
 
 use super::executor::{Executor, Failure, RetryState, wanted};
 use super::hardware_interfaces::lack_note;
@@ -18,9 +21,10 @@ use super::plan::{Report, needs_lease};
 use super::start_spec::{self, Boots};
 use super::{guest_hardware, images};
 use crate::app::networks::Interfaces;
+use crate::app::storage::file_gib;
 use crate::error_chain::chain;
 use crate::lease::Status;
-use crate::propose::PROPOSE_TIMEOUT;
+use crate::propose::{PROPOSE_TIMEOUT, propose};
 
 /// How long a start waits for the replica to apply the entries that a just renewed lease requires.
 const CATCH_UP: Duration = Duration::from_secs(2);
@@ -60,6 +64,15 @@ impl Executor {
         if record.mirror.is_some() {
             self.until_copies_allow_start(record, epoch, retry).await?;
         }
+        let is_lost = self.lacks_root_disk(&published.state, record);
+        if is_lost && !may_create_root_disk(&published.state, record) {
+            self.app.storage.compare_files.notify_one();
+            let reason = limits::clip(&root_missing(&published.state, record).worded());
+            return self.report_state(vm, epoch, run, ObservedState::Failed { reason }).await;
+        }
+        if is_lost && !record.root.is_missing {
+            self.report_lost_disk(vm).await?;
+        }
         let booted = match self.boots(&published.state, record, epoch).await {
             Ok(boots) => match self.start_with_networks(vm, epoch, run, boots).await {
                 Err(Error::NotYet(why)) if may_wait(record, retry) => {
@@ -88,6 +101,36 @@ impl Executor {
         } else {
             self.report_state(vm, epoch, run, ObservedState::Failed { reason }).await
         }
+    }
+
+    /// Whether the cluster records a root disk of which this node has no file. DRBD checks the files of a copy.
+    fn lacks_root_disk(&self, state: &State, vm: &Vm) -> bool {
+        let storage = self.app.hypervisor.storage();
+        vm.mirror.is_none()
+            && has_root_disk(state, vm)
+            && matches!(file_gib(&storage, state, vm, vm.id.into()), Ok(None))
+    }
+
+    /// Records the loss of a root disk that the start is about to recreate, so that it is never silent.
+    async fn report_lost_disk(&self, vm: VmId) -> Result<(), Failure> {
+        let (published, node) = (self.app.raft.state(), self.app.raft.node_id());
+        let state = &published.state;
+        tracing::warn!(%vm, "the root disk of a VM is missing, and --disk-loss recreate allows a new one");
+        let Some(boot_id) = holm_vmm::host::boot_id().ok().filter(|_| state.has_trash()) else {
+            return Ok(());
+        };
+        let files = state.files.get(&node).cloned().unwrap_or_default();
+        let report = ReportFiles {
+            node,
+            boot_id,
+            seen: state.revision,
+            present: Vec::new(),
+            missing: vec![vm],
+            files,
+        };
+        propose(&self.app.raft, Command::ReportFiles(report)).await;
+        let published = self.app.raft.read(PROPOSE_TIMEOUT).await.map_err(|_| Failure::NotConfirmed)?;
+        published.state.vms.get(&vm).filter(|vm| vm.root.is_missing).map(drop).ok_or(Failure::NotConfirmed)
     }
 
     /// Waits until DRBD is ready for the guest. A new VM whose first copy cannot be made is given back after a while.
@@ -158,7 +201,9 @@ impl Executor {
     /// Creates the root disk of a new VM while its network is prepared. A VM that needs a lease has no directory until
     /// [`permission`](Self::permission) allows it to start.
     async fn prepare_disk(&self, state: &State, vm: VmId, epoch: Epoch, run: u64, boot: &Boot) {
-        let Some(record) = wanted(state, vm, epoch, run).filter(|record| !needs_lease(record)) else {
+        let Some(record) = wanted(state, vm, epoch, run)
+            .filter(|record| !needs_lease(record) && !has_root_disk(state, record))
+        else {
             return;
         };
         // If all permits are taken, the start creates the disk when its turn comes.
@@ -187,6 +232,9 @@ impl Executor {
         };
         let state = &published.state;
         let Some(record) = wanted(state, vm, epoch, run) else { return Ok(()) };
+        if let Some(problem) = self.app.storage_problem() {
+            return Err(Error::Unknown(problem));
+        }
         if record.mirror.is_some() && !record.keeps_disks() {
             return Err(Error::Unknown("the VM got a second copy while it was being started".to_owned()));
         }

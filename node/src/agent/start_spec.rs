@@ -55,6 +55,7 @@ pub fn build(
         start_order: record.spec.policies.start_order,
         again: app.is_allowed_again(vm, run),
         is_replicated: record.mirror.is_some(),
+        keeps_root_disk: !holm_model::disk_faults::may_create_root_disk(state, record),
     })
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
+use holm_model::trash::Source;
 use holm_model::{BootId, State, VmId};
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
@@ -43,12 +44,14 @@ pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootI
         may_start: false,
         seen: State::default(),
     };
-    let mut state =
-        app.raft.watch_part(|before, now| before.vms.ptr_eq(&now.vms) && before.nodes.ptr_eq(&now.nodes));
+    let mut state = app.raft.watch_part(|before, now| {
+        before.vms.ptr_eq(&now.vms) && before.nodes.ptr_eq(&now.nodes) && before.trash.ptr_eq(&now.trash)
+    });
     let mut changes = app.hypervisor.changes();
     let mut transfers = app.transfers.watch_ends();
     let mut caught_up = app.watch_caught_up();
     let mut lease = app.lease.watch();
+    let mut storage = app.storage.watch();
     let mut period = tokio::time::interval(PERIOD);
     loop {
         tokio::select! {
@@ -66,6 +69,7 @@ pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootI
             // VMs that a rebooted host had before wait for exactly this.
             Ok(()) = caught_up.changed() => supervisor.look_at_all().await,
             Ok(()) = lease.changed() => supervisor.look_at_all().await,
+            Ok(()) = storage.changed() => supervisor.look_at_all().await,
             Some(ended) = supervisor.tasks.join_next() => supervisor.ended(ended),
         }
     }
@@ -93,6 +97,13 @@ impl Supervisor {
         for vm in published.state.vms.changes_since(&before.vms).filter_map(|(before, now)| now.or(before)) {
             if self.workers.contains_key(&vm.id) || is_expected(&published.state, me, vm.id) {
                 self.wake(vm.id);
+            }
+        }
+        for (_, item) in published.state.trash.changes_since(&before.trash) {
+            if let Some(Source::Placement { vm, .. }) =
+                item.filter(|item| item.node == me).map(|item| item.source)
+            {
+                self.workers.get(&vm).into_iter().for_each(|worker| worker.wake.notify_one());
             }
         }
         let lease = self.app().lease.status(published.log_index);

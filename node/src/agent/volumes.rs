@@ -1,7 +1,7 @@
 //! Makes the files of this node's local volumes match their records, and reports them.
 //!
 //! Only [`prepare`] creates a file, and only while the record says that none was ever created. A file is deleted only
-//! because its record asks for it, or because a migration has left it behind. The VM's worker grows a volume that is attached, and [`run`] grows the others.
+//! because its record or an item of the trash asks for it. The VM's worker grows a volume that is attached, and [`run`] grows the others.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use holm_model::command::{Command, ReportVolume, VolumeReport};
+use holm_model::trash::TrashItem;
 use holm_model::vm::{PendingHardware, Vm};
 use holm_model::volume::{FileProblem, VolumeFile};
-use holm_model::{DiskId, NodeId, Reply, State, VmId, VolumeId, codes, limits};
+use holm_model::{DiskId, Disposal, NodeId, Reply, State, VmId, VolumeId, codes, limits};
 use holm_vmm::hypervisor;
 use holm_vmm::storage::{Error, Storage};
 use holm_wording::Worded;
@@ -19,12 +20,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::images::Images;
 use super::orphans::Orphans;
+use super::trash::is_in_use;
 use crate::app::{App, Shared};
 use crate::error_chain::chain;
 use crate::propose::propose;
 
 /// How often the files are examined while no record changes.
-const PERIOD: Duration = Duration::from_secs(10);
+const PERIOD: Duration = Duration::from_secs(5);
 /// The pause while the cluster does not respond, or this node has not caught up.
 const RETRY: Duration = Duration::from_millis(500);
 
@@ -47,7 +49,7 @@ pub async fn run(app: Shared, orphans: Arc<Orphans>, stop: CancellationToken) {
 
 /// Returns whether the cluster has responded to every report.
 async fn reconcile(app: &App, orphans: &Orphans) -> bool {
-    if !app.caught_up() {
+    if !app.caught_up() || app.storage_problem().is_some() {
         return false;
     }
     let files_lock = app.transfers.lock_volume_files().await;
@@ -62,6 +64,9 @@ async fn reconcile(app: &App, orphans: &Orphans) -> bool {
         (reports, unknown)
     });
     let Ok((reports, unknown)) = work.await else { return false };
+    if app.storage_problem().is_some() {
+        return false;
+    }
     orphans.set_volumes(unknown);
     for (volume, report) in reports {
         if send(app, volume, report).await.is_none() {
@@ -79,8 +84,8 @@ fn without_record(
     state: &State,
     me: NodeId,
 ) -> Vec<PathBuf> {
-    files.retain(|id| !is_needed(state, me, *id));
-    for vm in vms {
+    files.retain(|id| !is_explained(state, me, *id));
+    for vm in vms.iter().filter(|_| !state.has_trash()) {
         if files.is_empty() {
             break;
         }
@@ -88,6 +93,16 @@ fn without_record(
         files.retain(|id| !transferred.contains(id));
     }
     files.into_iter().map(|id| storage.volume_path(id)).collect()
+}
+
+/// Whether a record or a pending item of the trash explains the file of a volume on this node.
+pub(super) fn is_explained(state: &State, me: NodeId, disk: DiskId) -> bool {
+    is_needed(state, me, disk) || is_leaving(state, me, disk)
+}
+
+/// Whether the file of a volume waits for its removal from this node.
+pub(super) fn is_leaving(state: &State, me: NodeId, disk: DiskId) -> bool {
+    state.pending_trash_on(me).any(|item| item.removes_volume(disk))
 }
 
 fn is_needed(state: &State, me: NodeId, disk: DiskId) -> bool {
@@ -100,31 +115,57 @@ pub(super) fn is_stored_or_arriving(state: &State, me: NodeId, disk: DiskId) -> 
         || state.incoming(me).any(|vm| vm.mirror.is_none() && vm.spec.volumes.contains(&VolumeId(disk.0)))
 }
 
-/// Deletes the volumes that a migration of `vm` has left on this node. Call it before the VM's directory is removed,
-/// because the directory lists them.
+/// Deletes the volumes that a migration of `vm` has left on this node, unless they go to the trash. Call it before the VM's
+/// directory is removed, because the directory lists them.
 pub(super) async fn delete_transferred(app: &Shared, vm: VmId) -> Result<(), hypervisor::Error> {
     let (app, files_lock) = (app.clone(), app.transfers.lock_volume_files().await);
     let deleted = holm_vmm::task::spawn_blocking(move || {
         let (_files_lock, storage) = (files_lock, app.hypervisor.storage());
         let (is_current, published) = (app.caught_up(), app.raft.state());
         let (state, me) = (&published.state, app.raft.node_id());
+        let Some(disposal) = state.disposal_before_trash() else {
+            return delete_partial(&app, state, vm, is_current);
+        };
         // The VM's own next transfer begins only when the directory is gone, and must not find an old file.
         let is_own =
             |disk: DiskId| state.vms.get(&vm).is_some_and(|vm| vm.spec.volumes.contains(&VolumeId(disk.0)));
         let is_stored = |disk| state.disks.get(&disk).is_some_and(|disk| disk.nodes.contains(&me));
         for disk in storage.transferred_volumes(vm)? {
-            if is_stored(disk) || is_needed(state, me, disk) && !is_own(disk) {
+            // Only a record on another node shows that this is not the only file.
+            if !state.disks.contains_key(&disk)
+                || is_stored(disk)
+                || is_needed(state, me, disk) && !is_own(disk)
+            {
                 continue;
             }
             if !is_current {
-                let reason = "waiting for a quorum, because a volume may have returned to this node";
-                return Err(hypervisor::Error::NotYet(reason.to_owned()));
+                return Err(not_current());
             }
-            storage.delete_volume(disk)?;
+            storage.delete_volume(disk, &disposal)?;
         }
         Ok(())
     });
     deleted.await.map_err(|error| hypervisor::Error::Unknown(error.to_string()))?
+}
+
+/// Deletes the volumes that an abandoned transfer of `vm` has created. Other files with the same ids are not its own.
+fn delete_partial(app: &App, state: &State, vm: VmId, is_current: bool) -> Result<(), hypervisor::Error> {
+    let (storage, me) = (app.hypervisor.storage(), app.raft.node_id());
+    let item = storage.epoch_of(vm)?.and_then(|(epoch, _)| state.trash_of_placement(vm, me, epoch));
+    let Some(item) = item.filter(|item| item.is_abandoned_transfer()) else { return Ok(()) };
+    for disk in storage.transferred_volumes(vm)?.into_iter().filter(|disk| !is_in_use(state, me, *disk)) {
+        if !is_current {
+            return Err(not_current());
+        }
+        storage.delete_volume(disk, &item.disposal())?;
+    }
+    Ok(())
+}
+
+fn not_current() -> hypervisor::Error {
+    hypervisor::Error::NotYet(
+        "waiting for a quorum, because a volume may have returned to this node".to_owned(),
+    )
 }
 
 /// Performs the step of each volume, and returns the reports that change a record.
@@ -137,8 +178,12 @@ fn converge(storage: &Storage, state: &State, me: NodeId) -> Vec<(VolumeId, Volu
             continue;
         }
         let is_attached = user.is_some();
-        let done = file_gib(storage, disk.id).and_then(|found| {
-            execute(storage, disk.id, plan(&volume.file, disk.size_gib, is_attached, found))
+        let from_trash = volume
+            .file
+            .from_trash
+            .map_or(Ok(()), |file| storage.take_volume_from_trash(file.item, file.disk, disk.id));
+        let done = from_trash.and_then(|()| file_gib(storage, disk.id)).and_then(|found| {
+            execute(storage, (state, me), disk.id, plan(&volume.file, disk.size_gib, is_attached, found))
         });
         let report = done.unwrap_or_else(|error| {
             let reason = limits::clip(&chain(&error));
@@ -172,20 +217,37 @@ fn plan(file: &VolumeFile, size_gib: u64, is_attached: bool, found_gib: Option<u
         None => Step::Nothing,
         Some(found_gib) => {
             let size_gib = if is_attached { found_gib.clamp(1, size_gib) } else { size_gib };
-            let is_settled = found_gib.min(file.confirmed_gib) >= size_gib && file.problem.is_none();
+            let is_settled = found_gib.min(file.confirmed_gib) >= size_gib
+                && file.problem.is_none()
+                && file.from_trash.is_none();
             if is_settled { Step::Nothing } else { Step::Confirm { size_gib } }
         }
     }
 }
 
-fn execute(storage: &Storage, disk: DiskId, step: Step) -> Result<Option<VolumeReport>, Error> {
+fn execute(
+    storage: &Storage,
+    (state, me): (&State, NodeId),
+    disk: DiskId,
+    step: Step,
+) -> Result<Option<VolumeReport>, Error> {
     match step {
         Step::Nothing => Ok(None),
         Step::Confirm { size_gib } => {
             storage.ensure_volume(disk, size_gib).map(|()| Some(VolumeReport::Present { size_gib }))
         }
         Step::ReportMissing => Ok(Some(VolumeReport::Missing)),
-        Step::Delete => storage.delete_volume(disk).map(|()| Some(VolumeReport::Deleted)),
+        Step::Delete => {
+            let items = state.pending_trash_on(me).filter(|item| item.removes_volume(disk));
+            let disposal = items
+                .max_by_key(|item| item.began)
+                .map(TrashItem::disposal)
+                .or_else(|| state.disposal_before_trash());
+            // Without an item, the file has already moved to the trash.
+            storage
+                .delete_volume(disk, &disposal.unwrap_or(Disposal::NOTHING))
+                .map(|()| Some(VolumeReport::Deleted))
+        }
     }
 }
 
@@ -210,7 +272,7 @@ pub(super) async fn prepare(
 ) -> Result<(), hypervisor::Error> {
     for (volume, disk) in state.local_volumes_of(vm) {
         let (storage, id, size_gib) = (app.hypervisor.storage(), disk.id, disk.size_gib);
-        let is_new = volume.file.confirmed_gib == 0;
+        let is_new = volume.file.confirmed_gib == 0 && volume.file.from_trash.is_none();
         let image = match volume.file.image.and_then(|image| state.images.get(&image)) {
             Some(image) => {
                 Some(images.ensure(image, |_| async {}).await.map_err(

@@ -10,7 +10,7 @@ use tokio::sync::{Notify, watch};
 
 use super::adopt::Adoption;
 use super::executor::{Executor, Failure, RetryState};
-use super::orphans::{Orphans, stray};
+use super::orphans::{Orphans, is_discarded, stray};
 use super::plan::{Migrating, PlanContext, Step, alive, plan, with_hardware};
 use super::start_order::StartOrder;
 use crate::error_chain::chain;
@@ -82,7 +82,8 @@ impl WorkerContext {
             fenced: app.is_fenced(state),
             lease: app.lease.status(published.log_index),
             overdue: self.is_overdue(observed),
-            is_stray: stray(state, me, vm, observed).is_some(),
+            is_stray: stray(state, me, vm, observed).is_some() || self.keeps_files(state, vm, observed),
+            is_discarded: is_discarded(state, me, vm, observed),
             is_uncertain,
             is_seal_uncertain,
             migration,
@@ -90,6 +91,17 @@ impl WorkerContext {
                 && app.hypervisor.storage().guest_lost_path(vm).exists(),
             turn: record.is_none_or(|record| self.order.is_turn(record, state, me)),
         }
+    }
+
+    /// Whether the placement that is here has ended, and no record permits the removal of its disks.
+    fn keeps_files(&self, state: &State, vm: VmId, observed: &Observation) -> bool {
+        let (app, Observation::Known(here)) = (&self.executor.app, observed) else { return false };
+        let mut claims = state.vms.get(&vm).into_iter().flat_map(|record| &record.claim);
+        here.released
+            && !alive(&here.state)
+            && !claims.any(|claim| claim.epoch == here.epoch)
+            && state.disposal_of_placement(vm, app.raft.node_id(), here.epoch).is_none()
+            && app.hypervisor.storage().has_guest_data(vm)
     }
 
     /// Whether the VM still runs although the lease to which it is bound ended a while ago.
@@ -105,6 +117,7 @@ impl WorkerContext {
         let stray = stray(&app.raft.state().state, app.raft.node_id(), vm, observed);
         if self.orphans.note(app.raft.identity().cluster, stray, vm, observed) {
             tracing::warn!(%vm, "found a VM on this host that is missing from the cluster state. Holm will not stop or delete it");
+            app.storage.compare_files.notify_one();
         }
         if app.held() {
             self.order.reset();
@@ -145,7 +158,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
     let mut backoff = BACKOFF;
     let mut unknown_since: Option<Instant> = None;
     loop {
-        let observed = app.hypervisor.observe(vm).await;
+        let observed = super::vm_directory::observe(app, vm).await;
         context.note(vm, &observed);
         if !matches!(observed, Observation::Unknown { .. }) {
             unknown_since = None;

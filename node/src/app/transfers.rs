@@ -81,6 +81,11 @@ impl Transfers {
         let _ = running.wait_for(|running| !running.iter().any(|(of, to)| *of == vm && has_ended(*to))).await;
     }
 
+    /// Whether a transfer for the reservation `epoch` of `vm` is still at work.
+    pub fn is_running(&self, vm: VmId, epoch: Epoch) -> bool {
+        self.running.borrow().contains(&(vm, epoch))
+    }
+
     /// Receives the VM of each transfer that ends.
     pub fn watch_ends(&self) -> broadcast::Receiver<VmId> {
         self.ends.subscribe()

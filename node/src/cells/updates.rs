@@ -70,7 +70,7 @@ fn report(state: &State, vm: &Vm) -> CellVmReport {
         size: vm.spec.size,
         flavor: vm.spec.flavor_name.clone(),
         image: state.images.get(&vm.spec.image).map(|image| image.name.clone()).unwrap_or_default(),
-        fault: vm.fault.as_ref().map(|fault| fault.message.worded()),
+        fault: holm_model::disk_faults::shown_fault(state, vm).map(|fault| fault.message.worded()),
         created_at: vm.created_at,
         revision: vm.revision,
         on_site: !vm.from_top,

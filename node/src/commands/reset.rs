@@ -33,11 +33,13 @@ pub fn run(args: &Reset) -> Result<()> {
     let disks = vm_dir(data_dir);
     let (guests, volumes) =
         (count(&disks), Storage::new(&disks).volumes().context("cannot list the volumes")?.len());
-    let has_disks = guests + volumes > 0;
+    let items = Storage::new(&disks).trash().context("cannot list the trash")?.len();
+    let has_disks = guests + volumes + items > 0;
     let owners = match volumes {
         0 => format!("{guests} guests"),
         _ => format!("{guests} guests and {volumes} volumes"),
     };
+    let owners = if items == 0 { owners } else { format!("{owners} and {items} items of the trash") };
     let kept = free_name(data_dir, &format!("disks-of-{name}"));
     let fate = match (has_disks, args.delete_disks) {
         (false, _) => "The node has no guest disks.".to_owned(),
@@ -141,7 +143,7 @@ fn check_is_idle(config: Option<&Config>, args: &Reset, data_dir: &Path) -> Resu
 /// Number of guests that have a folder or a replicated copy here.
 fn count(dir: &Path) -> usize {
     let storage = Storage::new(dir);
-    let shared = [storage.volumes_dir(), storage.copies_dir()];
+    let shared = [storage.volumes_dir(), storage.copies_dir(), storage.trash_dir()];
     let folders = [dir, shared[1].as_path()].into_iter().flat_map(std::fs::read_dir).flatten().flatten();
     let of_guests = folders.filter(|entry| entry.path().is_dir() && !shared.contains(&entry.path()));
     of_guests.map(|entry| entry.file_name()).collect::<BTreeSet<_>>().len()

@@ -96,7 +96,7 @@ pub fn evaluate(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str
         let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
         let message = format!(
             "the cluster has no record of these volume files on this node: {}{others}. Holm does not use or delete them, and \
-             does not count their space. Copy the data that you need, and then remove the files",
+             does not count their space. `holm orphan list` shows how to adopt or delete them",
             first.display()
         );
         found.add(ORPHAN_VOLUMES, message);

@@ -84,9 +84,13 @@ async fn resize(
     params(("volume" = String, Path, description = "Name or id"), DeleteVolumeQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(Query(query): Query<DeleteVolumeQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {
-    let accepted =
-        ops::volumes::delete(&request.app, &request.intent, &request.name, query.delete_data).await?;
-    request.answer::<Volume>(&accepted)
+    let accepted = ops::volumes::delete(&request.app, &request.intent, &request.name, &query).await?;
+    let mut answer = request.answer::<Volume>(&accepted)?;
+    let state = &accepted.published.state;
+    let volume = Volume::changed(&accepted.done.outcome).and_then(|id| state.volumes.get(&id));
+    let has_file = volume.is_some_and(|volume| volume.file.confirmed_gib > 0);
+    answer.body.trash_ms = ops::trash::keeps_ms(state).filter(|_| has_file && !query.purge);
+    Ok(answer)
 }
 
 impl Listed for Volume {

@@ -29,7 +29,7 @@ pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -
             .hint(
                 "specify `lease_ttl_ms`, `margin_ms`, `autostart_wait_ms`, `migrations_per_node`, \
                  `migration_bandwidth_bytes_per_s`, `replace_copy_after_ms`, `verify_copies_every_ms`, \
-                 `resync_bandwidth_bytes_per_s` or `trusted_link`",
+                 `resync_bandwidth_bytes_per_s`, `trash_ms` or `trusted_link`",
             ));
     }
     // The command replaces all settings for replicated disks, so it must not apply to another policy than the merged one.
@@ -40,6 +40,7 @@ pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -
             margin_ms: body.margin_ms,
             autostart_wait_ms: body.autostart_wait_ms,
             migrations_per_node: body.migrations_per_node,
+            trash_ms: body.trash_ms,
             migration_rate_bytes_per_s: body.migration_bandwidth_bytes_per_s,
             replication: is_merged.then(|| policy::merged(state.policy.replication, body)).transpose()?,
             expected: intent.expected.or(is_merged.then_some(state.policy.revision)),

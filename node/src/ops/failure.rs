@@ -105,6 +105,8 @@ fn list_hint(kind: Kind) -> &'static str {
         Kind::AlertTarget => "`holm alert target list` lists the alert targets",
         Kind::SecurityGroup => "`holm security-group list` lists the security groups",
         Kind::Operation => "`holm operation list` lists the running and the latest finished operations",
+        Kind::Trash => "`holm trash list` lists the items",
+        Kind::Orphan => "`holm orphan list` lists the orphans",
         Kind::Zone => "`holm az list` lists the zones",
         Kind::Label => "`holm node list` lists the nodes",
         Kind::Project => {

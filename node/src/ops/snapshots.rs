@@ -156,7 +156,7 @@ pub fn shown(state: &State, snapshot: &Snapshot) -> api::Snapshot {
         vm_id: snapshot.vm.0,
         node: node_name(state, snapshot.node),
         copies: super::replication::status::snapshot_holders(state, snapshot),
-        state: snapshot.state.as_str().to_owned(),
+        state: if is_missing(state, snapshot) { "missing" } else { snapshot.state.as_str() }.to_owned(),
         disks: disks.collect(),
         shared_volumes: snapshot.shared_volumes.clone(),
         data_bytes: snapshot.data_bytes,
@@ -187,4 +187,9 @@ pub fn shown_schedule(state: &State, vm: &Vm) -> Option<api::SnapshotSchedule> {
         failure: schedule.failure.as_ref().map(|failure| failure.reason.worded()),
         failing_since: schedule.failure.as_ref().map(|failure| timestamp(failure.since)),
     })
+}
+
+fn is_missing(state: &holm_model::State, snapshot: &holm_model::disk_snapshot::Snapshot) -> bool {
+    snapshot.state == holm_model::disk_snapshot::SnapshotState::Ready
+        && state.files.get(&snapshot.node).is_some_and(|files| files.missing_snapshots.contains(&snapshot.id))
 }

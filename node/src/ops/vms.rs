@@ -5,7 +5,7 @@ pub mod backup;
 pub mod confirmation;
 pub mod copy;
 pub mod create;
-mod create_here;
+pub(super) mod create_here;
 mod create_in_cell;
 pub mod disk;
 pub mod disk_cost;
@@ -34,12 +34,17 @@ use super::admission::{Admitted, perform_admitted};
 use super::{Accepted, Basis, Intent, Result, perform};
 use crate::app::{App, Shared};
 
-/// Deletes a VM with its disks.
-pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+/// Deletes a VM. Its root disk and its snapshots move to the trash, unless `purge` is set.
+pub async fn delete(app: &App, intent: &Intent, name: &str, purge: bool) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
     perform(&app.raft, intent, Basis::of(Kind::Vm, name), |state| {
         let vm = intent.project.find_vm(state, name)?.id;
-        Ok(Command::DeleteVm(command::DeleteVm { vm, expected: intent.expected }))
+        let expected = intent.expected;
+        // A cluster without a trash purges anyway, and must not be upgraded for that.
+        Ok(match purge && state.has_trash() {
+            true => Command::PurgeVm(command::PurgeVm { vm, expected }),
+            false => Command::DeleteVm(command::DeleteVm { vm, expected }),
+        })
     })
     .await
 }

@@ -97,7 +97,12 @@ pub async fn resize(app: &Shared, intent: &Intent, name: &str, body: &ResizeVolu
 }
 
 /// Deletes a local volume with its data, or the record of a shared volume.
-pub async fn delete(app: &App, intent: &Intent, name: &str, delete_data: bool) -> Result<Accepted> {
+pub async fn delete(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    query: &holm_api::DeleteVolumeQuery,
+) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
     perform(&app.raft, intent, Basis::of(Kind::Volume, name), |state| {
         let volume = &state.volumes[&find(state, &intent.project, name)?];
@@ -105,8 +110,9 @@ pub async fn delete(app: &App, intent: &Intent, name: &str, delete_data: bool) -
             intent.caller.require(AccessRole::Administrator, "deleting a shared volume")?;
         }
         let delete = command::DeleteVolume { id: volume.id, expected: intent.expected };
-        match (delete_data, volume.is_local()) {
+        match (query.delete_data, volume.is_local()) {
             (false, _) => Ok(Command::DeleteVolume(delete)),
+            (true, true) if query.purge && state.has_trash() => Ok(Command::PurgeVolume(delete)),
             (true, true) => Ok(Command::DeleteVolumeData(delete)),
             (true, false) => {
                 let message = codes::shared_volume_keeps_data(&volume.name);

@@ -20,7 +20,7 @@ use crate::agent::orphans::Orphans;
 use crate::agent::reboot;
 use crate::agent::replication_link;
 use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses, usage, vms};
-use crate::agent::{jobs, migration, snapshot_schedule, volumes};
+use crate::agent::{file_report, jobs, migration, snapshot_schedule, storage_identity, trash, volumes};
 use crate::app::Shared;
 use crate::config::Config;
 use crate::health::ProbePaths;
@@ -109,6 +109,9 @@ pub fn start(
     let reader = holm_vmm::usage::Reader::new(vm_dir(data_dir), boot_id);
     tasks.spawn(usage::run(app.clone(), reader, stop.clone()));
     let _on = vms_runtime.enter();
+    essential(tasks, stop, "storage", storage_identity::run(app.clone(), data_dir.to_owned(), stop.clone()));
+    essential(tasks, stop, "trash", trash::run(app.clone(), stop.clone()));
+    essential(tasks, stop, "file report", file_report::run(app.clone(), boot_id, stop.clone()));
     essential(tasks, stop, "images", images::run(images.clone(), stop.clone()));
     essential(tasks, stop, "deleted images", image_deletions::run(app.clone(), stop.clone()));
     essential(tasks, stop, "jobs", jobs::run(app.clone(), images.clone(), stop.clone()));

@@ -13,6 +13,8 @@ fn condition(condition: Condition) -> &'static str {
         Condition::CanRetry => "if it is off or failed to build",
         Condition::InError => "if it is in `ERROR`",
         Condition::StartsAfterJob => "if an operation would start it again",
+        Condition::StartsAfterMigration => "if the migration would start it again",
+        Condition::StartsAfterDrain => "if the end of a drain would start it again",
     }
 }
 
@@ -23,6 +25,9 @@ fn requirement(requirement: &Requirement) -> &'static str {
         Requirement::DiskUnprotected => "The VM has no protected disk.",
         Requirement::NodeDown => "The VM's node is down.",
         Requirement::NoUnfinishedClone => "The VM is not being cloned.",
+        Requirement::DisksPresent => "No disk is missing.",
+        Requirement::DisksMatch => "All disks match their records.",
+        Requirement::StorageRecognised => "The node recognises its storage.",
         Requirement::InCell => "The VM is in a cell.",
         Requirement::InRescue => "The VM is in rescue mode.",
     }

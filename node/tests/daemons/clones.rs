@@ -87,6 +87,7 @@ pub fn files(daemon: &Daemon) -> Vec<PathBuf> {
     }
     // A simulated VM gets its empty lock file only when its disks are first replaced.
     found.retain(|path| !path.ends_with("lock"));
+    found.retain(|path| !path.starts_with(daemon.data_dir().join("vms/trash")));
     found.sort();
     found
 }

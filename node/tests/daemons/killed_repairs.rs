@@ -47,7 +47,7 @@ async fn reset_is_finished_by_the_same_command_and_keeps_the_disks() {
         copy(&saved, &node.data_dir());
         let was_killed = node.say_again(&["reset", "--run-dir", &run_dir, "--confirm", "n1"], step);
         let disks = std::fs::read_dir(node.data_dir().join("disks-of-n1")).expect("the disks are kept");
-        assert_eq!(disks.count(), 1, "step {step}");
+        assert_eq!(disks.flatten().filter(|entry| entry.path().is_dir()).count(), 1, "step {step}");
         node.make_again(&["init"], 0);
         if !was_killed {
             assert!(step > FEWEST, "{step}");

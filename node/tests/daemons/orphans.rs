@@ -1,5 +1,5 @@
-//! VMs found on a host: one that another cluster placed is reported, and never stopped or deleted; one that this
-//! cluster placed, but whose record is gone, is removed.
+//! VMs found on a host: one that another cluster placed is reported, and never stopped or deleted. The same holds for
+//! one whose files name no cluster.
 
 use std::path::Path;
 
@@ -28,16 +28,8 @@ fn vm(data_dir: &Path, vm: &str, cluster: Option<&str>) {
 
 #[tokio::test]
 async fn a_vm_of_another_cluster_is_named_and_left_alone() {
-    let node = Daemon::first_on(|data_dir| {
-        vm(data_dir, ORPHAN, Some(OTHER_CLUSTER));
-        vm(data_dir, LEFTOVER, None);
-    })
-    .await;
+    let node = Daemon::first_on(|data_dir| vm(data_dir, ORPHAN, Some(OTHER_CLUSTER))).await;
     let dir = |vm: &str| node.data_dir().join("vms").join(vm);
-    node.until("what this cluster no longer knows is gone", async |_| {
-        (!dir(LEFTOVER).exists()).then_some(())
-    })
-    .await;
     let orphans = node
         .until("the orphan is named", async |node| {
             let orphans = node.get("/v1/nodes/n1").await.json["orphans"].clone();
@@ -53,4 +45,13 @@ async fn a_vm_of_another_cluster_is_named_and_left_alone() {
     assert_eq!(disk, "\"precious\"");
     let run = std::fs::read_to_string(dir(ORPHAN).join("simulated.json")).expect("its run is there");
     assert!(run.contains("\"ended\":null"), "{run}");
+
+    // The directory gets its name when it is complete.
+    let aside = node.data_dir().join("aside");
+    vm(&aside, LEFTOVER, None);
+    std::fs::rename(aside.join("vms").join(LEFTOVER), dir(LEFTOVER)).expect("a directory can be moved");
+    let is_listed =
+        async |node: &Daemon| node.get("/v1/orphans").await.json.to_string().contains(LEFTOVER).then_some(());
+    node.until("the VM without a record is listed", is_listed).await;
+    assert!(dir(LEFTOVER).join("root.img").exists());
 }

@@ -16,7 +16,8 @@ async fn listed(daemon: &Daemon) -> Option<Vec<String>> {
 /// The paths of all files and directories below `dir`.
 fn files(dir: &Path) -> Vec<String> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
+    for entry in std::fs::read_dir(dir).into_iter().flatten().flatten().filter(|it| it.file_name() != "trash")
+    {
         found.push(entry.path().display().to_string());
         found.extend(files(&entry.path()));
     }

@@ -197,9 +197,12 @@ async fn missing_file_fails_the_start_and_unknown_file_is_kept() {
     daemon.restart().await;
 
     until_data_is(&daemon, "missing").await;
-    daemon.post("/v1/vms/db/start", json!({})).await.expect(202);
-    let fault = daemon.until_status("db", "ERROR").await["fault"].to_string();
-    assert!(fault.contains("the file of volume `data` is missing on node `n1`") && !file.exists(), "{fault}");
+    daemon.post("/v1/vms/db/start", json!({})).await.expect(409);
+    let fault = daemon.get("/v1/vms/db").await.json["fault"].to_string();
+    assert!(
+        fault.contains("the file of volume `data` is missing from node `n1`") && !file.exists(),
+        "{fault}"
+    );
     let is_reported = async |daemon: &Daemon| {
         daemon.get("/v1/nodes/n1").await.json["conditions"]
             .to_string()
@@ -209,7 +212,10 @@ async fn missing_file_fails_the_start_and_unknown_file_is_kept() {
     daemon.until("the unknown file is reported", is_reported).await;
 
     std::fs::rename(&unknown, &file).unwrap();
-    daemon.post("/v1/vms/db/start", json!({})).await.expect(202);
+    let is_started = async |daemon: &Daemon| {
+        daemon.post("/v1/vms/db/start", json!({})).await.status.is_success().then_some(())
+    };
+    daemon.until("the VM may start", is_started).await;
     daemon.until_status("db", "ACTIVE").await;
     assert_file(&file, 1);
 }

@@ -41,8 +41,10 @@ mod moving;
 mod network;
 mod network_settings;
 mod node;
+mod node_files;
 mod openstack;
 mod operation;
+mod orphan;
 mod placement;
 mod policy;
 mod port;
@@ -64,6 +66,9 @@ mod security_group;
 mod snapshot_restore;
 mod snapshot_schedule;
 mod storage;
+mod trash;
+mod trash_intake;
+mod trash_restore;
 mod vm;
 mod vm_actions;
 mod vm_image;
@@ -313,6 +318,15 @@ impl Cx<'_> {
             Command::AddSubnet(c) => self.add_subnet(c),
             Command::RemoveSubnet(c) => self.remove_subnet(c),
             Command::ConfirmVm(c) => self.confirm_vm(c),
+            Command::PurgeVm(c) => self.purge_vm(c),
+            Command::PurgeVolume(c) => self.purge_volume(c),
+            Command::RestoreTrash(c) => self.restore_trash(c),
+            Command::EmptyTrash(c) => self.empty_trash(c),
+            Command::ReportTrash(c) => self.report_trash(c),
+            Command::ReportFiles(c) => self.report_files(c),
+            Command::AdoptOrphan(c) => self.adopt_orphan(c),
+            Command::DeleteOrphan(c) => self.delete_orphan(c),
+            Command::AcceptStorage(c) => self.accept_storage(c),
         }
     }
 }

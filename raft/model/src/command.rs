@@ -25,6 +25,7 @@ mod resize;
 mod restore;
 mod rolling_reboot;
 mod security_group;
+mod trash;
 mod version;
 mod vm;
 mod vm_actions;
@@ -78,6 +79,10 @@ pub use self::rolling_reboot::{
     AdvanceReboot, BeginReboot, CancelReboot, RebootDecision, RebootReport, ReportReboot, ResumeReboot,
 };
 pub use self::security_group::{CreateSecurityGroup, DeleteSecurityGroup, UpdateSecurityGroup};
+pub use self::trash::{
+    AcceptStorage, AdoptOrphan, DeleteOrphan, EmptyTrash, PurgeVm, ReportFiles, ReportTrash, RestoreTrash,
+    TrashContent,
+};
 pub use self::vm::{
     BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EvacuateVm, MoveVms, NoHost, PlaceVms, Placement,
     PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm, SetVmPolicies,
@@ -314,6 +319,16 @@ pub enum Command {
     /// As `DeleteNetwork`, but leaves an empty network.
     RemoveSubnet(DeleteNetwork),
     ConfirmVm(ConfirmVm),
+    PurgeVm(PurgeVm),
+    /// As `DeleteVolumeData`, but without the trash.
+    PurgeVolume(DeleteVolume),
+    RestoreTrash(RestoreTrash),
+    EmptyTrash(EmptyTrash),
+    ReportTrash(ReportTrash),
+    ReportFiles(ReportFiles),
+    AdoptOrphan(AdoptOrphan),
+    DeleteOrphan(DeleteOrphan),
+    AcceptStorage(AcceptStorage),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

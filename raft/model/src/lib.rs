@@ -25,8 +25,8 @@ pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{
     AggregateId, BootId, ClusterId, DiskId, Epoch, FlavorId, GroupId, ImageId, Incarnation, JoinTokenId,
-    NetworkId, NodeId, OperationId, ProjectId, Revision, SecurityGroupId, SnapshotId, Timestamp, VmId,
-    VolumeId,
+    NetworkId, NodeId, OperationId, ProjectId, Revision, SecurityGroupId, SnapshotId, Timestamp, TrashId,
+    VmId, VolumeId,
 };
 pub use values::message::Message;
 pub use values::message_pack;
@@ -36,5 +36,6 @@ pub use values::{codes, decimal, id, legacy, limits, message, reply, resources, 
 pub use {records::alert, rules::alerts};
 pub use {records::disk_snapshot, rules::snapshot_schedule};
 pub use {records::mirror, rules::replication};
+pub use {records::node_files, records::trash, rules::disk_faults, state::Disposal};
 pub use {records::rolling_reboot, rules::rebootable};
 pub use {records::security_group, rules::firewall, rules::reachability};

@@ -3,6 +3,7 @@
 pub mod actions;
 pub mod alerts;
 pub(crate) mod device_choice;
+pub mod disk_faults;
 pub mod extra_specs;
 pub mod feasible;
 pub mod firewall;

@@ -32,7 +32,9 @@ mod security_groups;
 mod seeds;
 pub mod snapshot;
 pub mod table;
+mod trash;
 mod volumes;
 pub mod window;
 
 pub use replicated::{Cluster, Leadership, State};
+pub use trash::{Disposal, TRASH_VERSION};

@@ -32,6 +32,7 @@ mod styles;
 #[cfg(test)]
 mod tests;
 mod transfers;
+mod trash;
 mod vms;
 mod volumes;
 
@@ -70,6 +71,7 @@ const TEMPLATES: Templates = Templates {
         reachability::TEXTS,
         snapshots::TEXTS,
         transfers::TEXTS,
+        trash::TEXTS,
         vms::TEXTS,
         volumes::TEXTS,
     ],

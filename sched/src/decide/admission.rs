@@ -65,6 +65,12 @@ pub fn brings_failover(state: &State, command: &Command) -> bool {
         Command::CloneVm(clone) => {
             !clone.off && state.vms.get(&clone.source).is_some_and(|vm| !vm.spec.availability.is_pinned())
         }
+        Command::RestoreTrash(restore) => {
+            let vm = state.trash.get(&restore.item).and_then(|item| item.vm.as_ref());
+            !restore.off
+                && !restore.replaces
+                && vm.is_some_and(|vm| vm.is_on && !vm.spec.availability.is_pinned())
+        }
         Command::SetVmRescue(rescue) => {
             let starts = |vm: &Vm| !vm.spec.availability.is_pinned() && vm.power.want == WantPower::Off;
             state.vms.get(&rescue.vm).is_some_and(starts)
@@ -96,6 +102,8 @@ fn takes_room(state: &State, command: &Command) -> bool {
     let vm = |id: &VmId| state.vms.get(id);
     match command {
         Command::CreateVm(_) | Command::CreateVms(_) | Command::CloneVm(_) | Command::MoveVms(_) => true,
+        Command::RestoreTrash(restore) => !restore.replaces,
+        Command::AdoptOrphan(adopt) => adopt.vm.is_some(),
         Command::SetVmPolicies(change) => {
             change.any_node && vm(&change.vm).is_some_and(|vm| vm.spec.node.is_some() && vm.waits())
         }
@@ -122,6 +130,8 @@ pub fn admitted_at(mut command: Command, judged: Revision) -> Command {
         Command::AttachVolume(attach) => attach.admitted = judged,
         Command::ResizeVolume(resize) => resize.admitted = judged,
         Command::ResizeVm(resize) => resize.admitted = judged,
+        Command::RestoreTrash(restore) => restore.admitted = judged,
+        Command::AdoptOrphan(adopt) => adopt.vm.iter_mut().for_each(|vm| vm.admitted = judged),
         Command::CloneVm(clone) => clone.admitted = judged,
         Command::SetVmRescue(rescue) => rescue.admitted = judged,
         Command::MoveVms(moves) => moves.admitted = judged,

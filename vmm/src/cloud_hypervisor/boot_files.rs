@@ -13,7 +13,7 @@ use crate::hypervisor::{Boot, DiskFormat, Error, StartSpec};
 use crate::storage::Storage;
 use crate::vm_dir::VmDir;
 use crate::vm_files::{self, io_error};
-use crate::{disk, image_check, seed, volume_links};
+use crate::{image_check, seed, volume_links};
 
 /// The payload of a run: the kernel that is linked into the VM's directory, or else the firmware.
 pub struct Payload {
@@ -52,6 +52,7 @@ pub fn prepare(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<Pay
 }
 
 fn provide_plain_disks(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<(), Error> {
+    vm_files::require_root_disk(dir, spec)?;
     make_root_disk(dir, &spec.boot, spec.disk_gib, settings.vmm_user)?;
     let storage = Storage::new(&settings.vm_dir);
     storage.provide(spec.vm, &spec.hardware())?;
@@ -125,28 +126,18 @@ fn link_or_copy(source: &Path, target: &Path) -> Result<(), Error> {
 /// Creates the root disk in `dir` unless it exists.
 pub fn make_root_disk(dir: &VmDir, boot: &Boot, disk_gib: u64, user: Option<VmmUser>) -> Result<(), Error> {
     let target = dir.plain_root_disk();
-    if !target.exists() {
-        let made = match boot {
-            Boot::Kernel { .. } if disk_gib == 0 => return Ok(()),
-            Boot::Kernel { .. } => disk::blank(&target, disk_gib),
-            Boot::Disk { source, format, .. } => {
-                let kind = match format {
-                    DiskFormat::Raw => ImageKind::RawDisk,
-                    DiskFormat::Qcow2 => ImageKind::Qcow2Disk,
-                };
-                image_check::check(source, kind).map_err(|refusal| {
-                    Error::BuildFailed(format!("the disk image cannot be used: {refusal}"))
-                })?;
-                disk::from_image(source, *format, &target, disk_gib)
-            }
+    if let Boot::Disk { source, format, .. } = boot
+        && !target.exists()
+    {
+        let kind = match format {
+            DiskFormat::Raw => ImageKind::RawDisk,
+            DiskFormat::Qcow2 => ImageKind::Qcow2Disk,
         };
-        made.map_err(|e| match e {
-            disk::Error::Io(source) => io_error("cannot create the root disk", &target)(source),
-            disk::Error::Superseded => Error::Refused(e.to_string()),
-            told => Error::BuildFailed(told.to_string()),
-        })?;
+        image_check::check(source, kind)
+            .map_err(|refusal| Error::BuildFailed(format!("the disk image cannot be used: {refusal}")))?;
     }
-    if let Some(user) = user {
+    vm_files::create_root_disk(dir, boot, disk_gib)?;
+    if let Some(user) = user.filter(|_| target.exists()) {
         std::os::unix::fs::chown(&target, Some(user.uid), Some(user.gid))
             .map_err(io_error("cannot give Cloud Hypervisor's user access to the root disk", &target))?;
     }

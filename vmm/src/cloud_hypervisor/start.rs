@@ -164,12 +164,11 @@ impl CloudHypervisor {
         Ok(())
     }
 
-    /// Marks the directory with the new epoch. The claim of an older epoch has ended, so its boot files are
-    /// removed.
+    /// Marks the directory with the new epoch. The disks of an older epoch must be gone.
     fn begin_epoch(&self, dir: &VmDir, epoch: Epoch, cluster: Option<ClusterId>) -> Result<(), Error> {
         std::fs::create_dir_all(dir.path()).map_err(io_error("cannot create", dir.path()))?;
         let _lock = vm_files::lock_stopped(dir)?;
-        vm_files::remove_boot_files(dir)?;
+        vm_files::clear_for_new_epoch(dir)?;
         dir.begin_epoch(epoch, cluster).map_err(io_error("cannot write the epoch of", dir.path()))
     }
 

@@ -14,6 +14,7 @@ use super::roles::{FENCING_OFF, FENCING_ON};
 use super::session::Session;
 use super::{Error, LaidOutDisk, Layout, kernel_module, listing, metadata, nodes, sizes, summary};
 use crate::host::VmmUser;
+use crate::storage::files;
 
 /// A resynchronisation sends a range of zeros as a discard, which keeps the peer's file sparse.
 const OPTIONS: [&str; 2] = ["--on-io-error=detach", "--discard-zeroes-if-aligned=yes"];
@@ -169,7 +170,7 @@ impl Session {
         let file = copy_files::open(&provision.files.data(disk.id))?;
         // The VMM's user may have owned the plain file, and must not write to it behind DRBD.
         std::os::unix::fs::fchown(&file, Some(0), Some(0))?;
-        copy_files::set_synchronous(&file, true)?;
+        files::set_synchronous(&file, true)?;
         let backing_gib = sizes::grow_file(&file, disk.size_gib)?;
         let data = Loop::new(&file).map_err(Error::Loop)?;
         let (id, number, lineage, is_pristine) =

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::programs::Program;
-use super::{copy_files, kernel_module, listing, notes, proc_drbd};
+use super::{kernel_module, listing, notes, proc_drbd};
 use crate::storage::files;
 
 /// Why a node cannot hold copies.
@@ -79,6 +79,6 @@ pub fn check_file_system(dir: &Path) -> Result<bool, Unavailable> {
         Err(error) => return supports("files without a name (O_TMPFILE)", Err(error)),
     };
     let direct = fcntl(file.as_fd(), FcntlArg::F_SETFL(OFlag::O_DIRECT)).map(drop).map_err(io::Error::from);
-    Ok(supports("synchronous files (`chattr +S`)", copy_files::set_synchronous(&file, true))?
+    Ok(supports("synchronous files (`chattr +S`)", files::set_synchronous(&file, true))?
         && supports("direct I/O", direct)?)
 }

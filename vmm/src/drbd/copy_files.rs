@@ -11,20 +11,18 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
-use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
-use holm_model::{ClusterId, DiskId, Revision, VmId};
+use holm_model::{ClusterId, DiskId, Disposal, Revision, VmId};
 use serde::{Deserialize, Serialize};
 
 use crate::storage::{Storage, files};
 use crate::vm_dir::{VmDir, copies_dir};
-use crate::{disk_journal, durable, host};
+use crate::{disposal, durable, host};
 
 /// The free space below which a failed disk is not attached again. The floor for new disks would be too high here, because
 /// a guest may be waiting for its last copy.
 const USABLE_BYTES: u64 = 64 << 20;
-const FS_SYNC_FL: libc::c_int = 8;
 
 /// The content of a copy directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,15 +128,11 @@ impl CopyFiles {
         files::create_dir(&self.dir(), 0o700)
     }
 
-    /// Removes the directory. The record goes last, so that an interrupted removal is still recognised as a copy.
-    pub fn remove_dir(&self) -> io::Result<()> {
-        if !self.dir().try_exists()? {
-            return Ok(());
-        }
-        disk_journal::remove_dir(&self.snapshots())?;
-        remove_file(&self.data(self.root_id()))?;
-        disk_journal::remove_dir(&self.dir())?;
-        durable::sync_parent(&self.dir())
+    /// Removes the directory, with the root disk and the snapshots that `disposal` covers. The record goes last, so that an
+    /// interrupted removal is still recognised as a copy.
+    pub fn remove_dir(&self, disposal: &Disposal) -> io::Result<()> {
+        disposal::dispose_of_home(self.storage.root(), &self.dir(), self.vm, disposal)?;
+        remove_file(&self.dir())
     }
 
     /// Whether the storage has some free space and accepts a synchronous write.
@@ -163,50 +157,7 @@ pub fn length(path: &Path) -> io::Result<Option<u64>> {
     files::open_existing(path)?.map(|file| Ok(file.metadata()?.len())).transpose()
 }
 
-/// Removes a file durably, if it exists.
+/// Removes a file or a directory that holds no guest data durably, if it exists.
 pub fn remove_file(path: &Path) -> io::Result<()> {
-    match std::fs::remove_file(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed.and_then(|()| durable::sync_parent(path)),
-    }
-}
-
-/// Moves a file or directory durably, if it exists.
-pub fn move_entry(from: &Path, to: &Path) -> io::Result<()> {
-    if from.try_exists()? {
-        std::fs::rename(from, to)?;
-        durable::sync_parent(to)?;
-        durable::sync_parent(from)?;
-    }
-    Ok(())
-}
-
-/// Moves a directory of snapshots, if it exists. The target keeps the snapshots that it already has.
-pub fn move_snapshots(from: &Path, to: &Path) -> io::Result<()> {
-    if !to.try_exists()? {
-        return move_entry(from, to);
-    }
-    for name in files::names(from)? {
-        if !to.join(&name).try_exists()? {
-            move_entry(&from.join(&name), &to.join(&name))?;
-        }
-    }
-    disk_journal::remove_dir(from)
-}
-
-/// `chattr +S` or `chattr -S`.
-pub fn set_synchronous(file: &File, on: bool) -> io::Result<()> {
-    let mut flags: libc::c_int = 0;
-    // SAFETY: the descriptor is open, and the kernel writes one `int`.
-    nix::errno::Errno::result(unsafe {
-        libc::ioctl(file.as_raw_fd(), libc::FS_IOC_GETFLAGS, &raw mut flags)
-    })?;
-    let wanted = if on { flags | FS_SYNC_FL } else { flags & !FS_SYNC_FL };
-    if wanted != flags {
-        // SAFETY: the descriptor is open, and the kernel reads one `int`.
-        nix::errno::Errno::result(unsafe {
-            libc::ioctl(file.as_raw_fd(), libc::FS_IOC_SETFLAGS, &raw const wanted)
-        })?;
-    }
-    Ok(())
+    if disposal::remove_scratch(path)? { durable::sync_parent(path) } else { Ok(()) }
 }

@@ -16,7 +16,7 @@ use super::{Content, Error, LaidOutDisk, Layout, Origin};
 use crate::disk_image::next_data;
 use crate::hypervisor::DiskFormat;
 use crate::storage::{self, files};
-use crate::{disk, durable};
+use crate::{disk, disposal, durable};
 
 /// The copy directory while disks are being added to it.
 pub struct Provision<'a> {
@@ -93,9 +93,12 @@ impl<'a> Provision<'a> {
             // The older copy is kept until its replacement can be made.
             File::open(image)?;
         }
+        let (data, root) = (self.files.data(disk.id), self.files.storage.root());
+        if !self.record.disks.contains_key(&disk.id) {
+            disposal::remove_outdated_copy(root, &data, disk.id, false)?;
+        }
         self.set(disk.id, Some(Entry { lineage: disk.lineage, is_pristine: false, is_finished: false }))?;
-        let data = self.files.data(disk.id);
-        copy_files::remove_file(&data)?;
+        disposal::remove_outdated_copy(root, &data, disk.id, true)?;
         self.create_data(disk, content.unwrap_or(&Content::Blank))?;
         let data_bytes = data.metadata()?.len();
         let generation = content.map(|content| Generation { uuid: pristine_uuid(disk, content), data_bytes });
@@ -156,8 +159,8 @@ impl<'a> Provision<'a> {
         {
             return Err(Error::Qcow2);
         }
-        copy_files::move_snapshots(&dir.plain_snapshots(), &self.files.snapshots())?;
-        Ok(copy_files::move_entry(&dir.plain_root_disk(), &root)?)
+        disposal::merge_snapshots(&dir.plain_snapshots(), &self.files.snapshots())?;
+        Ok(disposal::move_to(&dir.plain_root_disk(), &root)?)
     }
 
     fn create_data(&self, disk: &LaidOutDisk, content: &Content) -> Result<(), disk::Error> {

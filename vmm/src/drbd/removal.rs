@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use holm_model::DiskId;
+use holm_model::{DiskId, Disposal};
 
 use super::copy_files::{self, CopyFiles};
 use super::notes::{self, Notes, Volume};
@@ -11,7 +11,7 @@ use super::programs::STATE_REFUSED;
 use super::session::Session;
 use super::{Error, device_dir, device_path, provision};
 use crate::storage::{self, Placement, files};
-use crate::{disk, disk_journal};
+use crate::{disk, disposal};
 
 impl Session {
     /// Removes one minor of a disconnected resource. The other minors keep their attachment.
@@ -49,7 +49,7 @@ impl Session {
         self.demote()?;
         self.disconnect()?;
         self.note(|notes| notes.attachment = None)?;
-        disk_journal::remove_dir(&device_dir(self.vm))?;
+        disposal::remove_scratch(&device_dir(self.vm))?;
         // This succeeds if the resource does not exist.
         if Path::new(proc_drbd::PATH).exists() {
             self.drbdsetup(&["down", self.name.as_str()])?;
@@ -58,17 +58,23 @@ impl Session {
         Ok(copy_files::remove_file(&notes::path(&self.run_dir, self.vm))?)
     }
 
-    pub fn delete(&mut self, files: &CopyFiles, keep_volumes: &[DiskId]) -> Result<(), Error> {
+    pub fn delete(
+        &mut self,
+        files: &CopyFiles,
+        keep_volumes: &[DiskId],
+        disposal: &Disposal,
+    ) -> Result<(), Error> {
         self.down()?;
         files.storage.settle(self.vm)?;
         let disks = files.read()?.map(|record| record.disks).unwrap_or_default();
         for disk in disks.into_keys().filter(|disk| *disk != files.root_id()) {
-            self.forget_disk(files, disk, keep_volumes.contains(&disk))?;
+            let disposal = if keep_volumes.contains(&disk) { Disposal::NOTHING } else { disposal.clone() };
+            self.forget_disk(files, disk, &disposal)?;
         }
-        Ok(files.remove_dir()?)
+        Ok(files.remove_dir(disposal)?)
     }
 
-    pub fn forget_disk(&mut self, files: &CopyFiles, disk: DiskId, keep_file: bool) -> Result<(), Error> {
+    pub fn forget_disk(&mut self, files: &CopyFiles, disk: DiskId, disposal: &Disposal) -> Result<(), Error> {
         if self.notes.volumes.iter().any(|volume| volume.id == disk) {
             return Err(Error::StillAttached(disk));
         }
@@ -76,7 +82,7 @@ impl Session {
         // A file that is not in the record does not belong to this copy.
         if record.disks.remove(&disk).is_some() {
             if !files.is_in_other_copy(disk)? {
-                release_file(&files.data(disk), keep_file)?;
+                release_file(files, disk, disposal)?;
             }
             copy_files::remove_file(&files.metadata(disk))?;
             files.write(&record)?;
@@ -96,23 +102,24 @@ impl Session {
             record.disks.keys().try_for_each(|disk| provision::require_consistent(files, &record, *disk))?;
             record.disks.keys().try_for_each(|disk| make_plain(&files.data(*disk)))?;
         }
-        // A new epoch removes the plain files of the previous one, so it begins first.
+        // A new epoch needs a directory without disks, so it begins first.
         storage::enter_epoch(&dir, placement)?;
-        copy_files::move_snapshots(&files.snapshots(), &dir.plain_snapshots())?;
-        copy_files::move_entry(&root, &dir.plain_root_disk())?;
-        Ok(files.remove_dir()?)
+        disposal::merge_snapshots(&files.snapshots(), &dir.plain_snapshots())?;
+        disposal::move_to(&root, &dir.plain_root_disk())?;
+        Ok(files.remove_dir(&Disposal::NOTHING)?)
     }
 }
 
-fn release_file(path: &Path, keep: bool) -> std::io::Result<()> {
-    if keep {
-        return make_plain(path);
+fn release_file(files: &CopyFiles, disk: DiskId, disposal: &Disposal) -> std::io::Result<()> {
+    let path = files.data(disk);
+    if !disposal.covers_disk(disk) {
+        return make_plain(&path);
     }
-    copy_files::remove_file(path)?;
-    if path.parent().is_some_and(Path::exists) { disk::remove_unfinished(path) } else { Ok(()) }
+    disposal::dispose_of_disk(files.storage.root(), &path, disk, disposal)?;
+    if path.parent().is_some_and(Path::exists) { disk::remove_unfinished(&path) } else { Ok(()) }
 }
 
 /// A disk with one copy does not need synchronous writes.
 fn make_plain(path: &Path) -> std::io::Result<()> {
-    files::open_existing(path)?.map_or(Ok(()), |file| copy_files::set_synchronous(&file, false))
+    files::open_existing(path)?.map_or(Ok(()), |file| files::set_synchronous(&file, false))
 }

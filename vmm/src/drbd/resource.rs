@@ -1,5 +1,6 @@
 //! The steps on one VM's resource.
 
+use holm_model::Disposal;
 use holm_model::mirror::record::AttachmentId;
 use holm_model::{DiskId, VmId};
 
@@ -107,14 +108,26 @@ impl Resource {
         self.begin()?.down()
     }
 
-    /// Removes the resource, the copy directory, and the files of the copy's volumes except `keep_volumes`.
-    pub fn delete(&self, keep_volumes: &[DiskId]) -> Result<(), Error> {
-        self.begin()?.delete(&self.files, keep_volumes)
+    /// Removes the resource, the copy directory, and the files of the copy's volumes except `keep_volumes`, as far as
+    /// `disposal` covers them.
+    pub fn delete(&self, keep_volumes: &[DiskId], disposal: &Disposal) -> Result<(), Error> {
+        self.begin()?.delete(&self.files, keep_volumes, disposal)
     }
 
-    /// Removes the metadata of a disk that has left the resource. Its file is deleted, or becomes a plain file.
-    pub fn forget_disk(&self, disk: DiskId, keep_file: bool) -> Result<(), Error> {
-        self.begin()?.forget_disk(&self.files, disk, keep_file)
+    /// The revision that created the mirror to which this node's copy belongs. None without the record of a copy.
+    pub fn mirror_of_copy(&self) -> std::io::Result<Option<holm_model::Revision>> {
+        Ok(self.files.read()?.map(|record| record.began))
+    }
+
+    /// Removes a copy directory that has lost its record, if there is one.
+    pub fn dispose_of_unrecorded_copy(&self, disposal: &Disposal) -> std::io::Result<()> {
+        self.files.remove_dir(disposal)
+    }
+
+    /// Removes the metadata of a disk that has left the resource. Its file becomes a plain file, unless
+    /// `disposal` covers it.
+    pub fn forget_disk(&self, disk: DiskId, disposal: &Disposal) -> Result<(), Error> {
+        self.begin()?.forget_disk(&self.files, disk, disposal)
     }
 
     /// Removes the resource, and moves the root disk and the snapshots back into the VM's directory. The volumes stay.

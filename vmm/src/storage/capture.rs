@@ -60,8 +60,11 @@ impl Storage {
             return Ok(originals);
         }
         let guest = Guest { hypervisor, vm, pause_limit, sources: Arc::new(sources) };
-        let (copies, paused) = if can_reflink {
-            self.reflink(&guest, runs).await?
+        let reflinked = if can_reflink { self.reflink(&guest, runs).await? } else { None };
+        let (copies, paused) = if let Some(reflinked) = reflinked {
+            reflinked
+        } else if !runs {
+            return Ok(originals);
         } else {
             let cancel = progress.cancel_on_drop();
             let copied = self.copy_live(&guest, progress).await?;
@@ -99,7 +102,6 @@ impl Storage {
             let (format, origin) = match &file {
                 Some(file) if is_root => (files::root_format(&dir, file), Origin::Live(Stamp::of(file)?)),
                 Some(file) => (DiskFormat::Raw, Origin::Live(Stamp::of(file)?)),
-                None if self.has_run_with(vm, epoch, id) => return Err(Error::MissingDisk(id)),
                 None => (DiskFormat::Raw, Origin::Immutable),
             };
             disks.push(CapturedDisk { id, file, format, origin });
@@ -118,13 +120,9 @@ impl Storage {
         Ok(Captured { disks, paused: Duration::ZERO })
     }
 
-    /// Whether a real guest has run with `disk` in `epoch`, so that a missing file means lost data.
-    fn has_run_with(&self, vm: VmId, epoch: Option<Epoch>, disk: DiskId) -> bool {
-        let run = files::latest_run(&self.dir(vm)).filter(|run| Some(run.start.epoch) == epoch);
-        run.is_some_and(|run| is_root(vm, disk) && run.start.has_root_disk())
-    }
-
-    async fn reflink(&self, guest: &Guest<'_>, runs: bool) -> Result<(Vec<File>, Duration), Error> {
+    /// None if the file system refuses a reflink of these files. Btrfs does that after `chattr +C`, and OpenZFS 2.3.0 to 2.3.2
+    /// for data that it has not written yet.
+    async fn reflink(&self, guest: &Guest<'_>, runs: bool) -> Result<Option<(Vec<File>, Duration)>, Error> {
         let (root, sources) = (self.root.clone(), Arc::clone(&guest.sources));
         let targets = blocking(move || {
             // A reflink first writes the cached data, and the guest would wait for that. The second round writes the
@@ -137,14 +135,16 @@ impl Storage {
         .await?;
         let sources = Arc::clone(&guest.sources);
         let reflink_all = move |_: Instant| -> Result<Vec<File>, Error> {
-            sources.iter().zip(&targets).try_for_each(|(source, target)| files::reflink(source, target))?;
-            Ok(targets)
+            let is_shared =
+                sources.iter().zip(&targets).all(|(source, target)| files::reflink(source, target).is_ok());
+            Ok(if is_shared { targets } else { Vec::new() })
         };
-        if runs && guest.sources.len() > 1 {
-            return guest.while_paused(Box::new(reflink_all)).await;
-        }
         let begin = Instant::now();
-        Ok((blocking(move || reflink_all(begin)).await?, begin.elapsed()))
+        let (copies, paused) = match runs && guest.sources.len() > 1 {
+            true => guest.while_paused(Box::new(reflink_all)).await?,
+            false => (blocking(move || reflink_all(begin)).await?, begin.elapsed()),
+        };
+        Ok((!copies.is_empty()).then_some((copies, paused)))
     }
 
     async fn copy_live(

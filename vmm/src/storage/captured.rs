@@ -23,8 +23,7 @@ pub struct Captured {
 #[derive(Debug)]
 pub struct CapturedDisk {
     pub id: DiskId,
-    /// `None` for a disk that has not been created yet, because the VM has never started or is simulated. Such a volume is
-    /// blank, and such a root disk will be made from the VM's image.
+    /// `None` for a disk that has not been created yet, or whose file is lost. Only the cluster state tells which.
     pub file: Option<File>,
     /// Only a root disk or an image of the first release can be qcow2.
     pub format: DiskFormat,
@@ -73,6 +72,12 @@ impl Captured {
         let disk =
             CapturedDisk { id: disk, file: Some(File::open(path)?), format, origin: Origin::Immutable };
         Ok(Self { disks: vec![disk], paused: Duration::ZERO })
+    }
+
+    /// Takes the disks of `other`, in place of those with the same ids.
+    pub fn replace(&mut self, other: Self) {
+        self.disks.retain(|disk| other.disk(disk.id).is_none());
+        self.disks.extend(other.disks);
     }
 
     /// The disk with this id, if it was captured.

@@ -16,6 +16,11 @@ pub enum Error {
     /// The epoch has ended on this host.
     #[error("the VM was moved or deleted, so its disks on this node are outdated")]
     Moved,
+    /// The directory has the disks of another epoch.
+    #[error("{0}")]
+    Occupied(String),
+    #[error("no record permits the replacement of disk {0}")]
+    NotPermitted(DiskId),
     #[error("the VM is still running. Stop it first")]
     Running,
     #[error("cannot pause the guest")]
@@ -36,7 +41,7 @@ pub enum Error {
     Changed,
     #[error("the copy was cancelled")]
     Cancelled,
-    /// The VM has run with this disk, or a [`Target`](super::Target) names a disk that was not captured.
+    /// The cluster records that this disk exists, or a [`Target`](super::Target) names a disk that was not captured.
     #[error("the file of disk {0} is missing from this node")]
     MissingDisk(DiskId),
     #[error("the files of snapshot {0} are missing from this node")]
@@ -75,6 +80,7 @@ impl From<Error> for hypervisor::Error {
         match error {
             Error::Pause(error) | Error::Directory(error) => error,
             Error::Unknown(reason) => Self::Unknown(reason),
+            Error::Occupied(reason) => Self::NotYet(reason),
             Error::Moved | Error::Running => Self::Refused(error.to_string()),
             Error::Io(cause) => Self::BuildFailed(format!("cannot read or write a disk file: {cause}")),
             other => Self::BuildFailed(other.to_string()),

@@ -10,6 +10,7 @@ use nix::fcntl::{AT_FDCWD, AtFlags};
 
 use super::{Error, Progress};
 use crate::disk_image::next_data;
+pub use crate::disposal::names;
 use crate::hypervisor::{Boot, DiskFormat};
 use crate::vm_dir::VmDir;
 use crate::vmm_process::config::RunSpec;
@@ -56,14 +57,6 @@ pub fn list_ids<Id: std::str::FromStr + Ord>(dir: &Path, suffix: &str) -> io::Re
         names(dir)?.iter().filter_map(|name| name.strip_suffix(suffix)?.parse().ok()).collect();
     ids.sort();
     Ok(ids)
-}
-
-/// The names in `dir`, or none if it does not exist.
-pub fn names(dir: &Path) -> io::Result<Vec<String>> {
-    match std::fs::read_dir(dir) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        entries => entries?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect(),
-    }
 }
 
 pub fn allocated_bytes(file: &File) -> io::Result<u64> {
@@ -123,6 +116,24 @@ pub fn copy(source: &File, dir: &Path, progress: &Progress) -> Result<File, Erro
 pub fn start_writeback(file: &File) {
     // SAFETY: the descriptor is open. The later sync reports any error of the storage.
     unsafe { libc::sync_file_range(file.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WRITE) };
+}
+
+/// `chattr +S` or `chattr -S`.
+pub fn set_synchronous(file: &File, on: bool) -> io::Result<()> {
+    const FS_SYNC_FL: libc::c_int = 8;
+    let mut flags: libc::c_int = 0;
+    // SAFETY: the descriptor is open, and the kernel writes one `int`.
+    nix::errno::Errno::result(unsafe {
+        libc::ioctl(file.as_raw_fd(), libc::FS_IOC_GETFLAGS, &raw mut flags)
+    })?;
+    let wanted = if on { flags | FS_SYNC_FL } else { flags & !FS_SYNC_FL };
+    if wanted != flags {
+        // SAFETY: the descriptor is open, and the kernel reads one `int`.
+        nix::errno::Errno::result(unsafe {
+            libc::ioctl(file.as_raw_fd(), libc::FS_IOC_SETFLAGS, &raw const wanted)
+        })?;
+    }
+    Ok(())
 }
 
 /// The format of a root disk of the VM in `dir`, or of a snapshot of it.

@@ -4,11 +4,11 @@
 use std::fs::File;
 use std::io::Read;
 
-use holm_model::{DiskId, VmId};
+use holm_model::{DiskId, Disposal, VmId};
 
 use super::{Captured, Error, Placement, Progress, Storage, files, is_root};
 use crate::vm_dir::{Lock, VmDir};
-use crate::{disk, disk_floor, disk_journal, host, hypervisor, packed_disk, vm_files};
+use crate::{disk, disk_floor, disk_journal, disposal, host, hypervisor, packed_disk, vm_files};
 
 /// A disk that [`Storage::stage`] prepares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,8 @@ impl Storage {
     /// Prepares new disks for `vm` as reflinks or sparse copies of captured disks, which can belong to another VM.
     ///
     /// # Errors
-    /// [`Error::NoSpace`], [`Error::TooSmall`], and [`Error::MissingDisk`] if a source was not captured.
+    /// [`Error::NoSpace`], [`Error::TooSmall`], and [`Error::MissingDisk`] if a source was not captured or is a root disk
+    /// without a file.
     pub fn stage(
         &self,
         vm: VmId,
@@ -67,10 +68,10 @@ impl Storage {
                 Some(file) => files::copy(file, &self.root, progress)?,
                 None => files::nameless(&self.root)?,
             };
-            // A root disk that stays empty is removed by the commit, and the next start makes it from the image.
-            if source.file.is_some() || !is_root(vm, target.disk) {
-                disk::grow(&mut file, source.format, target.size_gib)?;
+            if source.file.is_none() && is_root(vm, target.disk) {
+                return Err(Error::MissingDisk(target.from));
             }
+            disk::grow(&mut file, source.format, target.size_gib)?;
             staged.add(target.disk, file);
         }
         captured.check()?;
@@ -80,14 +81,27 @@ impl Storage {
         Ok(staged)
     }
 
+    /// Checks that no other placement occupies the VM's directory, so that a [`commit`](Self::commit) can succeed.
+    pub fn check_directory(&self, placement: Placement) -> Result<(), Error> {
+        let dir = self.dir(placement.vm);
+        match has_epoch(&dir, placement) {
+            Ok(false) if !disposal::has_guest_data(dir.path()) => Ok(()),
+            Ok(false) | Err(Error::Moved) => Err(Error::Occupied(vm_files::OCCUPIED.to_owned())),
+            other => other.map(drop),
+        }
+    }
+
     /// Makes the staged disks the disks of a VM that does not run. Its other disks and its snapshots stay.
     ///
     /// After a crash, the VM has all old disks or all new ones. DRBD must not have the disks attached.
     ///
     /// # Errors
     /// [`Error::Running`], and [`Error::Moved`] if the epoch has ended here. Both leave the disks as they were.
-    pub fn commit(&self, placement: Placement, staged: Staged) -> Result<(), Error> {
+    pub fn commit(&self, placement: Placement, staged: Staged, disposal: &Disposal) -> Result<(), Error> {
         let (vm, dir) = (placement.vm, self.dir(placement.vm));
+        if let Some((disk, _)) = staged.disks.iter().find(|(disk, _)| !disposal.covers_disk(*disk)) {
+            return Err(Error::NotPermitted(*disk));
+        }
         if staged.disks.iter().any(|(disk, _)| !is_root(vm, *disk)) {
             self.create_volumes_dir()?;
         }
@@ -96,12 +110,12 @@ impl Storage {
             staged.disks.iter().map(|(disk, _)| File::open(self.disk_path(vm, *disk))).collect();
         let _lock = lock_stopped(&dir)?;
         enter_epoch(&dir, placement)?;
-        disk_journal::replace(&dir, |journal| {
+        disk_journal::replace(&dir, disposal, |journal| {
             staged.disks.iter().try_for_each(|(disk, file)| {
                 let name = if is_root(vm, *disk) {
-                    disk_journal::ROOT.to_owned()
+                    disposal::ROOT_DISK.to_owned()
                 } else {
-                    disk_journal::file_name(*disk)
+                    disposal::file_name(*disk)
                 };
                 files::link(file, &journal.join(name))
             })
@@ -138,10 +152,18 @@ pub(crate) fn has_epoch(dir: &VmDir, placement: Placement) -> Result<bool, Error
     }
 }
 
+/// Prepares the directory for a new epoch. The caller holds the VM's lock.
+pub(crate) fn clear_for_new_epoch(dir: &VmDir) -> Result<(), Error> {
+    vm_files::clear_for_new_epoch(dir).map_err(|error| match error {
+        hypervisor::Error::NotYet(reason) => Error::Occupied(reason),
+        other => Error::Directory(other),
+    })
+}
+
 /// Begins the epoch unless it has begun. The caller holds the VM's lock.
 pub(crate) fn enter_epoch(dir: &VmDir, placement: Placement) -> Result<(), Error> {
     if !has_epoch(dir, placement)? {
-        vm_files::remove_boot_files(dir).map_err(Error::Directory)?;
+        clear_for_new_epoch(dir)?;
         dir.begin_epoch(placement.epoch, Some(placement.cluster))?;
     }
     Ok(())

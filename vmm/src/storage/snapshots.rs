@@ -7,18 +7,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use holm_model::{DiskId, SnapshotId, VmId};
+use holm_model::{DiskId, Disposal, SnapshotId, VmId};
 use parking_lot::Mutex;
 
 use super::captured::Origin;
 use super::{Captured, CapturedDisk, Error, Placement, Progress, Storage, files, is_root, replace};
-use crate::disk_journal::{file_name, remove_dir};
+use crate::disposal::{self, UNFINISHED, file_name, remove_scratch};
 use crate::hypervisor::DiskFormat;
 use crate::vm_dir::VmDir;
 use crate::{disk_floor, durable};
-
-/// The ending of a snapshot's directory while it is being filled or deleted.
-const UNFINISHED: &str = ".tmp";
 
 /// Held while directories of snapshots are changed or opened. A cancelled job can still be at work when its files are deleted.
 static NAMING: Mutex<()> = Mutex::new(());
@@ -50,12 +47,9 @@ impl Storage {
             // The VMM's user may not even enter this directory.
             let published =
                 files::create_dir(&dir.snapshots(), 0o700).and_then(|()| publish(&dir, &path, &copies));
-            // The VM may have been deleted during the copy.
-            let outcome = replace::has_epoch(&dir, placement).and(published.map_err(Error::from));
-            if outcome.is_err() {
-                let _ = remove(&dir, &path);
-            }
-            outcome?;
+            // The VM may have been deleted during the copy. The snapshot is then removed with its directory.
+            replace::has_epoch(&dir, placement)?;
+            published.inspect_err(|_| drop(remove_unfinished(&dir)))?;
         }
         Ok(())
     }
@@ -77,6 +71,19 @@ impl Storage {
             return Ok(durable::sync_parent(&path)?);
         }
         Ok(publish(&dir, &path, disks)?)
+    }
+
+    /// Gives the VM a snapshot with the files in `source`, which stay there too.
+    pub(super) fn link_snapshot(&self, vm: VmId, snapshot: SnapshotId, source: &Path) -> Result<(), Error> {
+        let (dir, _naming) = (self.dir(vm), NAMING.lock());
+        let path = snapshot_dir(&dir, snapshot);
+        let open = |id: DiskId| Ok((id, File::open(source.join(file_name(id)))?));
+        let disks = files::list_ids(source, ".img")?.into_iter().map(open).collect::<io::Result<Vec<_>>>()?;
+        if !path.try_exists()? && !disks.is_empty() {
+            files::create_dir(&dir.snapshots(), 0o700)?;
+            publish(&dir, &path, &disks)?;
+        }
+        Ok(())
     }
 
     /// Opens the disks of a snapshot. They stay readable even if the snapshot is deleted.
@@ -104,13 +111,14 @@ impl Storage {
     }
 
     /// Deletes a snapshot durably, if it exists.
-    pub fn delete_snapshot(&self, vm: VmId, snapshot: SnapshotId) -> Result<(), Error> {
+    pub fn delete_snapshot(&self, vm: VmId, snapshot: SnapshotId, disposal: &Disposal) -> Result<(), Error> {
         let dir = self.dir(vm);
         let path = snapshot_dir(&dir, snapshot);
         // Freeing a large file takes seconds. It happens when the file is closed, after the mutex is released.
         let _open: Vec<_> = files::names(&path)?.iter().map(|name| File::open(path.join(name))).collect();
         let _naming = NAMING.lock();
-        Ok(remove(&dir, &path)?)
+        remove_unfinished(&dir)?;
+        Ok(disposal::delete_snapshot(&path, snapshot, disposal)?)
     }
 
     /// A durable file without a name for each captured disk.
@@ -156,7 +164,10 @@ impl CapturedDisk {
 pub(super) fn remove_unfinished(dir: &VmDir) -> io::Result<()> {
     let parent = dir.snapshots();
     let names = files::names(&parent)?;
-    names.iter().filter(|name| name.ends_with(UNFINISHED)).try_for_each(|name| remove_dir(&parent.join(name)))
+    names
+        .iter()
+        .filter(|name| name.ends_with(UNFINISHED))
+        .try_for_each(|name| remove_scratch(&parent.join(name)).map(drop))
 }
 
 fn publish(dir: &VmDir, path: &Path, copies: &[(DiskId, File)]) -> io::Result<()> {
@@ -167,20 +178,7 @@ fn publish(dir: &VmDir, path: &Path, copies: &[(DiskId, File)]) -> io::Result<()
         files::link(copy, &filling.join(file_name(*id)))?;
     }
     File::open(&filling)?.sync_all()?;
-    std::fs::rename(&filling, path)?;
-    durable::sync_parent(path)
-}
-
-fn remove(dir: &VmDir, path: &Path) -> io::Result<()> {
-    if !dir.snapshots().try_exists()? {
-        return Ok(());
-    }
-    remove_unfinished(dir)?;
-    if path.try_exists()? {
-        std::fs::rename(path, unfinished(path))?;
-    }
-    durable::sync_parent(path)?;
-    remove_unfinished(dir)
+    disposal::move_to(&filling, path)
 }
 
 fn snapshot_dir(dir: &VmDir, snapshot: SnapshotId) -> PathBuf {

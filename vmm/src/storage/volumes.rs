@@ -4,11 +4,11 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::Path;
 
-use holm_model::{DiskId, Revision, VmId};
+use holm_model::{DiskId, Disposal, Revision, VmId};
 
 use super::{Error, Progress, Storage, files};
-use crate::durable;
 use crate::hypervisor::{DiskFormat, WantedHardware};
+use crate::{disposal, durable};
 
 pub(crate) const DETACHED: &str = "detached.json";
 
@@ -76,18 +76,9 @@ impl Storage {
         }
     }
 
-    /// Deletes the file of a local volume durably, if there is one.
-    pub fn delete_volume(&self, disk: DiskId) -> Result<(), Error> {
-        let path = self.volume_path(disk);
-        let removed = match std::fs::remove_file(&path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Ok(()) | Err(_) => durable::sync_parent(&path),
-        };
-        match removed {
-            // This host has never had a volume.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => Ok(removed?),
-        }
+    /// Removes the file of a local volume durably, if there is one and `disposal` covers it.
+    pub fn delete_volume(&self, disk: DiskId, disposal: &Disposal) -> Result<(), Error> {
+        Ok(disposal::dispose_of_disk(&self.root, &self.volume_path(disk), disk, disposal)?)
     }
 
     /// Records durably that the change at `revision` detaches a volume from `vm`.

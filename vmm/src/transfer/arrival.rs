@@ -15,8 +15,9 @@ use super::Error;
 use super::item::Item;
 use super::message::Offer;
 use super::record::{Received, Record};
+use crate::disposal::remove_received as remove;
 use crate::storage::{self, Placement, Storage, files};
-use crate::{disk_floor, durable, vm_files};
+use crate::{disk_floor, durable};
 
 pub enum Admission {
     Accepted { can_reflink: bool, held_bytes: Vec<Option<u64>> },
@@ -53,7 +54,7 @@ pub fn admit(storage: &Storage, placement: Placement, offer: &Offer) -> Result<A
 
     for &item in ours.difference(&items) {
         match item {
-            Item::Snapshot(snapshot, _) => storage.delete_snapshot(placement.vm, snapshot)?,
+            Item::Snapshot(snapshot, _) => remove(&dir.plain_snapshots().join(snapshot.to_string()))?,
             _ => remove(&path(item))?,
         }
     }
@@ -75,7 +76,7 @@ pub fn admit(storage: &Storage, placement: Placement, offer: &Offer) -> Result<A
         let _lock = storage::lock_stopped(&dir)?;
         // A release may have come first.
         storage::has_epoch(&dir, placement)?;
-        vm_files::remove_boot_files(&dir).map_err(storage::Error::Directory)?;
+        storage::clear_for_new_epoch(&dir)?;
         [Item::Detached, Item::ConsoleLog, Item::RotatedConsoleLog]
             .into_iter()
             .try_for_each(|item| remove(&path(item)))?;
@@ -96,12 +97,5 @@ fn resumable_bytes(item: Item, path: &Path) -> io::Result<Option<u64>> {
         Ok(meta) => Ok(Some(meta.blocks() * 512)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
-    }
-}
-
-fn remove(path: &Path) -> io::Result<()> {
-    match std::fs::remove_file(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed.and_then(|()| durable::sync_parent(path)),
     }
 }

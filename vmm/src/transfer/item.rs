@@ -6,7 +6,7 @@ use holm_model::{DiskId, SnapshotId, VmId};
 use serde::{Deserialize, Serialize};
 
 use crate::storage::{DETACHED, Storage};
-use crate::{bounded_log, disk_journal};
+use crate::{bounded_log, disposal};
 
 /// Twice the largest disk, because a qcow2 file is longer than the disk in it.
 const MAX_DISK_BYTES: u64 = (2 * holm_model::limits::DISK_GIB_MAX) << 30;
@@ -38,7 +38,7 @@ impl Item {
             Self::Root => dir.plain_root_disk(),
             Self::Volume(disk) => storage.volume_path(disk),
             Self::Snapshot(snapshot, disk) => {
-                dir.plain_snapshots().join(snapshot.to_string()).join(disk_journal::file_name(disk))
+                dir.plain_snapshots().join(snapshot.to_string()).join(disposal::file_name(disk))
             }
             Self::Seed => dir.seed_disk(),
             Self::Kernel => dir.kernel(),

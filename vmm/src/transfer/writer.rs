@@ -76,7 +76,7 @@ impl<'a> Writer<'a> {
         };
         // The clean-up of a released epoch may have passed this file already.
         if let Err(error) = self.check_epoch() {
-            let _ = std::fs::remove_file(&path);
+            let _ = crate::disposal::remove_received(&path);
             return Err(error);
         }
         self.add(index, item, path, file)

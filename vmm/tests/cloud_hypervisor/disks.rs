@@ -63,7 +63,7 @@ async fn a_kernel_with_a_disk_gets_a_blank_one_that_stays_through_its_epoch() {
     assert_eq!(file.metadata().expect("disk").len(), 1 << 30, "the start has grown the shortened file");
 
     rig.driver.release(spec.vm, spec.epoch).await.expect("released");
-    rig.driver.delete_disks(spec.vm).await.expect("deleted");
+    rig.driver.delete_disks(spec.vm, crate::any_disposal()).await.expect("deleted");
     assert!(!disk.exists());
     assert!(rig.instance(spec.vm).await.released, "the mark stays");
 }

@@ -111,7 +111,7 @@ async fn frozen_guest_can_be_stopped_and_deleted() {
     assert_eq!(rig.instance(spec.vm).await.state, InstanceState::Ended(ExitCause::Requested));
     rig.assert_no_leak(spec.vm);
     rig.driver.release(spec.vm, spec.epoch).await.expect("released");
-    rig.driver.forget(spec.vm).await.expect("removed");
+    rig.driver.forget(spec.vm, crate::any_disposal()).await.expect("removed");
 }
 
 #[tokio::test]

@@ -162,11 +162,11 @@ async fn a_run_is_started_once_and_a_released_epoch_never_again() {
     rig.driver.start(spec.clone()).await.expect("a later epoch");
     assert_eq!(rig.instance(spec.vm).await.epoch, Epoch(Revision(9)));
     rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
-    let not_released = rig.driver.forget(spec.vm).await;
+    let not_released = rig.driver.forget(spec.vm, crate::any_disposal()).await;
     assert!(matches!(not_released, Err(Error::Refused(_))), "{not_released:?}");
     rig.driver.release(spec.vm, spec.epoch).await.expect("released");
-    rig.driver.delete_disks(spec.vm).await.expect("disks deleted");
-    rig.driver.forget(spec.vm).await.expect("forgotten");
+    rig.driver.delete_disks(spec.vm, crate::any_disposal()).await.expect("disks deleted");
+    rig.driver.forget(spec.vm, crate::any_disposal()).await.expect("forgotten");
     assert_eq!(rig.driver.observe(spec.vm).await, Observation::Absent);
     assert!(!rig.vm_dir(spec.vm).exists());
 }

@@ -17,3 +17,8 @@ mod rescue;
 mod rig;
 mod snapshots;
 mod user_pause;
+
+/// The permission to delete any file, which a cluster without a trash gives.
+fn any_disposal() -> holm_model::Disposal {
+    holm_model::State::default().disposal_before_trash().unwrap()
+}

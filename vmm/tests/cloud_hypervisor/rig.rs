@@ -165,6 +165,7 @@ impl Rig {
             cluster: None,
             start_order: 0,
             again: false,
+            keeps_root_disk: false,
             is_replicated: false,
         }
     }

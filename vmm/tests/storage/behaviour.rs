@@ -1,5 +1,6 @@
 //! Snapshots, restores and volumes without faults.
 
+use std::io::Write;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::sync::Arc;
 
@@ -42,6 +43,42 @@ async fn snapshot_of_a_running_vm_restores_on_every_file_system() {
 }
 
 #[tokio::test]
+async fn snapshot_copies_a_disk_that_cannot_be_reflinked() {
+    let Some(mounted) = Mounted::new("snapshot without a reflink", FileSystem::Btrfs) else { return };
+    let host = Host::with_vm(&mounted.root(), 1);
+    // btrfs shares no blocks between a file with checksums and one without. Only an empty file can lose them.
+    let root = host.storage.root_path(VM);
+    std::fs::remove_file(&root).expect("removed");
+    std::fs::File::create(&root).expect("created");
+    if !std::process::Command::new("chattr")
+        .arg("+C")
+        .arg(&root)
+        .status()
+        .is_ok_and(|status| status.success())
+    {
+        let _ = writeln!(std::io::stderr(), "SKIPPED: snapshot without a reflink: chattr +C does not work");
+        return;
+    }
+    host.storage.grow_root(VM, 1).expect("grown");
+    host.fill(2);
+    host.snapshot().await.expect("snapshot");
+    assert_eq!(host.snapshot_content(), Some(vec![(2, 1); 2]));
+}
+
+#[tokio::test]
+async fn vm_is_deleted_without_a_free_byte() {
+    for file_system in [FileSystem::Ext4, FileSystem::Xfs] {
+        let Some(mounted) = Mounted::new("deletion without a free byte", file_system) else { continue };
+        let host = Host::with_vm(&mounted.root(), 1);
+        mounted.disk.fill().expect("filled");
+        host.driver.release(VM, PLACED.epoch).await.expect("released");
+        host.driver.delete_disks(VM, crate::any_disposal()).await.expect("deleted");
+        host.driver.forget(VM, crate::any_disposal()).await.expect("forgotten");
+        assert_eq!(host.storage.vms().expect("list"), [], "{file_system:?}");
+    }
+}
+
+#[tokio::test]
 async fn snapshots_are_read_only_and_end_with_the_disks_of_their_epoch() {
     for is_deleted in [true, false] {
         let (dir, host) = host();
@@ -56,12 +93,14 @@ async fn snapshots_are_read_only_and_end_with_the_disks_of_their_epoch() {
         let late = host.capture().await.expect("captured");
         if is_deleted {
             host.driver.release(VM, PLACED.epoch).await.expect("released");
-            host.driver.delete_disks(VM).await.expect("deleted");
+            host.driver.delete_disks(VM, crate::any_disposal()).await.expect("deleted");
         } else {
-            host.driver
-                .start(StartSpec { epoch: Epoch(Revision(8)), ..crate::spec(1) })
-                .await
-                .expect("started");
+            let start = || host.driver.start(StartSpec { epoch: Epoch(Revision(8)), ..crate::spec(1) });
+            assert!(start().await.is_err(), "a new epoch does not remove the disks of another");
+            assert_eq!(host.content(VM, ROOT), Some((1, 1)));
+            host.driver.release(VM, PLACED.epoch).await.expect("released");
+            host.driver.forget(VM, crate::any_disposal()).await.expect("forgotten");
+            start().await.expect("started");
         }
         let kept = host.storage.keep_snapshot(PLACED, SNAPSHOT, late, &Progress::default());
         assert!(matches!(kept, Err(Error::Moved)), "{kept:?}");
@@ -78,8 +117,8 @@ async fn commit_is_refused_for_an_epoch_that_has_ended() {
     host.driver.release(VM, PLACED.epoch).await.expect("released");
     assert!(matches!(host.restore(PLACED, 1), Err(Error::Moved)));
     assert_eq!(host.content(VM, ROOT), Some((2, 1)));
-    host.restore(Placement { epoch: Epoch(Revision(8)), ..PLACED }, 1).expect("placed here again");
-    assert_eq!((host.content(VM, ROOT), host.snapshot_content()), (Some((1, 1)), None));
+    assert!(host.restore(Placement { epoch: Epoch(Revision(8)), ..PLACED }, 1).is_err());
+    assert_eq!((host.content(VM, ROOT), host.snapshot_content()), (Some((2, 1)), Some(vec![(1, 1); 2])));
 }
 
 #[tokio::test]
@@ -95,15 +134,16 @@ async fn start_completes_a_decided_replacement() {
 }
 
 #[tokio::test]
-async fn snapshot_from_before_the_first_start_restores_disks_that_are_not_created_yet() {
+async fn restore_never_removes_a_root_disk() {
     let dir = tempfile::tempdir().expect("directory");
     let host = Host::open(dir.path());
     host.snapshot().await.expect("snapshot");
     host.driver.start(crate::spec(1)).await.expect("started");
     host.driver.stop(VM, StopMode::Force).await.expect("stopped");
     let host = Host::with_vm(dir.path(), 1);
-    host.restore(PLACED, 2).expect("restored");
-    assert_eq!([host.content(VM, ROOT), host.content(VM, VOLUME)], [None, Some((0, 2))]);
+    // The caller must give the image in place of a root disk that the snapshot lacks.
+    assert!(matches!(host.restore(PLACED, 2), Err(Error::MissingDisk(ROOT))));
+    assert_eq!([host.content(VM, ROOT), host.content(VM, VOLUME)], [Some((1, 1)); 2]);
 }
 
 #[tokio::test]
@@ -139,7 +179,7 @@ async fn disks_never_shrink_and_volumes_are_deleted_on_request() {
     host.snapshot().await.expect("snapshot");
     assert!(matches!(host.restore(PLACED, 2), Err(Error::TooSmall { size_gib: 2, .. })));
     for _ in 0..2 {
-        host.storage.delete_volume(VOLUME).expect("deleted");
+        host.storage.delete_volume(VOLUME, &crate::any_disposal()).expect("deleted");
         assert_eq!(host.storage.volumes().expect("list"), []);
     }
 }
@@ -158,7 +198,7 @@ async fn qcow2_root_disk_is_restored_unchanged_and_does_not_grow() {
     let source = Captured::of_image(ROOT, &image, DiskFormat::Qcow2).expect("image");
     let target = Target { disk: ROOT, from: ROOT, size_gib: 1 };
     let staged = host.storage.stage(VM, &source, &[target], &Progress::default()).expect("staged");
-    host.storage.commit(PLACED, staged).expect("committed");
+    host.storage.commit(PLACED, staged, &crate::any_disposal()).expect("committed");
     host.snapshot().await.expect("snapshot");
     host.restore(PLACED, 1).expect("restored");
     host.storage.grow_root(VM, 1).expect("it has this size");

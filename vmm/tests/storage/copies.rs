@@ -23,8 +23,8 @@ fn disks(host: &Host) -> [Option<(u8, u64)>; 2] {
 
 async fn end_epoch(host: &Host, epoch: Epoch) {
     host.driver.release(VM, epoch).await.expect("released");
-    host.driver.delete_disks(VM).await.expect("deleted");
-    host.driver.forget(VM).await.expect("forgotten");
+    host.driver.delete_disks(VM, crate::any_disposal()).await.expect("deleted");
+    host.driver.forget(VM, crate::any_disposal()).await.expect("forgotten");
 }
 
 #[tokio::test]
@@ -68,7 +68,7 @@ async fn restore_replaces_the_files_of_the_copy() {
 #[tokio::test]
 async fn interrupted_replacement_is_completed_after_its_epoch() {
     let ((_dir, host), (_new_dir, new)) = (host(1), host(2));
-    host.storage.commit(PLACED, Default::default()).expect("epoch");
+    host.storage.commit(PLACED, Default::default(), &crate::any_disposal()).expect("epoch");
     // The volume has been replaced, and the root disk is still in the journal.
     let journal = host.copy_dir().join("committed");
     std::fs::create_dir(&journal).expect("journal");
@@ -113,7 +113,7 @@ async fn snapshot_reaches_the_other_copy_completely_or_not_at_all() {
     }
     to.storage.store_snapshot(VM, SNAPSHOT, &mut &packed[..]).expect("stored");
     assert_eq!(to.snapshot_content(), Some(vec![(1, 1); 2]));
-    to.storage.delete_snapshot(VM, SNAPSHOT).expect("deleted");
+    to.storage.delete_snapshot(VM, SNAPSHOT, &crate::any_disposal()).expect("deleted");
     assert_eq!(to.snapshot_content(), None);
 
     std::fs::remove_dir_all(to.copy_dir()).expect("removed");

@@ -63,7 +63,7 @@ impl Host {
     /// A host whose stopped VM has two disks of 1 GiB, both filled with `byte`.
     pub fn with_vm(root: &Path, byte: u8) -> Self {
         let host = Self::open(root);
-        host.storage.commit(PLACED, Default::default()).expect("epoch");
+        host.storage.commit(PLACED, Default::default(), &crate::any_disposal()).expect("epoch");
         std::fs::File::create(host.storage.root_path(VM)).expect("root disk");
         host.storage.grow_root(VM, 1).expect("grown");
         host.storage.ensure_volume(VOLUME, 1).expect("volume");
@@ -122,7 +122,11 @@ impl Host {
     pub fn restore(&self, placement: Placement, size_gib: u64) -> Result<(), Error> {
         let targets = [ROOT, VOLUME].map(|disk| Target { disk, from: disk, size_gib });
         let snapshot = self.storage.open_snapshot(VM, SNAPSHOT)?;
-        self.storage.commit(placement, self.storage.stage(VM, &snapshot, &targets, &Progress::default())?)
+        self.storage.commit(
+            placement,
+            self.storage.stage(VM, &snapshot, &targets, &Progress::default())?,
+            &crate::any_disposal(),
+        )
     }
 
     /// The number of disk files below the root, whatever their names are.

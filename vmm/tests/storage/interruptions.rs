@@ -93,14 +93,14 @@ impl Change {
         let storage = &host.storage;
         let made = match self {
             Self::SnapshotStopped | Self::SnapshotRunning => host.snapshot().await,
-            Self::DeleteSnapshot => storage.delete_snapshot(VM, SNAPSHOT),
+            Self::DeleteSnapshot => storage.delete_snapshot(VM, SNAPSHOT, &crate::any_disposal()),
             Self::Restore => host.restore(PLACED, 3),
             Self::Clone => {
                 let targets = [(CLONE.into(), ROOT), (NEW_VOLUME, VOLUME)];
                 let targets = targets.map(|(disk, from)| Target { disk, from, size_gib: 2 });
                 let captured = host.capture().await.expect("captured");
                 let staged = storage.stage(CLONE, &captured, &targets, &Progress::default()).expect("staged");
-                storage.commit(Placement { vm: CLONE, ..PLACED }, staged)
+                storage.commit(Placement { vm: CLONE, ..PLACED }, staged, &crate::any_disposal())
             }
             Self::CreateVolume => storage.ensure_volume(NEW_VOLUME, 5),
             Self::GrowVolume => storage.ensure_volume(VOLUME, 5),

@@ -26,6 +26,7 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         margin_ms: typed.margin.map(|time| ms("--margin", time)).transpose()?,
         autostart_wait_ms: typed.autostart_wait.map(|time| ms("--autostart-wait", time)).transpose()?,
         migrations_per_node: typed.migrations_per_node,
+        trash_ms: typed.trash,
         migration_bandwidth_bytes_per_s: typed.migration_bandwidth,
         replace_copy_after_ms: typed.replace_copy_after,
         verify_copies_every_ms: typed.verify_copies_every,
@@ -47,6 +48,13 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
             migration_limits(&policy)
         ));
     }
+    sentences.extend(typed.trash.map(|ms| match ms {
+        0 => "the trash is off, and the nodes delete its items".to_owned(),
+        ms => format!(
+            "the trash keeps disks for {}",
+            holm_api::text::span(std::time::Duration::from_millis(ms))
+        ),
+    }));
     let has_number =
         typed.replace_copy_after.or(typed.verify_copies_every).or(typed.resync_bandwidth).is_some();
     if let Some(replication) = &policy.replication {

@@ -32,13 +32,7 @@ pub async fn clone(cx: &Context, typed: &typed::CloneVm) -> Result<(), Error> {
     warn(&begun.warnings);
     let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
     let clone = path::of("vms", &begun.target.id.to_string(), "")?;
-    if let Err(error) = operation::wait::until_succeeded(cx, begun, limit).await {
-        // The name is free for another attempt when the command ends.
-        if let (Error::Failed { .. }, Ok(Some(vm))) = (&error, cx.client.find::<Vm>(&clone).await) {
-            let _ = wait::until_gone(cx, vm, REMOVAL).await;
-        }
-        return Err(error);
-    }
+    until_filled(cx, begun, limit).await?;
     let done = format!("VM {} was cloned from {}", typed.name, typed.vm);
     let vm = started(cx, &clone, limit.saturating_sub(start.elapsed()), &done).await?;
     let volumes = match vm.volumes.as_slice() {
@@ -46,6 +40,16 @@ pub async fn clone(cx: &Context, typed: &typed::CloneVm) -> Result<(), Error> {
         volumes => format!(". Its new volumes are: {}", volumes.join(", ")),
     };
     cx.output.done(&vm, &format!("{done}, and {}{volumes}", state(&vm, start)))
+}
+
+/// Waits for the operation that gives a new VM its disks. If it fails, the name is free for another attempt afterwards.
+pub async fn until_filled(cx: &Context, begun: Operation, limit: Duration) -> Result<(), Error> {
+    let new = path::of("vms", &begun.target.id.to_string(), "")?;
+    let Err(error) = operation::wait::until_succeeded(cx, begun, limit).await else { return Ok(()) };
+    if let (Error::Failed { .. }, Ok(Some(vm))) = (&error, cx.client.find::<Vm>(&new).await) {
+        let _ = wait::until_gone(cx, vm, REMOVAL).await;
+    }
+    Err(error)
 }
 
 pub async fn rebuild(cx: &Context, typed: &typed::WithImage) -> Result<(), Error> {
@@ -64,7 +68,7 @@ pub async fn rebuild(cx: &Context, typed: &typed::WithImage) -> Result<(), Error
 }
 
 /// Reads the VM at `target`, and waits until it runs if it should be on. `done` describes the work that has succeeded.
-async fn started(cx: &Context, target: &str, limit: Duration, done: &str) -> Result<Vm, Error> {
+pub async fn started(cx: &Context, target: &str, limit: Duration, done: &str) -> Result<Vm, Error> {
     let vm: Vm = cx.client.get(target).await?;
     let vm = match vm.power {
         Power::On => wait::until(cx, vm, Goal::Running, limit).await.map_err(|error| error.about(done))?,
@@ -74,6 +78,6 @@ async fn started(cx: &Context, target: &str, limit: Duration, done: &str) -> Res
     Ok(vm)
 }
 
-fn state(vm: &Vm, start: Instant) -> String {
+pub fn state(vm: &Vm, start: Instant) -> String {
     format!("is {} on {} after {}", vm.status, place(vm), text::short(start.elapsed()))
 }

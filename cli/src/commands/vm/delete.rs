@@ -11,6 +11,7 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::commands::named::{self, ResolvedName};
 use crate::error::Error;
+use crate::output::record::trash::note_trash;
 use crate::output::warn;
 
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
@@ -26,12 +27,13 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
         }
     };
     for ResolvedName { id, name, snapshots, .. } in &vms {
-        let sent = send(cx, id, name, typed.when_back).await;
+        let sent = send(cx, id, name, typed).await;
         if sent.is_ok() && !snapshots.is_empty() {
             warn(&[format!("the snapshots of VM {name} are deleted with it: {}", snapshots.join(", "))]);
         }
         if let Ok(deleted) = &sent {
             warn(&deleted.warnings);
+            note_trash(deleted, name, cx.is_project_chosen.then_some(&cx.project));
         }
         match sent {
             Ok(deleted) if limit.is_none() => {
@@ -70,12 +72,13 @@ fn kept(deleted: &Deleted) -> String {
     }
 }
 
-async fn send(cx: &Context, id: &str, name: &str, when_back: bool) -> Result<Deleted, Error> {
+async fn send(cx: &Context, id: &str, name: &str, typed: &Delete) -> Result<Deleted, Error> {
     let look = format!("holm vm show {name}");
     let mut target = path::of("vms", id, "")?;
     // Earlier releases refuse parameters that they do not know.
-    if when_back {
-        target = path::with_query(&target, &DeleteVmQuery { when_back }, &[]);
+    if typed.when_back || typed.purge {
+        target =
+            path::with_query(&target, &DeleteVmQuery { when_back: typed.when_back, purge: typed.purge }, &[]);
     }
     cx.client.write(Method::DELETE, &target, &(), &look).await
 }

@@ -93,6 +93,7 @@ fn changes(format: Format, shown: &mut BTreeMap<String, Vm>, vms: Vec<Vm>) -> St
     }
     for (id, vm) in shown.iter().filter(|(id, _)| !now.contains_key(*id)) {
         let gone = Deleted {
+            trash_ms: None,
             id: id.clone(),
             name: Some(vm.name.clone()),
             revision: vm.revision,

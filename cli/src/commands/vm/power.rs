@@ -171,7 +171,8 @@ impl Action {
     /// Whether the VM is in the requested state or on its way there. A script that runs every night must not fail then.
     fn is_requested_already(&self, vm: &Vm) -> bool {
         let is_requested = match self.goal {
-            Goal::Off => vm.power == Power::Off,
+            // A VM that an operation or a drain has stopped would start again, so the refusal stands.
+            Goal::Off => vm.power == Power::Off && !vm.starts_again,
             Goal::Paused => vm.pause_requested,
             _ => vm.power == Power::On && !vm.pause_requested,
         };

@@ -12,6 +12,7 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::commands::named::{self, ResolvedName};
 use crate::error::Error;
+use crate::output::record::trash::note_trash;
 
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     if !typed.delete_data {
@@ -21,7 +22,7 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     let mut refused: Option<Error> = None;
     for volume in named::all(cx, "volumes", names, missing, "no volumes were deleted").await? {
         // A refusal does not stop the other deletions. Each error is printed, the last one at the end.
-        if let Err(error) = delete_with_data(cx, &volume, typed.wait.limit()).await
+        if let Err(error) = delete_with_data(cx, &volume, typed.purge, typed.wait.limit()).await
             && !missing.ignores(&error)
             && let Some(earlier) = refused.replace(error)
         {
@@ -31,11 +32,17 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     refused.map_or(Ok(()), Err)
 }
 
-async fn delete_with_data(cx: &Context, volume: &ResolvedName, limit: Option<Duration>) -> Result<(), Error> {
+async fn delete_with_data(
+    cx: &Context,
+    volume: &ResolvedName,
+    purge: bool,
+    limit: Option<Duration>,
+) -> Result<(), Error> {
     let (name, record) = (&volume.name, path::of("volumes", &volume.id, "")?);
-    let target = path::with_query(&record, &DeleteVolumeQuery { delete_data: true }, &[]);
+    let target = path::with_query(&record, &DeleteVolumeQuery { delete_data: true, purge }, &[]);
     let deleted: Deleted =
         cx.client.write(Method::DELETE, &target, &(), &format!("holm volume show {name}")).await?;
+    note_trash(&deleted, name, cx.is_project_chosen.then_some(&cx.project));
     let Some(limit) = limit else {
         return cx.output.done(&deleted, &format!("volume {name}: delete accepted"));
     };

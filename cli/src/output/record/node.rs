@@ -51,6 +51,7 @@ impl Record for Node {
             optional("Drain", self.drain.as_ref().map(|drain| drained(drain, now))),
             optional("Maintenance", self.maintenance.as_ref().map(|work| maintenance(work, now))),
             field("Orphans", orphans(self)),
+            optional("Disk differences", disk_differences(self)),
             field("Conditions", conditions.join("\n")),
             field("Limits", guest_limits(self).join("\n")),
             field("Role", self.role),
@@ -173,6 +174,12 @@ fn left(drain: &NodeDrain) -> String {
 fn maintenance(work: &Maintenance, now: Now) -> String {
     let reason = work.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     format!("for {}{reason}", now.age(&work.since))
+}
+
+fn disk_differences(node: &Node) -> Option<String> {
+    let messages: Vec<_> =
+        node.disk_differences.iter().map(|difference| difference.message.as_str()).collect();
+    (!messages.is_empty()).then(|| messages.join("\n"))
 }
 
 fn orphans(node: &Node) -> String {

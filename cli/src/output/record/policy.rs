@@ -59,6 +59,12 @@ impl Record for ClusterPolicy {
                 means.into(),
             ]);
         }
+        if let Some(BoundedValue { value, most, .. }) = self.trash_ms {
+            let span = |ms| holm_api::text::span(std::time::Duration::from_millis(ms));
+            let shown = if value == 0 { "off".to_owned() } else { span(value) };
+            let means = "deleted and replaced disks stay in the trash for at most this long";
+            numbers.row(vec!["trash".into(), shown, format!("off, or up to {}", span(most)), means.into()]);
+        }
         for row in self.replication.iter().flat_map(replication_rows) {
             numbers.row(row.into());
         }

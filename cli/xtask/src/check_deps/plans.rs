@@ -82,6 +82,7 @@ pub const PLANS: &[Plan] = &[
                 "test_guest",
                 "vm_state",
             ],
+            &["disposal"],
             &["disk_floor", "lease", "seed", "volume"],
             &["hardware"],
             &["disk_image", "vm_dir", "hypervisor"],
@@ -129,7 +130,7 @@ pub const PLANS: &[Plan] = &[
             &["alerts", "images", "incoming", "networks", "operations", "placement", "volumes", "web_page"],
             &["nodes"],
             &["access", "cluster", "vms"],
-            &["cells", "check", "openstack", "usage"],
+            &["cells", "check", "openstack", "orphans", "trash", "usage"],
         ],
     },
 ];

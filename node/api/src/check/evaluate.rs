@@ -33,6 +33,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     findings.extend(failover::all(observed));
     findings.extend(recovery::all(observed));
     findings.extend(super::replication::all(&observed.vms, &observed.nodes, observed.policy.as_ref()));
+    findings.extend(super::disks::differences(observed));
     findings.extend(vms(observed));
     findings.extend(super::restores::unfinished(observed));
     findings.extend(super::alerts::failing_targets(observed));

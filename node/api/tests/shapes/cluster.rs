@@ -20,6 +20,7 @@ fn node() -> Node {
     };
     let disk = Condition { since: at(2), message: "/var/lib/holm is 96 % full".to_owned() };
     Node {
+        disk_differences: Vec::new(),
         id: 1,
         name: "n1".to_owned(),
         peer_addr: "10.0.0.1:7461".to_owned(),

@@ -71,6 +71,7 @@ fn shapes_of_event_explanation_and_delete_are_stable() {
         dry_run: true,
     };
     let deleted = Deleted {
+        trash_ms: None,
         id: id(1).to_string(),
         name: Some("web".to_owned()),
         revision: 12,

@@ -117,6 +117,7 @@ impl Sim {
             lease,
             overdue: false,
             is_stray: false,
+            is_discarded: false,
             is_uncertain: false,
             is_seal_uncertain: false,
             migration: None,

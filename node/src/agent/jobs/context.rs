@@ -7,7 +7,7 @@ use std::time::Duration;
 use holm_model::command::{AdvanceOperation, Milestone};
 use holm_model::operation::{Job, Progress, Step};
 use holm_model::vm::Vm;
-use holm_model::{Command, DiskId, OperationId, Reply, State, VmId, VolumeId};
+use holm_model::{Command, DiskId, Disposal, OperationId, Reply, State, VmId};
 use holm_raft::{ProgressTracker, Published};
 use holm_vmm::hypervisor::Observation;
 use holm_vmm::storage::{self, Captured, Placement, Storage, Target};
@@ -16,6 +16,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::agent::plan::alive;
 use crate::app::Shared;
+use crate::app::storage::has_data;
 use crate::error_chain::chain;
 use crate::propose::propose;
 
@@ -31,6 +32,8 @@ pub enum JobError {
     Retry(String),
     /// The operation fails with this reason. After [`JobContext::commit`], the job is repeated instead.
     Failed(String),
+    /// As `Failed`, because the file system lacks space.
+    NoSpace(String),
 }
 
 impl From<storage::Error> for JobError {
@@ -39,6 +42,8 @@ impl From<storage::Error> for JobError {
         let reason = chain(&error);
         match error {
             Error::Unknown(_) | Error::Changed | Error::Running | Error::Cancelled => Self::Retry(reason),
+            Error::NoSpace(_) => Self::NoSpace(reason),
+            Error::Io(cause) if cause.kind() == std::io::ErrorKind::StorageFull => Self::NoSpace(reason),
             Error::WouldTakeTooLong { .. } | Error::TooLong(_) => Self::Failed(format!(
                 "{reason}. Stop the VM first, or take a snapshot with a longer --max-pause"
             )),
@@ -97,6 +102,11 @@ impl JobContext {
         &self.published.state
     }
 
+    /// The permission for the disks that this job replaces.
+    pub fn disposal(&self) -> Disposal {
+        self.state().disposal_by(&self.state().operations[&self.operation])
+    }
+
     /// Whether this or an earlier attempt may have made a change that cannot be undone.
     pub fn is_committing(&self) -> bool {
         self.is_committing.load(Ordering::Relaxed)
@@ -143,12 +153,17 @@ impl JobContext {
 
     /// Captures `disks` of a VM on this node from one moment.
     pub async fn capture(&self, vm: VmId, disks: &[DiskId], max_pause_s: u32) -> Result<Captured, JobError> {
-        let claim = self.state().vms.get(&vm).and_then(|vm| vm.claim.as_ref());
+        let record = self.state().vms.get(&vm).ok_or(storage::Error::Moved)?;
+        let claim = record.claim.as_ref();
         let epoch =
             claim.filter(|claim| claim.node == self.app.raft.node_id()).ok_or(storage::Error::Moved)?.epoch;
         let (storage, progress) = (self.app.hypervisor.storage(), Arc::<storage::Progress>::default());
         let limit = Duration::from_secs(max_pause_s.into());
         let readable = self.app.until_disks_are_readable(vm).await.map_err(JobError::Failed)?;
+        if let Observation::Unknown { reason } = self.app.hypervisor.observe(vm).await {
+            return Err(JobError::Retry(reason));
+        }
+        self.app.check_disks(self.state(), record).await.map_err(|cause| JobError::Failed(cause.worded()))?;
         let captured =
             storage.capture(self.app.hypervisor.as_ref(), vm, epoch, disks, limit, Arc::clone(&progress));
         let captured = tokio::select! {
@@ -160,21 +175,11 @@ impl JobContext {
         }
         // A disk whose file was lost would otherwise be copied as a blank volume, or as the VM's unchanged image.
         for disk in captured.disks.iter().filter(|disk| disk.file.is_none()) {
-            if self.had_file(vm, disk.id).await {
+            if has_data(self.state(), record, disk.id) {
                 return Err(storage::Error::MissingDisk(disk.id).into());
             }
         }
         Ok(captured)
-    }
-
-    async fn had_file(&self, vm: VmId, disk: DiskId) -> bool {
-        if let Some(volume) = self.state().volumes.get(&VolumeId(disk.0)) {
-            return volume.file.confirmed_gib > 0;
-        }
-        // A simulated VM runs without a root disk, but it has a directory.
-        self.state().vms[&vm].keeps_disks()
-            || self.state().vms[&vm].power.run > 0
-                && self.app.hypervisor.observe(vm).await == Observation::Absent
     }
 
     /// Replaces the disks `targets` of the VM, all or none, with copies from `source`. The VM must be off.
@@ -183,12 +188,14 @@ impl JobContext {
         let staged = self
             .storage(move |storage, progress| storage.stage(placement.vm, &source, &targets, progress))
             .await?;
+        self.storage(move |storage, _| storage.check_directory(placement)).await?;
         self.commit().await?;
         self.step(Step::StoringDisk);
         let turn = self.app.until_disks_are_offline(placement.vm).await.map_err(JobError::Retry)?;
+        let disposal = self.disposal();
         self.storage(move |storage, _| {
             let _turn = turn;
-            storage.commit(placement, staged)
+            storage.commit(placement, staged, &disposal)
         })
         .await
     }

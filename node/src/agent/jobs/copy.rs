@@ -17,20 +17,22 @@ static CAPTURES: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 /// The clone does not start before the operation ends, so a repeated attempt only writes its disks again. A cancellation deletes
 /// the clone with all its files, so the job needs no `Milestone::Commit`.
-pub async fn clone(cx: &JobContext, job: &CloneDisks) -> Result<(), JobError> {
+pub async fn clone(cx: &JobContext, images: &Images, job: &CloneDisks) -> Result<(), JobError> {
     let disks: Vec<_> = job.disks.iter().map(|disk| disk.from).collect();
     let source = read(cx, job.source, job.snapshot.as_ref(), &disks).await?;
+    let source = with_root(cx, images, source, job.source.into(), cx.vm.spec.image).await?;
+    let disposal = cx.disposal();
     let target = |disk: &CopiedDisk| Target { disk: disk.to, from: disk.from, size_gib: disk.size_gib };
     let (placement, targets) = (cx.placement, job.disks.iter().map(target).collect::<Vec<_>>());
     cx.storage(move |storage, progress| {
-        storage.commit(placement, storage.stage(placement.vm, &source, &targets, progress)?)
+        storage.commit(placement, storage.stage(placement.vm, &source, &targets, progress)?, &disposal)
     })
     .await
 }
 
 pub async fn rebuild(cx: &JobContext, images: &Images, job: &RebuildRoot) -> Result<(), JobError> {
     let (root, size_gib) = (DiskId::from(cx.vm.id), cx.vm.spec.size.disk_gib);
-    let source = new_root(cx, images, job.image).await?;
+    let source = new_root(cx, images, root, job.image).await?;
     cx.until_off().await;
     let targets = (size_gib > 0).then_some(Target { disk: root, from: root, size_gib });
     cx.replace_disks(source, Vec::from_iter(targets)).await
@@ -39,13 +41,11 @@ pub async fn rebuild(cx: &JobContext, images: &Images, job: &RebuildRoot) -> Res
 /// Bytes that are stored when the operation is cancelled are removed later, like those of an interrupted import.
 pub async fn image(cx: &JobContext, images: &Images, job: &CaptureImage) -> Result<(), JobError> {
     let (vm, root) = (&cx.vm, DiskId::from(cx.vm.id));
-    let mut source = read(cx, vm.id, job.snapshot.as_ref(), &[root]).await?;
-    if source.disk(root).is_none_or(|disk| disk.file.is_none()) {
-        // No guest has run yet, so the disk still equals its image.
-        let snapshot = job.snapshot.as_ref().map(|snapshot| &cx.state().snapshots[&snapshot.id]);
-        source = new_root(cx, images, snapshot.map_or(vm.spec.image, |snapshot| snapshot.image)).await?;
-    }
-    let file = source.disk(root).and_then(|disk| disk.file.as_ref()).expect("a new root disk has a file");
+    let source = read(cx, vm.id, job.snapshot.as_ref(), &[root]).await?;
+    let snapshot = job.snapshot.as_ref().map(|snapshot| &cx.state().snapshots[&snapshot.id]);
+    let source = with_root(cx, images, source, root, snapshot.map_or(vm.spec.image, |it| it.image)).await?;
+    let file =
+        source.disk(root).and_then(|disk| disk.file.as_ref()).ok_or(storage::Error::MissingDisk(root))?;
     let file = file.try_clone().map_err(storage::Error::from)?;
     let progress = |done_bytes, total_bytes| cx.progress(Step::StoringImage, done_bytes, total_bytes);
     let copy =
@@ -82,9 +82,28 @@ async fn read(
     }
 }
 
+/// Completes `source` if it is from before the VM's first start. No guest has run yet, so its `root` disk equals `image`.
+pub async fn with_root(
+    cx: &JobContext,
+    images: &Images,
+    mut source: Captured,
+    root: DiskId,
+    image: ImageId,
+) -> Result<Captured, JobError> {
+    if cx.vm.spec.size.disk_gib > 0 && source.disk(root).is_some_and(|disk| disk.file.is_none()) {
+        source.replace(new_root(cx, images, root, image).await?);
+    }
+    Ok(source)
+}
+
 /// The contents that a new root disk gets from `image`, which is fetched if necessary.
-async fn new_root(cx: &JobContext, images: &Images, image: ImageId) -> Result<Captured, JobError> {
-    let (image, root) = (&cx.state().images[&image], DiskId::from(cx.vm.id));
+async fn new_root(
+    cx: &JobContext,
+    images: &Images,
+    root: DiskId,
+    image: ImageId,
+) -> Result<Captured, JobError> {
+    let image = &cx.state().images[&image];
     cx.step(Step::FetchingImage);
     let path = images.ensure(image, |_| async {}).await.map_err(|error| match error.is_transient() {
         true => JobError::Retry(chain(&error)),

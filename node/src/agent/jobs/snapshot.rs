@@ -6,14 +6,20 @@ use holm_model::disk_snapshot::{RevertToSnapshot, SnapshotDisk, TakeSnapshot};
 use holm_vmm::storage::{Captured, Target};
 
 use super::context::{JobContext, JobError};
+use super::copy::with_root;
+use crate::agent::images::Images;
 
 pub async fn take(cx: &JobContext, job: &TakeSnapshot) -> Result<(), JobError> {
     let (vm, snapshot) = (cx.vm.id, job.snapshot);
     let kept = capture_and_keep(cx, job).await;
     // The record of a failed snapshot is removed at once, so the job may fail only when its files are gone.
-    if let Err(JobError::Failed(_)) = kept {
-        let removed = cx.storage(move |storage, _| storage.delete_snapshot(vm, snapshot)).await;
-        removed.map_err(|(JobError::Retry(reason) | JobError::Failed(reason))| JobError::Retry(reason))?;
+    if let Err(JobError::Failed(_) | JobError::NoSpace(_)) = kept {
+        let disposal =
+            cx.state().snapshots[&snapshot].disposal().expect("a snapshot is unfinished while its job runs");
+        let removed = cx.storage(move |storage, _| storage.delete_snapshot(vm, snapshot, &disposal)).await;
+        removed.map_err(|(JobError::Retry(why) | JobError::Failed(why) | JobError::NoSpace(why))| {
+            JobError::Retry(why)
+        })?;
     }
     kept
 }
@@ -45,9 +51,10 @@ async fn capture(cx: &JobContext, job: &TakeSnapshot) -> Result<Captured, JobErr
 }
 
 /// The VM stays off until the operation ends, so a repeated attempt only writes the same disks again.
-pub async fn revert(cx: &JobContext, job: &RevertToSnapshot) -> Result<(), JobError> {
+pub async fn revert(cx: &JobContext, images: &Images, job: &RevertToSnapshot) -> Result<(), JobError> {
     let (vm, snapshot) = (cx.vm.id, job.snapshot);
     let source = cx.storage(move |storage, _| storage.open_snapshot(vm, snapshot)).await?;
+    let source = with_root(cx, images, source, vm.into(), cx.state().snapshots[&snapshot].image).await?;
     cx.until_off().await;
     let target = |disk: &SnapshotDisk| Target { disk: disk.id, from: disk.id, size_gib: disk.size_gib };
     cx.replace_disks(source, job.disks.iter().map(target).collect()).await

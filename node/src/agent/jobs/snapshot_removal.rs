@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use holm_model::command::SnapshotRemoved;
-use holm_model::disk_snapshot::SnapshotState;
+use holm_model::disk_snapshot::{Snapshot, SnapshotState};
 use holm_model::vm::Vm;
 use holm_model::{Command, Reply, SnapshotId, State, VmId};
 
@@ -31,8 +31,13 @@ pub async fn run(app: Shared, vm: VmId, snapshot: SnapshotId) {
 }
 
 async fn remove(app: &App, vm: VmId, snapshot: SnapshotId) -> Result<(), String> {
+    app.storage_problem().map_or(Ok(()), Err)?;
+    let Some(disposal) = app.raft.state().state.snapshots.get(&snapshot).and_then(Snapshot::disposal) else {
+        return Ok(());
+    };
     let storage = app.hypervisor.storage();
-    let removed = holm_vmm::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot)).await;
+    let removed =
+        holm_vmm::task::spawn_blocking(move || storage.delete_snapshot(vm, snapshot, &disposal)).await;
     removed.map_err(|error| error.to_string())?.map_err(|error| chain(&error))?;
     match propose(&app.raft, Command::SnapshotRemoved(SnapshotRemoved { snapshot, node: app.raft.node_id() }))
         .await

@@ -25,7 +25,8 @@ pub async fn send(source: &Source) -> Result<(), Message> {
     source.step(Step::StoppingVm);
     source.until_unsealed().await?;
     until_off(source).await?;
-    check_has_files(source).await?;
+    // The seal would create a directory for a VM that has lost its own.
+    source.check_disks().await?;
     source.seal().await?;
     // Only this second look is final, because no run can begin after the seal.
     until_off(source).await?;
@@ -54,18 +55,6 @@ pub async fn send(source: &Source) -> Result<(), Message> {
         tokio::time::sleep(backoff).await;
         backoff = (backoff * 2).min(BACKOFF_MAX);
     }
-}
-
-/// Refuses a VM without a directory if a lost entry may have taken it away (rule 25d). The seal would create an empty one.
-async fn check_has_files(source: &Source) -> Result<(), Message> {
-    let Source { app, vm, names, .. } = source;
-    let is_uncertain = app.raft.state().state.is_uncertain(source.from);
-    if !is_uncertain || matches!(app.hypervisor.observe(vm.id).await, Observation::Known(_)) {
-        return Ok(());
-    }
-    let cause = "the VM's files are not on its node. A change that the cluster has lost may have moved or deleted the VM. Run \
-                 `holm node orphans` to look for it";
-    Err(codes::transfer_of_disks_failed(&names.vm, &names.destination, &cause))
 }
 
 async fn copy(source: &Source, progress: &Arc<Progress>) -> Result<(), CopyError> {

@@ -92,6 +92,7 @@ async fn prepare(
     if caught_up.await != Ok(true) {
         return Err("the node has not caught up with the cluster since its daemon started".to_owned());
     }
+    app.storage_problem().map_or(Ok(()), Err)?;
     // The VM's worker removes an earlier epoch.
     let is_free = |observed: &Observation| match observed {
         Observation::Absent => true,
@@ -99,16 +100,33 @@ async fn prepare(
         Observation::Unknown { .. } => false,
     };
     if !until_observed(app, vm, PREPARATION_LIMIT, is_free).await {
-        return Err("the node still has files from an earlier placement of the VM, which `holm node orphans` may list".to_owned());
+        return Err(
+            "the node still has files from an earlier placement of the VM, which `holm orphan list` may show"
+                .to_owned(),
+        );
     }
     match channel {
         Channel::Disks => {
+            until_volumes_have_left(app, vm).await?;
             // A clean-up that began before this reservation may be deleting one of the volumes.
             drop(app.transfers.lock_volume_files().await);
             Ok(None)
         }
         Channel::Guest => receiver(app, vm, epoch, request).await.map(Some),
     }
+}
+
+/// Waits until the trash has taken the files that earlier migrations have left of the volumes of `vm`.
+async fn until_volumes_have_left(app: &App, vm: VmId) -> Result<(), String> {
+    let (mut states, me) = (app.raft.watch(), app.raft.node_id());
+    let have_left = states.wait_for(|now| {
+        let mut volumes = now.state.vms.get(&vm).into_iter().flat_map(|vm| &vm.spec.volumes);
+        !volumes.any(|volume| crate::agent::volumes::is_leaving(&now.state, me, (*volume).into()))
+    });
+    let waited = tokio::time::timeout(PREPARATION_LIMIT, async { have_left.await.is_ok() }).await;
+    waited
+        .map(drop)
+        .map_err(|_| "the node has not removed an earlier copy of one of the VM's volumes yet".to_owned())
 }
 
 /// The specification of the VM's present run on this node.

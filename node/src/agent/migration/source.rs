@@ -164,11 +164,24 @@ impl Source {
             is_replicated: self.vm.mirror.is_some(),
         };
         let storage = self.app.hypervisor.storage();
-        if let Some(missing) = self.volumes.iter().find(|disk| !storage.volume_path(**disk).exists()) {
-            let error = transfer::Error::from(storage::Error::MissingDisk(*missing));
-            return Err(self.disk_error(&error));
+        self.check_disks().await.map_err(CopyError::Failed)?;
+        let sender =
+            self.copy_disks(progress, Sender::open(&storage, departure, link, Arc::clone(progress))).await?;
+        // The sender has the files open now, and notices if one of them changes its identity.
+        self.check_disks().await.map_err(CopyError::Failed)?;
+        Ok(sender)
+    }
+
+    /// Checks that the VM would arrive with all its data.
+    pub async fn check_disks(&self) -> Result<(), Message> {
+        let failed =
+            |cause: Message| codes::transfer_of_disks_failed(&self.names.vm, &self.names.destination, &cause);
+        let published = self.app.raft.state();
+        // The destination of a VM with two copies has its own files.
+        match published.state.vms.get(&self.vm.id).filter(|vm| vm.mirror.is_none()) {
+            Some(vm) => self.app.check_disks(&published.state, vm).await.map_err(failed),
+            None => Ok(()),
         }
-        self.copy_disks(progress, Sender::open(&storage, departure, link, Arc::clone(progress))).await
     }
 
     /// Performs one call of the transfer of the disks, and reports its progress.

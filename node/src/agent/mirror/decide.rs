@@ -10,7 +10,7 @@ use holm_model::mirror::rule::Rules;
 use holm_model::mirror::status::{DiskState, Link, Observation};
 use holm_model::mirror::{Mirror, MirroredDisk, Stage};
 use holm_model::vm::{Vm, VmStatus};
-use holm_model::{DiskId, NodeId, State, Timestamp};
+use holm_model::{DiskId, NodeId, State, Timestamp, VmId};
 use holm_vmm::drbd::{AttachedDisk, Observed};
 
 /// One action of a node.
@@ -56,6 +56,7 @@ pub struct Local {
 #[derive(Clone, Copy)]
 pub struct View<'a> {
     pub state: &'a State,
+    pub id: VmId,
     pub vm: Option<&'a Vm>,
     pub observed: &'a Observed,
     pub local: Local,
@@ -126,6 +127,9 @@ impl<'a> View<'a> {
             return false;
         }
         match &self.observed.home {
+            Some(home) if self.state.has_trash() => {
+                self.state.disposal_of_copy(self.id, self.local.me, home.began).is_some()
+            }
             Some(home) => {
                 self.state.cluster.as_ref().is_some_and(|cluster| cluster.id == home.cluster)
                     && home.began <= self.state.revision

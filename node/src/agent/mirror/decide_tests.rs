@@ -120,7 +120,13 @@ impl Case {
     }
 
     fn view(&self) -> View<'_> {
-        View { state: &self.state, vm: self.vm.as_ref(), observed: &self.observed, local: self.local }
+        View {
+            state: &self.state,
+            id: VmId::default(),
+            vm: self.vm.as_ref(),
+            observed: &self.observed,
+            local: self.local,
+        }
     }
 
     fn action(&self) -> Option<Action> {

@@ -38,7 +38,7 @@ pub async fn enter(app: &App, vm: VmId, purpose: Use, patience: Duration) -> Res
             return Ok(turn);
         };
         let observed = app.mirrors.observe(vm).await?;
-        let view = View { state, vm: Some(record), observed: &observed, local };
+        let view = View { id: vm, state, vm: Some(record), observed: &observed, local };
         let is_ready = match purpose {
             Use::Run => view.may_start(),
             Use::Receive => view.may_receive(),
@@ -57,7 +57,8 @@ pub async fn enter(app: &App, vm: VmId, purpose: Use, patience: Duration) -> Res
 
 /// The facts that need no memory. Call it before reading the state, because `caught_up` speaks of later states.
 pub(super) fn local(app: &App, vm: VmId) -> Local {
-    let (me, caught_up) = (app.raft.node_id(), app.caught_up() && !app.removed());
+    let (me, caught_up) =
+        (app.raft.node_id(), app.caught_up() && !app.removed() && app.storage_problem().is_none());
     let (published, guest) = (app.raft.state(), app.hypervisor.may_have_vmm(vm));
     let record = published.state.vms.get(&vm);
     // A VM that has returned to one copy is pinned, and has no peer that could take over.

@@ -2,14 +2,14 @@
 
 use std::net::SocketAddr;
 
+use holm_model::disk_faults::has_root_disk;
 use holm_model::image::ImageKind;
 use holm_model::mirror::record::CopyState;
 use holm_model::mirror::{Mirror, MirroredDisk, Stage};
 use holm_model::secret::Digest;
-use holm_model::vm::{Vm, VmStatus};
+use holm_model::vm::Vm;
 use holm_model::{DiskId, NodeId, State};
 use holm_vmm::drbd::{Content, LaidOutDisk, Layout, Observed, Origin, Peer};
-use holm_vmm::hypervisor::Observation;
 
 use crate::agent::images::Images;
 use crate::agent::replication_link;
@@ -41,7 +41,7 @@ pub async fn layout(
         let is_stored = observed.home.as_ref().is_some_and(|home| home.disks.contains(&(id, lineage)));
         let is_root = id == DiskId::from(vm.id);
         let origin = match stage {
-            Stage::Seeding { is_forced: false } if is_root && needs_new_root(app, vm, observed).await => {
+            Stage::Seeding { is_forced: false } if is_root && needs_new_root(app, state, vm) => {
                 Origin::Own { create: Some(root_content(images, state, vm).await?) }
             }
             Stage::Seeding { .. } => Origin::Own { create: None },
@@ -57,15 +57,10 @@ pub async fn layout(
     Ok(Layout { cluster, began: mirror.began, slot: mirror.slot, disks, resync_rate_bytes_per_s })
 }
 
-/// Whether the root disk is missing because it has yet to be made. A disk that is missing together with its directory is lost, or
-/// its storage is not mounted. Making it from the image would then overwrite the other copy too.
-async fn needs_new_root(app: &App, vm: &Vm, observed: &Observed) -> bool {
-    !app.hypervisor.storage().root_path(vm.id).exists()
-        && match vm.keeps_disks() {
-            true => observed.home.is_some(),
-            false if vm.status == VmStatus::Build || vm.power.run == 0 => true,
-            false => matches!(app.hypervisor.observe(vm.id).await, Observation::Known(_)),
-        }
+/// Whether the root disk is missing because it has yet to be made. Making a lost disk from the image would overwrite the other
+/// copy too.
+fn needs_new_root(app: &App, state: &State, vm: &Vm) -> bool {
+    !has_root_disk(state, vm) && !app.hypervisor.storage().root_path(vm.id).exists()
 }
 
 async fn root_content(images: &Images, state: &State, vm: &Vm) -> Result<Content, String> {

@@ -9,7 +9,7 @@ use holm_model::mirror::record::AttachmentId;
 use holm_model::mirror::{Mirror, MirrorWork};
 use holm_model::operation::{self, Progress, Work};
 use holm_model::vm::Vm;
-use holm_model::{DiskId, OperationId, Reply, VmId};
+use holm_model::{DiskId, Disposal, OperationId, Reply, VmId};
 use holm_raft::ProgressTracker;
 use holm_vmm::drbd::{self, Observed, Resource};
 use holm_vmm::hypervisor;
@@ -96,7 +96,7 @@ impl Task {
                 .is_some_and(|peer| layout::is_outdated(&self.app, state, peer)),
             ..self.memory.observe(local, state, mirror, &observed, Instant::now())
         };
-        let view = View { state, vm: record, observed: &observed, local };
+        let view = View { state, id: self.vm, vm: record, observed: &observed, local };
         let action = view.decide();
         let due_at = action.as_ref().and_then(|action| self.memory.due_at(action));
         let wait = due_at.and_then(|at| at.checked_duration_since(Instant::now()));
@@ -175,10 +175,18 @@ impl Task {
             }
             Action::Step(Step::Delete) => {
                 let stored = view.observed.home.iter().flat_map(|home| &home.disks);
-                let kept = stored
-                    .filter(|(id, lineage)| is_needed(*id) || state.is_lost(holm_model::Epoch(*lineage)));
+                // The trash removes the volumes that have left a copy.
+                let kept = stored.filter(|(id, lineage)| {
+                    state.has_trash() || is_needed(*id) || state.is_lost(holm_model::Epoch(*lineage))
+                });
                 let kept: Vec<DiskId> = kept.map(|(id, _)| *id).collect();
-                self.drbd(move |it| it.delete(&kept)).await
+                let began = view.observed.home.as_ref().map(|home| home.began);
+                let disposal = began.and_then(|began| state.disposal_of_copy(self.vm, me, began));
+                self.drbd(move |it| match disposal {
+                    Some(disposal) => it.delete(&kept, &disposal),
+                    None => it.down(),
+                })
+                .await
             }
             Action::Detach => self.drbd(Resource::detach).await,
             Action::Down => self.drbd(Resource::down).await,
@@ -191,8 +199,8 @@ impl Task {
                 self.change(mirror, MirrorChange::Dissolve).await
             }
             Action::ForgetDisk(disk) => {
-                let keep_file = is_needed(disk);
-                self.drbd(move |it| it.forget_disk(disk, keep_file)).await
+                let disposal = state.disposal_before_trash().filter(|_| !is_needed(disk));
+                self.drbd(move |it| it.forget_disk(disk, &disposal.unwrap_or(Disposal::NOTHING))).await
             }
             Action::GrowBacking(disk, gib) => self.drbd(move |it| it.grow_backing(disk, gib)).await,
             Action::GrowDevice(disk) => self.drbd(move |it| it.grow_device(disk)).await,

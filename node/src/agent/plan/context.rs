@@ -33,6 +33,8 @@ pub struct PlanContext {
     pub overdue: bool,
     /// Whether the cluster cannot tell what became of the placement that is here (see `orphans::stray`).
     pub is_stray: bool,
+    /// Whether the placement that is here has ended, and the trash has an item for its files.
+    pub is_discarded: bool,
     /// Whether entries that the cluster has lost may have changed or ended the VM's claim.
     pub is_uncertain: bool,
     /// Whether a lost entry may have handed the sealed epoch over to a node that still runs the VM.

@@ -40,6 +40,8 @@ pub enum Step {
     GiveUp { epoch: Epoch, run: u64, reason: String },
     /// The epoch is marked: delete its disks and report the claim as deleted.
     FinishDelete(Epoch),
+    /// Report the claim as deleted without touching the directory, which belongs to an orphan.
+    Abandon(Epoch),
     /// The epoch is marked and the VM has left: give the claim back. Its disk is deleted once that is applied.
     FinishVacate(Epoch),
     /// The epoch is marked and the VM could not be built here: give the claim back.

@@ -114,7 +114,10 @@ fn broken(on: PlanContext, vm: Option<&Vm>, observed: &Observation, step: &Step)
     let here = match observed {
         Observation::Unknown { .. } => return Some("what is unknown is acted on"),
         Observation::Known(here) if here.cluster == Some(FOREIGN) => {
-            return Some("what another cluster placed is acted on");
+            // These steps only end a request in this cluster's record.
+            let is_report =
+                matches!(step, Step::Abandon(_) | Step::Report(Report { state: ObservedState::Stopped, .. }));
+            return (!is_report).then_some("what another cluster placed is acted on");
         }
         Observation::Known(here) => Some(here),
         Observation::Absent => None,

@@ -128,6 +128,12 @@ fn explain(app: &Shared, vm: &CellVm) -> Result<Response> {
 }
 
 async fn delete(app: &Shared, request: Request, vm: &CellVm) -> Result<Response> {
+    let query = axum::extract::Query::<DeleteVmQuery>::try_from_uri(request.uri());
+    if vm.is_built() && query.is_ok_and(|query| query.purge) {
+        let detail = format!("VM `{}` cannot be purged while it is moving or its cell is away", vm.name());
+        return Err(Failure::new(Code::WrongState, detail)
+            .hint("delete it without --purge, and empty the trash of its cell later"));
+    }
     let accepted = ops::cells::vms::delete(app, &intent(app, request).await?, vm).await?;
     Ok(Answer::deleted(&accepted, vm.id.to_string(), Some(vm.name().to_owned())).into_response())
 }

@@ -181,6 +181,8 @@ fn shown(event: &holm_model::Event) -> Event {
             | Kind::Alert
             | Kind::AlertTarget
             | Kind::SecurityGroup
+            | Kind::Trash
+            | Kind::Orphan
             | Kind::Cell => EventKind::Cluster,
             Kind::Node | Kind::Label => EventKind::Node,
             Kind::Flavor => EventKind::Flavor,
@@ -196,6 +198,7 @@ fn shown(event: &holm_model::Event) -> Event {
         id: event.id.clone(),
         name: event.name.clone(),
         what: match event.kind {
+            Kind::Trash => format!("trash-{}", event.what),
             Kind::Network
             | Kind::Keypair
             | Kind::JoinToken

@@ -108,6 +108,7 @@ pub fn shown(state: &Model) -> ClusterPolicy {
         migrations_per_node,
         migration_rate_bytes_per_s,
         replication: _,
+        trash_ms,
     } = state.policy;
     let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {
@@ -120,6 +121,7 @@ pub fn shown(state: &Model) -> ClusterPolicy {
         migrations_per_node: Some(bounded(migrations_per_node.into(), 1, MIGRATIONS_PER_NODE_MAX.into())),
         migration_bandwidth_bytes_per_s: migration_rate_bytes_per_s,
         replication: Some(ops::replication::policy::shown(state)),
+        trash_ms: state.has_trash().then(|| bounded(trash_ms, 0, holm_model::trash::TRASH_MS_MAX)),
         revision: revision.0,
     }
 }

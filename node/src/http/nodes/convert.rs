@@ -93,11 +93,19 @@ pub fn node(
             .map(|of| api::Maintenance { since: timestamp(of.since), reason: of.reason.clone() }),
         replication: crate::ops::replication::status::of_node(state, node),
         orphans: orphans(report),
+        disk_differences: disk_differences(state, node.id),
         incoming: state.incoming(node.id).map(|vm| vm_name(state, vm.id)).collect(),
         vms: vms_on(state, node.id),
         created_at: timestamp(node.created_at),
         revision: node.revision.0,
     }
+}
+
+fn disk_differences(state: &model::State, node: model::NodeId) -> Vec<api::DiskDifference> {
+    let differences = model::disk_faults::differences(state, node).into_iter();
+    differences
+        .map(|it| api::DiskDifference { is_missing: it.is_missing, message: it.message.worded() })
+        .collect()
 }
 
 fn orphans(report: Option<&model::node::NodeReport>) -> Vec<api::Orphan> {

@@ -124,7 +124,8 @@ async fn delete(call: &Call) -> Reply {
     let volume = find(call, state, call.id())?;
     let (id, is_local): (VolumeId, _) = (volume.id, volume.is_local());
     let text = id.to_string();
-    call.retry(|| volumes::delete(&call.app, &intent, &text, is_local)).await?;
+    let query = holm_api::DeleteVolumeQuery { delete_data: is_local, purge: false };
+    call.retry(|| volumes::delete(&call.app, &intent, &text, &query)).await?;
     // The name is taken until the node has deleted the file.
     call.settle(&|state| !state.volumes.contains_key(&id)).await;
     accepted()

@@ -225,6 +225,7 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         origin: None,
         pending: None,
         clone_of: None,
+        root: Default::default(),
         destination: None,
         handed_over: None,
         rescue: None,

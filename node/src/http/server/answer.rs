@@ -70,6 +70,7 @@ impl Answer<Deleted> {
     /// The answer to an accepted delete.
     pub fn deleted(accepted: &Accepted, id: String, name: Option<String>) -> Self {
         let body = Deleted {
+            trash_ms: None,
             id,
             name,
             revision: accepted.done.revision.0,

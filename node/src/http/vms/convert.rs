@@ -32,6 +32,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         phase: Some(VmPhase::of(state, vm).as_str().to_owned()),
         allowed_actions: actions::allowed(state, vm).map(|action| action.as_str().to_owned()).collect(),
         pause_requested: vm.paused,
+        starts_again: state.starts_again(vm),
         description: vm.metadata.description.clone(),
         tags: vm.metadata.tags.iter().cloned().collect(),
         metadata: vm.metadata.pairs.clone(),
@@ -83,7 +84,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         decision: vm.decision.as_ref().map(|made| decision(state, project, made)),
         power: vm.power.want,
         run: vm.power.run,
-        fault: vm.fault.as_ref().map(|fault| api::vm::Fault {
+        fault: holm_model::disk_faults::shown_fault(state, vm).map(|fault| api::vm::Fault {
             message: fault.message.worded(),
             node: fault.node.map(|node| node_name(state, node)),
             at: timestamp(fault.at),
@@ -210,6 +211,7 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         phase: None,
         allowed_actions: Vec::new(),
         pause_requested: vm.status == VmStatus::Paused && vm.fault.is_none(),
+        starts_again: false,
         description: vm.metadata.description.clone(),
         tags: vm.metadata.tags.iter().cloned().collect(),
         metadata: vm.metadata.pairs.clone(),

@@ -75,18 +75,21 @@ async fn show(
 
 /// Delete a VM with its root disk, and keep its volumes.
 ///
-/// The deletion is complete when a request for the VM returns 404.
+/// The deletion is complete when a request for the VM returns 404. The root disk and the snapshots move to the trash, unless
+/// you set `purge`.
 #[documented(delete, path = "/v1/vms/{vm}", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), DeleteVmQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
-async fn delete(_: Query<DeleteVmQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {
+async fn delete(Query(query): Query<DeleteVmQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {
     let before = request.app.raft.state();
-    let accepted = ops::vms::delete(&request.app, &request.intent, &request.name).await?;
+    let accepted = ops::vms::delete(&request.app, &request.intent, &request.name, query.purge).await?;
     let mut answer = request.answer::<Vm>(&accepted)?;
     let (state, id) = (&accepted.published.state, Vm::changed(&accepted.done.outcome));
     if let Some(vm) = id.and_then(|id| state.vms.get(&id).or(before.state.vms.get(&id))) {
         let LeftVolumes { kept, warnings } = ops::volumes::left_by(state, vm);
         answer.body.kept_volumes = kept;
+        answer.body.trash_ms = ops::trash::keeps_ms(state)
+            .filter(|_| vm.root.exists && !vm.root.is_missing && !vm.root.is_purged && !query.purge);
         answer.body.warnings.extend(warnings);
     }
     Ok(answer)

@@ -10,6 +10,7 @@ pub fn description(job: &Job, vm: &str) -> String {
         Job::Clone(job) => format!("Clone VM {} as {vm}", job.source_name),
         Job::Rebuild(job) => format!("Rebuild VM {vm} from image {}", job.image_name),
         Job::Image(job) => format!("Create image {} from VM {vm}", job.image_name),
+        Job::RestoreTrash(_) => format!("Restore VM {vm} from the trash"),
     }
 }
 
@@ -37,6 +38,7 @@ pub fn details(job: &Job) -> Vec<(&'static str, Option<String>)> {
         Job::Rebuild(job) => {
             vec![("image", Some(job.image_name.clone())), ("image_id", Some(job.image.to_string()))]
         }
+        Job::RestoreTrash(job) => vec![("item", Some(job.item.to_string()))],
         Job::Image(job) => vec![
             ("image", Some(job.image_name.clone())),
             ("image_id", Some(job.image.to_string())),
@@ -55,6 +57,10 @@ pub fn outcomes(job: &Job, is_committing: bool) -> (&'static str, &'static str) 
 
         Job::Clone { .. } => ("has its disks", "had no data yet, and was deleted"),
         Job::Rebuild { .. } => ("has a new root disk", undone),
+        Job::RestoreTrash(job) if job.creates_vm => {
+            ("is back from the trash", "was not restored, and its disks stay in the trash")
+        }
+        Job::RestoreTrash(_) => ("has the disks from the trash", undone),
         Job::Image(_) => ("was stored as an image", "is unchanged, and no image was created"),
     }
 }

@@ -10,7 +10,6 @@ use holm_api::{BackupPart, BackupProgress, Code, VmBackup, backup};
 use holm_model::access::AccessRole;
 use holm_model::actions::{self, VmAction};
 use holm_model::image::ImageKind;
-use holm_model::node::HypervisorKind;
 use holm_model::vm::Vm;
 use holm_model::{DiskId, Epoch, State as Model, VmId};
 use holm_vmm::hypervisor;
@@ -19,7 +18,6 @@ use holm_vmm::storage::{Captured, Error, Progress};
 use holm_wording::Worded;
 use tokio::sync::mpsc;
 
-use super::disk::disk_bytes;
 use super::recipe::{has_interface_options, recipe};
 use crate::app::{Shared, chain};
 use crate::ops::{ByteStream, Caller, Failure, Project, READ_TIMEOUT, Result};
@@ -30,7 +28,7 @@ const MAX_PAUSE_S_MOST: u32 = 3600;
 const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
 /// Parts that wait for the client: a few MiB.
 const PARTS: usize = 4;
-const MISSING_HINT: &str = "run `holm vm show` and `holm node orphans` for details";
+const MISSING_HINT: &str = "run `holm check` for the next step";
 
 /// Validates the longest time for which a backup may pause the guest.
 pub fn pause_limit(max_pause_s: Option<u32>) -> Result<Duration> {
@@ -52,7 +50,6 @@ pub async fn start(
     format: Option<u32>,
 ) -> Result<ByteStream> {
     caller.require(AccessRole::Operator, "a backup of a VM")?;
-    let is_simulated = app.hypervisor.facts().await.kind == HypervisorKind::Simulated;
     let (record, epoch, disks) = {
         // A node that is cut off may not know that a VM went on elsewhere. Pinned VMs do not, so they need no quorum.
         let published = match app.raft.read(READ_TIMEOUT).await {
@@ -76,8 +73,10 @@ pub async fn start(
                 .hint("a backup can contain only raw disks. Copy the data from inside the guest instead"));
         }
         let project = project.of_record(&record.project);
-        // A disk is made for the first run.
-        let has_root = record.power.run > 0 && !is_simulated && disk_bytes(state, record) > 0;
+        app.check_disks(state, record)
+            .await
+            .map_err(|cause| Failure::new(Code::WrongState, cause.worded()))?;
+        let has_root = holm_model::disk_faults::has_root_disk(state, record);
         let if_missing = has_root.then(|| "the VM's disk is missing from its node".to_owned());
         let mut disks = vec![SourceDisk { id: vm.into(), if_missing }];
         let format = format.unwrap_or(backup::FORMAT);
@@ -184,6 +183,7 @@ impl Backup {
             volume.size_gib = volume.size_gib.max(file_gib);
         }
         record.disk_bytes = root.as_ref().map(Packer::disk_bytes);
+        record.vm.disk_gib = record.vm.disk_gib.max(record.disk_bytes.map(|bytes| bytes.div_ceil(1 << 30)));
         record.paused_ms = u64::try_from(snapshot.paused.as_millis()).unwrap_or(u64::MAX);
         self.report(BackupProgress::Vm(Box::new(record))).await?;
         if let Some(packer) = root {

@@ -37,7 +37,7 @@ pub fn to_command(
     Ok(Command::CreateVms(command::CreateVms { items, atomic: body.atomic.unwrap_or(false) }))
 }
 
-fn template(
+pub fn template(
     state: &Model,
     project: &Project,
     id: VmId,

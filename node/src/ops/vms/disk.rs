@@ -11,11 +11,11 @@ use futures::FutureExt;
 use holm_api::Code;
 use holm_model::access::AccessRole;
 use holm_model::actions::{self, VmAction};
-use holm_model::command::{CloseRestore, Milestone};
+use holm_model::command::{BeginRestore, CloseRestore, Milestone};
 use holm_model::image::Image;
 use holm_model::operation::{Progress, Step};
-use holm_model::vm::{RestoredVolume, Vm, VmStatus, WantPower};
-use holm_model::{Actor, Command, Epoch, OperationId, Proposal, Reply, State, VmId};
+use holm_model::vm::{RestoreRequest, RestoredVolume, Vm, VmStatus, WantPower};
+use holm_model::{Actor, Command, Disposal, Epoch, OperationId, Proposal, Reply, State, VmId};
 use holm_vmm::storage::{self, Placement, Staged};
 
 use self::receive::Part;
@@ -74,13 +74,22 @@ pub async fn replace(app: &Shared, caller: &Caller, vm: VmId, upload: Upload<'_>
     // A client that disconnects now must not leave a new disk whose restore counts as unfinished.
     run_detached(async move {
         let _tracker = tracker;
-        let Some(operation) = target.operation else {
-            check_unchanged(&app, &actor, &target, &digest).await?;
-            return store(&app, &target, unpacked).await;
+        let operation = match target.operation {
+            Some(operation) => operation,
+            None => {
+                check_unchanged(&app, &actor, &target, &digest).await?;
+                if let Some(disposal) = app.raft.state().state.disposal_before_trash() {
+                    return store(&app, &target, unpacked, disposal).await;
+                }
+                begin_restore(&app, &actor, &target, &digest).await?
+            }
         };
         // Apply accepts this only while the operation is running, so the VM is still off and on this node.
         operations::advance(&app, &actor, operation, Milestone::Commit).await?;
-        store(&app, &target, unpacked).await?;
+        let published = app.raft.read(READ_TIMEOUT).await?;
+        let running = published.state.operations.get(&operation).filter(|it| it.is_running());
+        let disposal = running.map_or(Disposal::NOTHING, |it| published.state.disposal_by(it));
+        store(&app, &target, unpacked, disposal).await?;
         operations::advance(&app, &actor, operation, Milestone::Succeed).await
     })
     .await
@@ -102,6 +111,31 @@ async fn check_unchanged(app: &App, actor: &Actor, before: &Target, digest: &str
     }
     // The VM must not refer to a restore whose disk it no longer has.
     let command = Command::CloseRestore(CloseRestore { vm: before.vm, abandon: false, expected: None });
+    write(app, actor, command).await
+}
+
+/// Records the upload of a client that began no restore, so that the former disk gets its item in the trash.
+async fn begin_restore(app: &App, actor: &Actor, target: &Target, digest: &str) -> Result<OperationId> {
+    let origin = app.raft.state().state.vms.get(&target.vm).and_then(|vm| vm.origin.as_deref().cloned());
+    let request = RestoreRequest {
+        source: target.vm,
+        taken_at: String::new(),
+        place: None,
+        disk_sha256: Some(digest.to_ascii_lowercase()),
+        packed_bytes: None,
+        off: true,
+        origin: origin.unwrap_or_default(),
+        volumes: Vec::new(),
+        profile: None,
+    };
+    write(app, actor, Command::BeginRestore(BeginRestore { vm: target.vm, request, expected: None })).await?;
+    let begun = Target::read(app, target.vm, digest).await?.operation;
+    begun.ok_or_else(|| {
+        Failure::new(Code::WrongState, "the restore was cancelled").hint("send the disk again")
+    })
+}
+
+async fn write(app: &App, actor: &Actor, command: Command) -> Result<()> {
     let proposal =
         Proposal { key: None, seen: app.raft.state().state.revision, actor: actor.clone(), command };
     match app.raft.propose(proposal, WRITE_TIMEOUT).await?.reply {
@@ -111,15 +145,16 @@ async fn check_unchanged(app: &App, actor: &Actor, before: &Target, digest: &str
 }
 
 /// Makes `staged` the VM's disks.
-async fn store(app: &App, target: &Target, staged: Staged) -> Result<()> {
+async fn store(app: &App, target: &Target, staged: Staged, disposal: Disposal) -> Result<()> {
     let Target { vm, epoch, .. } = *target;
     let placement = Placement { vm, epoch, cluster: app.raft.identity().cluster };
+    check_storage(app)?;
     let storage = app.hypervisor.storage();
     let turn =
         app.until_disks_are_offline(vm).await.map_err(|cause| Failure::new(Code::WrongState, cause))?;
     let committed = holm_vmm::task::spawn_blocking(move || {
         let _turn = turn;
-        storage.commit(placement, staged)
+        storage.commit(placement, staged, &disposal)
     });
     let committed = committed.await;
     let committed = committed.map_err(|error| Failure::new(Code::Internal, error.to_string()))?;
@@ -131,6 +166,10 @@ async fn store(app: &App, target: &Target, staged: Staged) -> Result<()> {
     })?;
     tracing::info!(%vm, %epoch, "stored the restored disk");
     Ok(())
+}
+
+fn check_storage(app: &App) -> Result<()> {
+    app.storage_problem().map_or(Ok(()), |problem| Err(Failure::new(Code::WrongState, problem)))
 }
 
 /// A placement whose disk may be replaced.
@@ -161,6 +200,12 @@ impl Target {
         let claim = record.claim.as_ref().filter(|claim| claim.node == app.raft.node_id());
         let Some(claim) = claim else { return refuse("is no longer on this node", "try again".to_owned()) };
         actions::check(state, VmAction::Restore, record)?;
+        check_storage(app)?;
+        let placement = Placement { vm, epoch: claim.epoch, cluster: app.raft.identity().cluster };
+        app.hypervisor
+            .storage()
+            .check_directory(placement)
+            .map_err(|error| Failure::new(Code::WrongState, chain(&error)))?;
         if record.status == VmStatus::Deleting || record.recovery.vacate.is_some() {
             return refuse("is leaving its node", format!("check `holm vm show {name}`"));
         }

@@ -1,8 +1,8 @@
 //! Starts, stops, reboots, pauses and resumes VMs.
 
-use holm_api::{RebootVm, StopVm};
-use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, WantPower};
-use holm_model::{Command, command, limits};
+use holm_api::{Code, RebootVm, StopVm};
+use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, Vm, WantPower};
+use holm_model::{Command, State, command, limits};
 
 use super::change;
 use crate::app::Shared;
@@ -17,6 +17,7 @@ pub async fn start(app: &Shared, intent: &Intent, name: &str) -> Result<Admitted
 
 pub async fn stop(app: &Shared, intent: &Intent, name: &str, body: &StopVm) -> Result<Admitted> {
     let stop = stop_mode("a forced stop", body.force, body.timeout_s)?;
+    refuse_stop_before_upgrade(&app.raft.state().state, intent, name)?;
     set_power(app, intent, name, WantPower::Off, false, stop).await
 }
 
@@ -29,6 +30,19 @@ pub async fn reboot(app: &Shared, intent: &Intent, name: &str, body: &RebootVm) 
 pub async fn set_paused(app: &Shared, intent: &Intent, name: &str, paused: bool) -> Result<Admitted> {
     let expected = intent.expected;
     change(app, intent, name, &|vm| Command::SetVmPaused(command::SetVmPaused { vm, paused, expected })).await
+}
+
+/// Before cluster version 7, a stop cannot cancel the start that follows a drain or a cold migration.
+fn refuse_stop_before_upgrade(state: &State, intent: &Intent, name: &str) -> Result<()> {
+    let is_held = |vm: &&Vm| vm.recovery.stopped_for.is_some() || state.migration_of(vm).is_some();
+    match intent.project.find_vm(state, name).ok().filter(is_held) {
+        Some(vm) if state.version() < 7 && state.starts_again(vm) && vm.task_state.is_none() => {
+            let detail = format!("VM `{}` is off only until its migration or its node's drain ends", vm.name);
+            Err(Failure::new(Code::WrongState, detail)
+                .hint("stop it after that, or run `holm cluster upgrade` first"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// `immediate` names the variant of the action that does not wait for the guest.

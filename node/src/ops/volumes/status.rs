@@ -20,6 +20,7 @@ pub fn status_of(volume: &Volume, size_gib: u64, users: &[&Vm]) -> &'static str 
     };
     match volume.file.problem {
         _ if volume.file.is_deleting => status::DELETING,
+        _ if volume.file.from_trash.is_some() => status::RESTORING,
         Some(FileProblem::Lost(_)) => status::LOST,
         Some(FileProblem::Missing) => status::MISSING,
         _ if !users.is_empty() => users.iter().find_map(change_of).unwrap_or(status::IN_USE),

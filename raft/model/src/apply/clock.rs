@@ -60,6 +60,10 @@ impl Cx<'_> {
         if let Some(turn) = self.state.reboot.as_mut().and_then(|run| run.turn.as_mut()) {
             turn.since = moved(turn.since, c.by_ms);
         }
+        for id in self.state.trash.keys().copied().collect::<Vec<_>>() {
+            let item = self.state.trash.get_mut(&id).expect("the item was just listed");
+            item.since = moved(item.since, c.by_ms);
+        }
         // A backup that seems to be in the future would never become too old.
         self.state.backups = self.state.backups.iter().map(|(vm, at)| (*vm, now.min(*at))).collect();
         if self.state.alerts.is_enabled() {

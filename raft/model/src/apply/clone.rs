@@ -20,11 +20,7 @@ use crate::values::reply::{Kind, Outcome, Reason};
 impl Cx<'_> {
     pub(super) fn clone_vm(&mut self, c: &CloneVm) -> Result<Outcome, Reason> {
         // The creation, the placement and the volumes each have checks of their own, and each needs the step before it.
-        let (state, events) = (self.state.clone(), self.events.len());
-        self.create_clone(c).inspect_err(|_| {
-            *self.state = state;
-            self.events.truncate(events);
-        })
+        self.all_or_nothing(&mut |cx| cx.create_clone(c))
     }
 
     fn create_clone(&mut self, c: &CloneVm) -> Result<Outcome, Reason> {
@@ -140,6 +136,14 @@ impl Cx<'_> {
 
     /// Records the end of the job that copies a clone's disks. The caller stores the VM.
     pub(super) fn end_clone_job(&mut self, vm: &mut Vm, job: &CloneDisks, result: &OperationResult) {
+        self.end_filling(vm, &job.disks, result);
+        if result.may_have_succeeded() {
+            self.event(Kind::Vm, vm.id, &vm.name, "cloned", codes::cloned_from(&job.source_name));
+        }
+    }
+
+    /// Records the end of a job that fills the `disks` of a new VM. The caller stores the VM.
+    pub(super) fn end_filling(&mut self, vm: &mut Vm, disks: &[CopiedDisk], result: &OperationResult) {
         if !result.may_have_succeeded() {
             // Another node would give the VM new disks. Everyone who ends a claim forgets a VM with this status.
             if vm.claim.is_none() {
@@ -153,13 +157,12 @@ impl Cx<'_> {
         if vm.recovery.vacate.is_none() {
             vm.task_state = (vm.power.want == WantPower::On).then_some(TaskState::PoweringOn);
         }
-        for disk in &job.disks {
+        for disk in disks {
             if let Some(volume) = self.state.volumes.get_mut(&VolumeId(disk.to.0)) {
                 (volume.file.confirmed_gib, volume.revision) = (disk.size_gib, self.revision);
                 volume.file.awaits_restore = false;
             }
         }
-        self.event(Kind::Vm, vm.id, &vm.name, "cloned", codes::cloned_from(&job.source_name));
     }
 
     /// Fails the clones of a VM that has lost its disks with its claim on `node`.

@@ -49,6 +49,9 @@ impl Cx<'_> {
             if before < 6 && c.to >= 6 {
                 self.record_existing_root_disks();
             }
+            if before < 7 && c.to >= 7 {
+                self.record_existing_files();
+            }
         }
         Ok(Outcome::Nothing)
     }

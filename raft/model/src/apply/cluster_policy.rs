@@ -9,6 +9,7 @@ use crate::records::cluster_policy::{
     AUTOSTART_WAIT_MS_MAX, FREEZE_MS_MAX, Freeze, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, MARGIN_MS_MAX,
     MARGIN_MS_MIN, MIGRATIONS_PER_NODE_MAX,
 };
+use crate::records::trash::TRASH_MS_MAX;
 use crate::values::codes;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -26,6 +27,7 @@ impl Cx<'_> {
                 0..=AUTOSTART_WAIT_MS_MAX,
                 &mut policy.autostart_wait_ms,
             ),
+            ("trash_ms", c.trash_ms, 0..=TRASH_MS_MAX, &mut policy.trash_ms),
         ] {
             let Some(given) = given else { continue };
             if !allowed.contains(&given) {

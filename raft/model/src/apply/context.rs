@@ -80,6 +80,7 @@ impl Cx<'_> {
                 | Kind::Operation
                 | Kind::Snapshot
                 | Kind::SecurityGroup
+                | Kind::Trash
         );
         is_owned.then(|| self.state.project_of(kind, id).unwrap_or(&self.actor.project).clone())
     }

@@ -59,7 +59,7 @@ impl Cx<'_> {
         self.check_node_space(node, gib)
     }
 
-    fn is_snapshot_name_taken(&self, vm: &Vm, name: &str) -> bool {
+    pub(super) fn is_snapshot_name_taken(&self, vm: &Vm, name: &str) -> bool {
         self.state.find_snapshot(vm, name).is_some_and(|found| found.state != SnapshotState::Deleting)
     }
 
@@ -225,13 +225,13 @@ impl Cx<'_> {
         (snapshot.state, snapshot.revision) = (state, self.revision);
     }
 
-    fn forget_snapshot(&mut self, vm: &mut Vm, id: SnapshotId) {
+    pub(super) fn forget_snapshot(&mut self, vm: &mut Vm, id: SnapshotId) {
         let snapshot = self.state.snapshots.remove(&id).expect("a VM's snapshots have records");
         vm.snapshots.ids.retain(|other| *other != id);
         self.release_snapshot(&snapshot);
     }
 
-    fn charge_snapshot(&mut self, snapshot: &Snapshot) {
+    pub(super) fn charge_snapshot(&mut self, snapshot: &Snapshot) {
         self.charge_node(snapshot.node, snapshot.space_gib());
         self.charge_project(&snapshot.project, snapshot.space_gib());
     }

@@ -52,6 +52,7 @@ pub fn begin_generation(
         is_complete,
         unseen,
         reservations: BTreeSet::new(),
+        adopted: BTreeSet::new(),
     });
     let rules = rules_of(state.version());
     let mut cx = Cx { state, at, actor: &actor, seen: kept, revision, rules, events: Vec::new() };
@@ -70,6 +71,7 @@ pub fn begin_generation(
             cx.state.alerts.last_id += LOST_ALERTS;
         }
         cx.end_jobs_after_recovery();
+        cx.distrust_trash();
         cx.doubt_mirrors();
         cx.date_vms_before_recovery();
         cx.hold_waiting_vms();

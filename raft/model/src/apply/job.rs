@@ -2,7 +2,8 @@
 
 use crate::apply::context::Cx;
 use crate::command::{DeleteVm, FinishJob};
-use crate::records::operation::{Job, JobResult, Operation, OperationResult, Work};
+use crate::records::disk_snapshot::TakeSnapshot;
+use crate::records::operation::{CloneDisks, Job, JobResult, Operation, OperationResult, RestoreDisks, Work};
 use crate::records::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, TaskState, Vm, WantPower};
 use crate::values::id::OperationId;
 use crate::values::limits;
@@ -52,9 +53,17 @@ impl Cx<'_> {
                 return Err(Reason::StaleReport);
             }
             JobResult::Done => OperationResult::Succeeded,
-            JobResult::Failed { reason } => OperationResult::Failed { reason: limits::clip(reason) },
+            JobResult::Failed { reason } | JobResult::NoSpace { reason } => {
+                OperationResult::Failed { reason: limits::clip(reason) }
+            }
         };
+        let is_scheduled = |job: &TakeSnapshot| self.state.snapshots[&job.snapshot].is_scheduled;
+        let may_make_space = matches!(c.result, JobResult::NoSpace { .. })
+            && matches!(operation.job(), Some(Job::Snapshot(job)) if is_scheduled(job));
         self.end_job(&operation, result);
+        if may_make_space {
+            self.retry_with_fewer_snapshots(self.target_vm(&operation));
+        }
         Ok(Outcome::Operation(c.operation))
     }
 
@@ -94,7 +103,22 @@ impl Cx<'_> {
 
             Job::Clone(job) => self.end_clone_job(vm, job, result),
             Job::Rebuild(job) => self.end_rebuild_job(vm, job, result),
+            Job::RestoreTrash(job) => self.end_trash_job(vm, job, result),
             Job::Image(_) => {}
+        }
+        // If the disks of a new VM have not arrived, its node then reports them as missing.
+        let creates_vm =
+            matches!(job, Job::Clone(_) | Job::RestoreTrash(RestoreDisks { creates_vm: true, .. }));
+        if *result == OperationResult::Succeeded || creates_vm && result.may_have_succeeded() {
+            let written = match job {
+                Job::Revert(job) => job.disks.iter().map(|disk| disk.id).collect(),
+                Job::Rebuild(_) => vec![vm.id.into()],
+                Job::Clone(CloneDisks { disks, .. }) | Job::RestoreTrash(RestoreDisks { disks, .. }) => {
+                    disks.iter().map(|disk| disk.to).collect()
+                }
+                Job::Snapshot(_) | Job::Image(_) => Vec::new(),
+            };
+            self.confirm_disks(vm, written);
         }
     }
 }

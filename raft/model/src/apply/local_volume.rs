@@ -30,6 +30,39 @@ impl Cx<'_> {
         Ok(Outcome::Volume(c.id))
     }
 
+    /// Creates a volume of the actor's project for a file that `node` has already.
+    pub(super) fn create_volume_on(&mut self, c: &CreateLocalVolume, node: NodeId) -> Result<(), Reason> {
+        self.create_volume_in(&self.actor.project, c, node)
+    }
+
+    pub(super) fn create_volume_in(
+        &mut self,
+        project: &str,
+        c: &CreateLocalVolume,
+        node: NodeId,
+    ) -> Result<(), Reason> {
+        self.check_project(project)?;
+        self.check_new_volumes(project, std::slice::from_ref(c))?;
+        self.check_disk_quota(project, c.size_gib)?;
+        self.check_node_space(node, c.size_gib)?;
+        self.insert_local_volume(project, c);
+        self.state.disks.get_mut(&c.id.into()).expect("it was just created").nodes = vec![node];
+        self.charge_node(node, c.size_gib);
+        Ok(())
+    }
+
+    /// Records that the file of a volume is on `node`.
+    pub(super) fn move_volume(&mut self, id: VolumeId, node: NodeId) -> Result<(), Reason> {
+        let (mut volume, Some(disk)) = self.volume_and_disk(id)? else { return Ok(()) };
+        self.check_node_space(node, disk.size_gib)?;
+        disk.nodes.iter().for_each(|former| self.release_node(*former, disk.size_gib));
+        self.charge_node(node, disk.size_gib);
+        (volume.file.problem, volume.file.image) = (None, None);
+        volume.file.confirmed_gib = volume.file.confirmed_gib.max(1);
+        self.put_local_volume(volume, Disk { nodes: vec![node], ..disk });
+        Ok(())
+    }
+
     pub(super) fn create_volume_from_image(&mut self, c: &CreateVolumeFromImage) -> Result<Outcome, Reason> {
         let image = self.state.images.get(&c.image).filter(|image| image.is_usable_by(&self.actor.project));
         let image = image.ok_or_else(|| not_found(Kind::Image, c.image))?;
@@ -189,6 +222,9 @@ impl Cx<'_> {
         if disk.nodes.is_empty() {
             self.forget_local_volume(&volume, &disk);
         } else if !volume.file.is_deleting {
+            let keeps = !volume.file.awaits_restore;
+            disk.nodes.iter().for_each(|node| self.trash_volume(volume.id, *node, keeps));
+            volume.file.from_trash.take().into_iter().for_each(|file| self.end_volume_restore(file, false));
             (volume.file.is_deleting, volume.file.problem) = (true, None);
             self.event(Kind::Volume, c.id, &volume.name, "deleting", "");
             self.put_local_volume(volume, disk);
@@ -224,6 +260,7 @@ impl Cx<'_> {
             VolumeReport::Present { size_gib } => {
                 file.confirmed_gib = file.confirmed_gib.max(*size_gib).clamp(1, disk.size_gib);
                 (file.problem, file.image) = (None, None);
+                file.from_trash.take().into_iter().for_each(|file| self.end_volume_restore(file, true));
             }
             VolumeReport::Missing if file.confirmed_gib > 0 => file.problem = Some(FileProblem::Missing),
             VolumeReport::Failed { reason } => file.problem = Some(FileProblem::Failed(limits::clip(reason))),
@@ -265,7 +302,7 @@ impl Cx<'_> {
     pub(super) fn lose_volume(&mut self, id: VolumeId, node: NodeId, lost_with: &str) {
         let Ok((mut volume, Some(disk))) = self.volume_and_disk(id) else { return };
         self.release_node(node, disk.size_gib);
-        volume.file.problem = Some(FileProblem::Lost(lost_with.to_owned()));
+        (volume.file.problem, volume.file.from_trash) = (Some(FileProblem::Lost(lost_with.to_owned())), None);
         self.event(Kind::Volume, id, &volume.name, "lost", codes::volume_lost(&volume.name, &lost_with));
         self.put_local_volume(volume, Disk { nodes: Vec::new(), ..disk });
     }

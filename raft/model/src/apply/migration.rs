@@ -1,12 +1,14 @@
 //! The life of a migration. The reservation and the hand-over follow rule 21 of FENCING.md.
 
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
+use crate::apply::trash_intake::Leaving;
 use crate::command::{BeginMigration, FailMigration, FinishMigration, HandOver, ReserveMigration};
 use crate::records::node::Node;
 use crate::records::operation::{
     Arrival, MAX_PAUSE_MS_MAX, Migration, MigrationRequest, Operation, OperationResult, RATE_BYTES_PER_S_MIN,
     Work,
 };
+use crate::records::trash::Cause;
 use crate::records::vm::{Claim, TaskState, Unconfirmed, Vm, WantPower};
 use crate::rules::actions::VmAction;
 use crate::rules::feasible::devices_for;
@@ -88,6 +90,9 @@ impl Cx<'_> {
         let claim = Claim { resources: source.resources.clone(), ..reserved };
         self.uncount_claim(vm.id, &source);
         self.count_claim(vm.id, &claim);
+        let left = Leaving { cause: Cause::Migrated, keeps: true, volumes: vm.spec.volumes.clone() };
+        self.trash_placement(&vm, &source, &left);
+        vm.root.adopted_from = None;
         if vm.mirror.is_none() {
             self.move_stored_disks(&vm, from, to);
         }

@@ -87,6 +87,7 @@ impl Cx<'_> {
                 cloned_at: None,
                 key: None,
                 witness: false,
+                storage_accepted: None,
                 created_at: self.at,
                 revision: self.revision,
             },
@@ -316,6 +317,7 @@ impl Cx<'_> {
         }
         self.state.nodes.remove(&node.id);
         self.settle_mirrors_on(node.id);
+        self.forget_files_of(node.id);
         self.event(Kind::Node, node.id, &node.name, "removed", "");
         self.leave_rotation(node.id);
         self.account_for(node.id);

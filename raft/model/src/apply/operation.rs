@@ -1,9 +1,11 @@
 //! The life of an operation. Each `match` on [`Work`] here is a decision that a new kind must make.
 
 use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
+use crate::apply::trash_intake::Leaving;
 use crate::command::{AdvanceOperation, CancelOperation, DeleteVm, Milestone};
 use crate::records::mirror::MirrorWork;
 use crate::records::operation::{End, FINISHED_MAX, Operation, OperationResult, Target, Work};
+use crate::records::trash::Cause;
 use crate::records::vm::{Vm, WantPower};
 use crate::values::codes;
 use crate::values::id::{NodeId, OperationId, Revision};
@@ -38,7 +40,11 @@ impl Cx<'_> {
     /// Ends the operation that is running on `vm`, if there is one. The caller stores the VM.
     pub(super) fn end_operation(&mut self, vm: &mut Vm, result: OperationResult) {
         let Some(id) = vm.operation.take() else { return };
-        self.end_reservation(vm);
+        if let Some(reserved) = self.end_reservation(vm) {
+            // The source has everything that the destination has received.
+            let partial = Leaving { cause: Cause::Left, keeps: false, volumes: vm.spec.volumes.clone() };
+            self.trash_placement(vm, &reserved, &partial);
+        }
         self.remove_old_operations();
         self.event(Kind::Operation, id, &vm.name, result.state().as_str(), "");
         if let Some(job) = self.state.operations.get(&id).and_then(Operation::job).cloned() {
@@ -60,7 +66,10 @@ impl Cx<'_> {
             }
             // These have their own commands.
             (_, Work::Migration(_) | Work::Mirror(_)) => return Err(Reason::StaleReport),
-            (Milestone::Commit, _) => self.change_operation(c.operation).is_committing = true,
+            (Milestone::Commit, _) => {
+                self.change_operation(c.operation).is_committing = true;
+                self.trash_replaced(&operation);
+            }
             (Milestone::Succeed, Work::Restore(_)) => {
                 let mut vm = self.target_vm(&operation);
                 self.finish_restore(&mut vm);

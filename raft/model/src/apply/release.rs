@@ -2,8 +2,12 @@
 
 use crate::apply::context::{Cx, wrong_state};
 use crate::apply::policy::subtract;
+use crate::apply::trash_intake::Leaving;
 use crate::command::{ReleaseCause, Released};
-use crate::records::vm::{Claim, Fault, HostReason, MAX_BUILD_HOSTS, TaskState, Vm, VmStatus, WantPower};
+use crate::records::trash::Cause;
+use crate::records::vm::{
+    Claim, Fault, HostReason, MAX_BUILD_HOSTS, RootDisk, TaskState, Vm, VmStatus, WantPower,
+};
 use crate::rules::quota::usage_of;
 use crate::rules::required_node::required_node;
 use crate::state::host_names;
@@ -83,6 +87,13 @@ impl Cx<'_> {
     /// Ends the VM's claim on its node, and the moves and restarts planned there. The caller stores the VM.
     pub(super) fn end_claim(&mut self, vm: &mut Vm) {
         let disk_epoch = vm.disk_epoch();
+        if let Some(claim) = vm.claim.as_ref().filter(|_| vm.status != VmStatus::Deleting) {
+            self.trash_placement(
+                vm,
+                claim,
+                &Leaving { cause: Cause::Left, keeps: self.may_have_data(vm), volumes: Vec::new() },
+            );
+        }
         let Some(claim) = vm.claim.take() else { return };
         self.end_operation_on_lost_node(vm, claim.node);
         self.fail_clones_of(vm.id, claim.node);
@@ -92,6 +103,7 @@ impl Cx<'_> {
         } else {
             self.end_snapshots(vm);
             self.end_mirror(vm);
+            vm.root = RootDisk { is_purged: vm.root.is_purged, ..RootDisk::default() };
         }
         vm.pending = None;
         vm.recovery.vacate = None;
@@ -132,6 +144,7 @@ impl Cx<'_> {
     /// Removes the record of a VM that holds no claim.
     pub(super) fn forget_vm(&mut self, vm: &Vm) {
         debug_assert!(vm.claim.is_none(), "a claim outlives its VM");
+        self.trash_copies(vm, None);
         if vm.mirror.is_some() {
             let mut vm = vm.clone();
             self.end_snapshots(&mut vm);
@@ -168,6 +181,16 @@ impl Cx<'_> {
         self.place_operation(&vm);
         self.record_root_disk(&vm);
         self.settle_mirror(&mut vm);
+        self.trash_copies(&vm, vm.mirror.as_deref());
+        if self.knows(8) {
+            // DRBD notices a lost file of a copy, and takes the data from the other one.
+            if vm.keeps_disks() && vm.spec.size.disk_gib > 0 {
+                vm.root.confirm();
+            } else if vm.claim.is_none() {
+                vm.root = RootDisk::default();
+            }
+            self.settle_disk_fault(&mut vm);
+        }
         vm.updated_at = self.at;
         vm.revision = self.revision;
         let task_before = self.state.vms.get(&vm.id).and_then(|before| before.task_state);

@@ -54,6 +54,10 @@ impl Cx<'_> {
             self.finish_restore(&mut vm);
             (vm.power.run, vm.power.want) = (report.run, WantPower::On);
         }
+        let has_run =
+            matches!(state, ObservedState::Running | ObservedState::Paused | ObservedState::GuestOff);
+        // A guest keeps running after its file was removed, so this does not end `is_missing`.
+        vm.root.exists |= has_run && self.knows(8) && vm.spec.size.disk_gib > 0;
         // A report about an earlier run says nothing about the current run.
         if vm.status != VmStatus::Deleting && report.run == vm.power.run {
             self.follow(&mut vm, c, state);

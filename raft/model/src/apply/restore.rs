@@ -10,6 +10,7 @@ use crate::records::vm::{
 use crate::rules::actions::VmAction;
 use crate::values::codes;
 use crate::values::defaults::is_default;
+use crate::values::id::DiskId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Digest;
@@ -69,6 +70,10 @@ impl Cx<'_> {
         vm.restored =
             restore.request.place.as_ref().map(|_| Restored { operation: operation.id, run: vm.power.run });
         let volumes = restore.request.volumes.clone();
+        let filled = volumes.iter().filter_map(|one| self.state.volume_for_restore(vm, one, &volumes));
+        let root = restore.request.disk_sha256.as_ref().map(|_| vm.id.into());
+        let written: Vec<DiskId> = filled.map(|volume| volume.id.into()).chain(root).collect();
+        self.confirm_disks(vm, written);
         self.finish_restored_volumes(vm, &volumes);
         self.end_operation(vm, OperationResult::Succeeded);
         self.event(Kind::Vm, vm.id, &vm.name, "restored", "");

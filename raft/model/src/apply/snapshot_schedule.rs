@@ -108,6 +108,20 @@ impl Cx<'_> {
         fits
     }
 
+    /// Deletes the oldest snapshot that the next one would replace, after the file system had no space for that one. The
+    /// schedule is then due again.
+    pub(super) fn retry_with_fewer_snapshots(&mut self, mut vm: Vm) {
+        let Some(keep) = vm.snapshots.schedule.as_ref().map(|schedule| schedule.keep) else { return };
+        let Some(oldest) = expired(self.state, &vm, (keep - 1).max(1)).last().map(|oldest| oldest.id) else {
+            return;
+        };
+        self.retire_snapshot(&vm, oldest);
+        if let Some(schedule) = &mut vm.snapshots.schedule {
+            schedule.last_at.0 = self.at.0.saturating_sub(u64::from(schedule.every_s) * 1_000);
+        }
+        self.put_vm(vm);
+    }
+
     /// Updates the schedule at the end of one of its snapshots. A cancelled snapshot is skipped. The caller stores the VM.
     pub(super) fn end_scheduled_snapshot(&mut self, vm: &mut Vm, result: &OperationResult) {
         let Some(schedule) = &mut vm.snapshots.schedule else { return };

@@ -92,6 +92,7 @@ impl Cx<'_> {
             mirror: None,
             unconfirmed: None,
             has_failed_rebuild: false,
+            root: Default::default(),
             created_at: self.at,
             updated_at: self.at,
             revision: self.revision,
@@ -238,7 +239,7 @@ impl Cx<'_> {
         let what = match (c.want, c.reboot) {
             (WantPower::On, false) => self.power_on(&mut vm, c.admitted)?,
             (WantPower::On, true) => power_cycle(&mut vm, c.stop)?,
-            (WantPower::Off, false) if self.keep_off_after_job(&mut vm, c.stop) => "stopping",
+            (WantPower::Off, false) if self.cancel_planned_start(&mut vm, c.stop) => "stopping",
             (WantPower::Off, false) => power_off(&mut vm, c.stop)?,
             (WantPower::Off, true) => return Err(invalid("reboot", codes::reboot_with_power_off())),
         };
@@ -247,13 +248,18 @@ impl Cx<'_> {
         Ok(Outcome::Vm(c.vm))
     }
 
-    /// Cancels the start that would follow the VM's job. Returns whether there was one.
-    fn keep_off_after_job(&mut self, vm: &mut Vm, stop: StopMode) -> bool {
-        let operation = self.state.operation_on(vm).filter(|operation| operation.starts_vm);
-        let Some(id) = operation.map(|operation| operation.id) else { return false };
-        self.change_operation(id).starts_vm = false;
-        vm.power.stop = stop;
-        true
+    /// Cancels the start that would follow the VM's operation or its node's drain. Returns whether there was one.
+    fn cancel_planned_start(&mut self, vm: &mut Vm, stop: StopMode) -> bool {
+        let operation = self.state.operation_on(vm).filter(|operation| operation.starts_vm).map(|it| it.id);
+        let by_drain = vm.recovery.stopped_for.take_if(|_| self.knows(8));
+        if let Some(id) = operation {
+            self.change_operation(id).starts_vm = false;
+        }
+        let was_planned = operation.is_some() || by_drain.is_some();
+        if was_planned {
+            vm.power.stop = stop;
+        }
+        was_planned
     }
 
     pub(super) fn power_on(&mut self, vm: &mut Vm, judged: Option<Revision>) -> Result<&'static str, Reason> {
@@ -308,6 +314,11 @@ impl Cx<'_> {
     }
 
     pub(super) fn delete_vm(&mut self, c: &DeleteVm) -> Result<Outcome, Reason> {
+        self.check_delete_vm(c)?;
+        self.discard_vm(c)
+    }
+
+    pub(super) fn check_delete_vm(&self, c: &DeleteVm) -> Result<(), Reason> {
         let vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
         self.check_action(VmAction::Delete, &vm)?;
@@ -315,7 +326,7 @@ impl Cx<'_> {
         if vm.status != VmStatus::Deleting && vm.used_volumes().any(|volume| vm.mirrors(volume.into())) {
             self.check_has_current_copy(&vm)?;
         }
-        self.discard_vm(c)
+        Ok(())
     }
 
     /// Deletes a VM even if it is protected.
@@ -326,6 +337,8 @@ impl Cx<'_> {
             return Ok(Outcome::Vm(c.vm));
         }
         self.end_operation(&mut vm, OperationResult::VmDeleted);
+        self.trash_deleted_vm(&vm);
+        vm.root.was_on = self.knows(8) && vm.power.want == WantPower::On;
         vm.restored = None;
         vm.status = VmStatus::Deleting;
         vm.task_state = Some(TaskState::Deleting);

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::alert::{AlertKey, Channel};
+use crate::records::alert::{AlertKey, AlertKind, Channel};
 use crate::values::id::{NodeId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 
@@ -70,4 +70,11 @@ pub struct Delivered {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordBackup {
     pub vm: VmId,
+}
+
+impl ChangeAlerts {
+    pub(super) fn has_kind_of_version_7(&self) -> bool {
+        let mut kinds = self.raise.iter().chain(&self.resolve).map(|((kind, _), _)| kind);
+        kinds.any(|kind| matches!(kind, AlertKind::DiskMissing | AlertKind::SnapshotsFailing))
+    }
 }

@@ -28,6 +28,9 @@ pub struct SetClusterPolicy {
     pub migration_rate_bytes_per_s: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationPolicy>,
+    /// Zero turns the trash off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trash_ms: Option<u64>,
     #[serde(default)]
     pub expected: Option<Revision>,
 }

@@ -159,6 +159,15 @@ impl Command {
             Self::AddSubnet(_) => "AddSubnet",
             Self::RemoveSubnet(_) => "RemoveSubnet",
             Self::ConfirmVm(_) => "ConfirmVm",
+            Self::PurgeVm(_) => "PurgeVm",
+            Self::PurgeVolume(_) => "PurgeVolume",
+            Self::RestoreTrash(_) => "RestoreTrash",
+            Self::EmptyTrash(_) => "EmptyTrash",
+            Self::ReportTrash(_) => "ReportTrash",
+            Self::ReportFiles(_) => "ReportFiles",
+            Self::AdoptOrphan(_) => "AdoptOrphan",
+            Self::DeleteOrphan(_) => "DeleteOrphan",
+            Self::AcceptStorage(_) => "AcceptStorage",
         }
     }
 }

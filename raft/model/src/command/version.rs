@@ -4,6 +4,7 @@
 use crate::command::{CellVmReport, Command, CreateVm, MoveStep, NewPort};
 use crate::records::cell_vm::MovePhase;
 use crate::records::network::NetworkKind;
+use crate::records::operation::JobResult;
 use crate::values::defaults::is_default;
 use crate::values::message::Message;
 
@@ -14,6 +15,12 @@ impl Command {
     pub fn needs_version(&self) -> u32 {
         match self {
             Self::RaiseVersion(raise) => raise.to,
+            Self::PurgeVm(_) | Self::PurgeVolume(_) | Self::RestoreTrash(_) | Self::EmptyTrash(_) => 7,
+            Self::ReportTrash(_) | Self::ReportFiles(_) => 7,
+            Self::AdoptOrphan(_) | Self::DeleteOrphan(_) | Self::AcceptStorage(_) => 7,
+            Self::SetClusterPolicy(policy) if policy.trash_ms.is_some() => 7,
+            Self::FinishJob(job) if matches!(job.result, JobResult::NoSpace { .. }) => 7,
+            Self::ChangeAlerts(changes) if changes.has_kind_of_version_7() => 7,
             Self::CreateNetwork(network) if matches!(&network.kind, NetworkKind::Bridge(bridge) if bridge.unmanaged_only) => {
                 6
             }

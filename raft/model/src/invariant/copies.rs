@@ -12,8 +12,10 @@ pub fn check(state: &State) -> Result<(), String> {
             Some(Job::Clone(job)) => Some(job.source),
             _ => None,
         };
-        let is_consistent =
-            vm.clone_of == copied_from && (copied_from.is_none() || vm.status == VmStatus::Build);
+        let is_filled = state.operation_on(vm).and_then(Operation::job).is_some_and(Job::creates_vm);
+        let is_consistent = vm.clone_of.is_some() == is_filled
+            && copied_from.is_none_or(|source| vm.clone_of == Some(source))
+            && (!is_filled || vm.status == VmStatus::Build);
         if vm.status != VmStatus::Deleting && !is_consistent {
             return Err(format!("VM {}: it is an incomplete clone exactly while its job runs", vm.name));
         }

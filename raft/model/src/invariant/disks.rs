@@ -19,5 +19,14 @@ pub fn check(state: &State) -> Result<(), String> {
             return Err(format!("VM {}: the record of its root disk differs", vm.name));
         }
     }
-    Ok(())
+    for vm in state.vms.values() {
+        let has_place = vm.claim.is_some() || vm.keeps_disks();
+        if vm.root.is_missing && !vm.root.exists || vm.root.exists && !has_place {
+            return Err(format!("VM {}: its root disk is {:?}", vm.name, vm.root));
+        }
+    }
+    match state.trash.values().find(|item| !state.nodes.contains_key(&item.node)) {
+        Some(item) => Err(format!("item {} in the trash: its node does not exist", item.id)),
+        None => Ok(()),
+    }
 }

@@ -36,6 +36,10 @@ pub enum AlertKind {
     VmFailedOver,
     VmUnprotected,
     BackupTooOld,
+    /// From cluster version 7.
+    DiskMissing,
+    /// From cluster version 7.
+    SnapshotsFailing,
 }
 
 impl AlertKind {
@@ -51,6 +55,8 @@ impl AlertKind {
             Self::VmFailedOver => "vm-failed-over",
             Self::VmUnprotected => "vm-unprotected",
             Self::BackupTooOld => "backup-too-old",
+            Self::DiskMissing => "disk-missing",
+            Self::SnapshotsFailing => "snapshots-failing",
         }
     }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::records::mirror::ReplicationPolicy;
+use crate::records::trash::DEFAULT_TRASH_MS;
 use crate::values::defaults::is_default;
 use crate::values::id::{NodeId, Revision, Timestamp};
 
@@ -46,6 +47,17 @@ pub struct ClusterPolicy {
     pub migration_rate_bytes_per_s: Option<u64>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub replication: ReplicationPolicy,
+    /// How long the trash keeps an item. Zero turns it off.
+    #[serde(default = "default_trash_ms", skip_serializing_if = "is_default_trash_ms")]
+    pub trash_ms: u64,
+}
+
+fn default_trash_ms() -> u64 {
+    DEFAULT_TRASH_MS
+}
+
+fn is_default_trash_ms(ms: &u64) -> bool {
+    *ms == DEFAULT_TRASH_MS
 }
 
 fn one() -> u32 {
@@ -74,6 +86,7 @@ impl Default for ClusterPolicy {
             migrations_per_node: 1,
             migration_rate_bytes_per_s: None,
             replication: ReplicationPolicy::default(),
+            trash_ms: DEFAULT_TRASH_MS,
         }
     }
 }

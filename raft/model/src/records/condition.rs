@@ -15,6 +15,8 @@ pub const DISK_FULL: &str = "DiskFull";
 pub const DISK_READ_ONLY: &str = "DiskReadOnly";
 /// A disk does not answer.
 pub const DISK_HUNG: &str = "DiskHung";
+/// The directory of the VMs is not on the file system that the node has used so far. From cluster version 7.
+pub const STORAGE_UNRECOGNISED: &str = "StorageUnrecognised";
 /// The node is to run real VMs, and its hypervisor cannot.
 pub const KVM_MISSING: &str = "KvmMissing";
 /// Two hosts report as this node. Found by the cluster.
@@ -23,8 +25,15 @@ pub const IDENTITY_CLONED: &str = "IdentityCloned";
 pub const INVENTORY_BELOW_ALLOCATIONS: &str = "InventoryBelowAllocations";
 
 /// Conditions that keep new VMs away from a node: a VM would fail there, or take what other VMs hold.
-pub const REFUSING: &[&str] =
-    &[DISK_FULL, DISK_READ_ONLY, DISK_HUNG, KVM_MISSING, IDENTITY_CLONED, INVENTORY_BELOW_ALLOCATIONS];
+pub const REFUSING: &[&str] = &[
+    DISK_FULL,
+    DISK_READ_ONLY,
+    DISK_HUNG,
+    STORAGE_UNRECOGNISED,
+    KVM_MISSING,
+    IDENTITY_CLONED,
+    INVENTORY_BELOW_ALLOCATIONS,
+];
 
 /// How long only one host must have used an identity before it is no longer reported as cloned.
 pub const CLONE_QUIET_MS: u64 = 60_000;

@@ -89,6 +89,9 @@ pub struct Node {
     /// Whether the node votes and holds no VMs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub witness: bool,
+    /// The latest request to use the file system that the node has now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage_accepted: Option<Revision>,
     pub created_at: Timestamp,
     pub revision: Revision,
 }

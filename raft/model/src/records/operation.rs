@@ -21,7 +21,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use uuid::Uuid;
 
-pub use self::copy::{CaptureImage, CloneDisks, CopiedDisk, RebuildRoot, SourceSnapshot};
+pub use self::copy::{
+    CaptureImage, CloneDisks, CopiedDisk, GuestOrigin, RebuildRoot, RestoreDisks, SourceSnapshot,
+};
 pub use self::job::{Job, JobResult};
 pub use self::migration::{
     Arrival, COLD_RETRY_MS, DEFAULT_MAX_PAUSE_MS, MAX_PAUSE_MS_MAX, Migration, MigrationCause,
@@ -214,6 +216,7 @@ impl Work {
         "clone",
         "rebuild",
         "image",
+        "trash-restore",
         "migration",
         "resync",
         "verify",

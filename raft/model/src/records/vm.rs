@@ -24,6 +24,7 @@ mod power;
 mod recovery;
 mod rescue;
 mod restore;
+mod root;
 mod spec;
 mod unconfirmed;
 
@@ -49,6 +50,7 @@ pub use self::rescue::Rescue;
 pub use self::restore::{
     Origin, PREDECESSORS_MAX, Predecessor, Restore, RestoreRequest, Restored, RestoredVolume, UNKNOWN_DIGEST,
 };
+pub use self::root::RootDisk;
 pub use self::spec::{Availability, DiskLoss, OnNoHost, RestartPolicy, VmPolicies, VmSpec};
 pub use self::unconfirmed::Unconfirmed;
 
@@ -117,7 +119,7 @@ pub struct Vm {
     /// A change of hardware that the VM's node has not confirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending: Option<Box<PendingHardware>>,
-    /// While the VM is a clone whose disks are incomplete: its source.
+    /// While a job fills the disks of a new VM: the VM that it is cloned from, or that had these disks before the trash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clone_of: Option<VmId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -129,6 +131,9 @@ pub struct Vm {
     /// The latest rebuild did not succeed, and nobody has started, stopped or rebooted the VM since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_failed_rebuild: bool,
+    /// Always the default before cluster version 7.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub root: RootDisk,
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub revision: Revision,

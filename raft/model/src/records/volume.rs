@@ -11,7 +11,7 @@ use std::fmt;
 
 use crate::values::codes;
 use crate::values::defaults::is_default;
-use crate::values::id::{ImageId, Revision, Timestamp, VolumeId};
+use crate::values::id::{DiskId, ImageId, Revision, Timestamp, TrashId, VolumeId};
 use crate::values::message::Message;
 
 /// The length of a virtio disk's serial number.
@@ -68,6 +68,7 @@ impl Volume {
     pub fn check_usable(&self) -> Result<(), Message> {
         match &self.file.problem {
             _ if self.file.is_deleting => Err(codes::volume_being_deleted(&self.name)),
+            _ if self.file.from_trash.is_some() => Err(codes::volume_being_restored(&self.name)),
             Some(FileProblem::Lost(node)) => Err(codes::volume_lost(&self.name, node)),
             _ => Ok(()),
         }
@@ -108,6 +109,16 @@ pub struct VolumeFile {
     /// Whether a restore or a clone has created the volume and not filled it yet. Such a volume is deleted with its VM.
     #[serde(skip_serializing_if = "is_default")]
     pub awaits_restore: bool,
+    /// The file in the trash that becomes this volume, until the node has moved it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from_trash: Option<TrashedFile>,
+}
+
+/// One disk of an item in the trash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrashedFile {
+    pub item: TrashId,
+    pub disk: DiskId,
 }
 
 /// Why the file of a local volume is not as its record describes it.

@@ -8,6 +8,7 @@ mod table;
 pub use self::phase::VmPhase;
 pub use self::table::{Row, TABLE, VmAction};
 use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
+use crate::rules::disk_faults::{obstacle_to_copy, obstacle_to_start, unrecognised_storage};
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -28,6 +29,10 @@ pub enum Condition {
     InError,
     /// A job has stopped the VM and will start it again.
     StartsAfterJob,
+    /// A cold migration has stopped the VM and will start it again.
+    StartsAfterMigration,
+    /// A drain has stopped the VM, and its end will start it again.
+    StartsAfterDrain,
 }
 
 /// A fact that an action needs in every phase.
@@ -43,6 +48,12 @@ pub enum Requirement {
     VolumesFilled,
     /// No clone is copying the VM's disks.
     NoUnfinishedClone,
+    /// No disk that the guest needs is missing.
+    DisksPresent,
+    /// The files of all disks are as their records describe them.
+    DisksMatch,
+    /// The VM's node has the file system that it expects.
+    StorageRecognised,
 }
 
 impl VmAction {
@@ -65,6 +76,8 @@ impl Condition {
             Self::CanRetry => is_off || !vm.excluded.is_empty(),
             Self::InError => vm.status == VmStatus::Error,
             Self::StartsAfterJob => state.operation_on(vm).is_some_and(|operation| operation.starts_vm),
+            Self::StartsAfterMigration => state.version() >= 7 && Self::StartsAfterJob.holds(state, vm),
+            Self::StartsAfterDrain => state.version() >= 7 && vm.recovery.stopped_for.is_some(),
         }
     }
 }
@@ -79,6 +92,9 @@ impl Requirement {
             }
             Self::VolumesFilled => state.local_volumes_of(vm).all(|(volume, _)| volume.file.image.is_none()),
             Self::NoUnfinishedClone => state.cloning_of(vm).is_none(),
+            Self::DisksPresent => obstacle_to_start(state, vm).is_none(),
+            Self::StorageRecognised => unrecognised_storage(state, vm).is_none(),
+            Self::DisksMatch => obstacle_to_copy(state, vm).is_none(),
             Self::InCell => state.top.is_some(),
             Self::InRescue => VmPhase::additional(state, vm).any(|phase| phase == VmPhase::Rescued),
         }
@@ -96,6 +112,9 @@ impl Requirement {
                 let copy = state.cloning_of(vm).expect("the requirement is not met");
                 codes::vm_being_cloned(&name, &copy.target.name, &copy.id)
             }
+            Self::DisksPresent => obstacle_to_start(state, vm).unwrap_or_default(),
+            Self::StorageRecognised => unrecognised_storage(state, vm).unwrap_or_default(),
+            Self::DisksMatch => obstacle_to_copy(state, vm).unwrap_or_default(),
             Self::InCell => codes::vm_not_in_a_cell(&name),
             Self::InRescue => codes::vm_not_rescued(&name),
         }

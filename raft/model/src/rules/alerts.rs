@@ -6,6 +6,7 @@ use crate::records::alert::{AlertKey, AlertKind, NO_BACKUP_TAG, Subject};
 use crate::records::cell::Cell;
 use crate::records::node::Node;
 use crate::records::vm::{Vm, VmStatus};
+use crate::rules::disk_faults::{missing_besides_vms, missing_disk, obstacle_to_copy};
 use crate::rules::names::qualified_name;
 use crate::rules::replication::{ProtectionState, protection};
 use crate::state::replicated::State;
@@ -18,8 +19,15 @@ pub const PLANNED_WORK_MS: u64 = 3_600_000;
 /// How far below the threshold the use of a disk must fall to resolve its alert.
 const DISK_MARGIN_PERCENT: u8 = 2;
 
-const NODE_KINDS: [AlertKind; 3] = [AlertKind::NodeDown, AlertKind::NodeUnusable, AlertKind::DiskFilling];
-const VM_KINDS: [AlertKind; 3] = [AlertKind::VmFailed, AlertKind::VmUnprotected, AlertKind::BackupTooOld];
+const NODE_KINDS: [AlertKind; 4] =
+    [AlertKind::DiskMissing, AlertKind::NodeDown, AlertKind::NodeUnusable, AlertKind::DiskFilling];
+const VM_KINDS: [AlertKind; 5] = [
+    AlertKind::DiskMissing,
+    AlertKind::SnapshotsFailing,
+    AlertKind::VmFailed,
+    AlertKind::VmUnprotected,
+    AlertKind::BackupTooOld,
+];
 
 /// The leader's inputs that are not in the state.
 #[derive(Clone, Debug, Default)]
@@ -65,6 +73,9 @@ fn of_node(state: &State, readings: &Readings, kind: AlertKind, node: &Node) -> 
             None => Verdict::Clear,
         },
         AlertKind::DiskFilling => of_disk(state, readings, node),
+        AlertKind::DiskMissing if state.has_trash() => {
+            missing_besides_vms(state, node.id).next().map_or(Verdict::Clear, Verdict::Problem)
+        }
         _ => Verdict::Clear,
     }
 }
@@ -95,8 +106,16 @@ fn of_vm(state: &State, now: Timestamp, kind: AlertKind, vm: &Vm) -> Verdict {
         AlertKind::VmFailed | AlertKind::VmFailedOver if !is_settled => Verdict::Undecided,
         AlertKind::VmUnprotected => of_copies(state, now, vm),
         AlertKind::BackupTooOld => of_backup(state, now, vm),
+        AlertKind::DiskMissing => missing_disk(state, vm).map_or(Verdict::Clear, Verdict::Problem),
+        AlertKind::SnapshotsFailing if state.has_trash() => of_schedule(state, vm),
         _ => Verdict::Clear,
     }
+}
+
+fn of_schedule(state: &State, vm: &Vm) -> Verdict {
+    let Some(schedule) = &vm.snapshots.schedule else { return Verdict::Clear };
+    let cause = obstacle_to_copy(state, vm).or_else(|| Some(schedule.failure.as_ref()?.reason.clone()));
+    cause.map_or(Verdict::Clear, |cause| Verdict::Problem(codes::alert_snapshots_failing(&name(vm), &cause)))
 }
 
 /// The message of an alert about a VM in ERROR.
@@ -164,6 +183,7 @@ pub fn recovery(state: &State, (kind, subject): AlertKey) -> Message {
             (Some(node), AlertKind::DiskFilling) => {
                 codes::alert_disk_has_space(&node.name, &state.alerts.policy.disk_percent)
             }
+            (Some(node), AlertKind::DiskMissing) => codes::alert_no_disk_missing(&node.name),
             (Some(node), _) => codes::alert_node_usable(&node.name),
         },
         Subject::Cell(cell) => match state.cells.cells.get(&cell) {
@@ -180,6 +200,8 @@ pub fn recovery(state: &State, (kind, subject): AlertKey) -> Message {
 fn recovery_of_vm(state: &State, kind: AlertKind, vm: &Vm) -> Message {
     let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
     match (kind, node) {
+        (AlertKind::DiskMissing, _) => codes::alert_no_disk_missing(&name(vm)),
+        (AlertKind::SnapshotsFailing, _) => codes::alert_snapshots_not_failing(&name(vm)),
         (AlertKind::VmUnprotected, _) if vm.spec.policies.is_replicated => {
             codes::alert_vm_protected(&name(vm))
         }

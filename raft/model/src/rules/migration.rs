@@ -2,8 +2,10 @@
 
 use crate::records::disk_snapshot::SnapshotState;
 use crate::records::node::Node;
+use crate::records::node_files::Orphan;
 use crate::records::operation::Migration;
 use crate::records::vm::{Vm, VmStatus, WantPower};
+use crate::rules::disk_faults::describe_orphan;
 use crate::rules::feasible::{capacity, claim_of, compute_status, devices_for, group_members, server_group};
 use crate::rules::firewall;
 use crate::rules::names::qualified_name;
@@ -80,6 +82,11 @@ pub fn check_destination(state: &State, vm: &Vm, node: &Node) -> Result<(), (&'s
         return Err(("RequestedNode", codes::migration_to_own_node()));
     }
     compute_status(node).map_err(|refusal| ("ComputeStatus", refusal))?;
+    let is_own =
+        |orphan: &&Orphan| orphan.id == vm.id.0 || vm.spec.volumes.iter().any(|volume| volume.0 == orphan.id);
+    if let Some(orphan) = state.files.get(&node.id).and_then(|files| files.orphans.iter().find(is_own)) {
+        return Err(("Orphans", describe_orphan(state, node.id, orphan)));
+    }
     check_migration(state, vm, node.id).map_err(|refusal| ("Replication", refusal))?;
     firewall::check_node(vm, node).map_err(|refusal| ("Networks", refusal))?;
     if let Some((group, members)) = group_members(state, node.id, vm) {

@@ -12,7 +12,9 @@ impl State {
     pub(crate) fn clonings_of(&self, source: VmId, node: NodeId) -> impl Iterator<Item = &Operation> {
         let building = self.building.range((node, VmId(Uuid::nil()))..=(node, VmId(Uuid::max())));
         let clones = building.map(|(_, id)| &self.vms[id]).filter(move |vm| vm.clone_of == Some(source));
-        clones.filter_map(|clone| self.operation_on(clone))
+        clones
+            .filter_map(|clone| self.operation_on(clone))
+            .filter(|it| matches!(it.job(), Some(Job::Clone(_))))
     }
 
     /// A running operation that copies the disks of `source` into a clone.

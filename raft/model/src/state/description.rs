@@ -26,6 +26,7 @@ impl State {
             rescue: _,
             has_failed_rebuild: _,
             // The placement and the disks.
+            root: _,
             claim: _,
             destination: _,
             handed_over: _,

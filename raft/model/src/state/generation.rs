@@ -38,6 +38,9 @@ pub struct Generation {
     /// The epochs of the migrations that were copying. A lost entry may have handed each of them over.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub reservations: BTreeSet<Epoch>,
+    /// The lost epochs whose running guests an administrator has adopted during this generation.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub adopted: BTreeSet<Epoch>,
 }
 
 impl State {
@@ -53,9 +56,14 @@ impl State {
 
     /// Whether an entry that was lost with an earlier generation made this epoch: nothing is known of that placement.
     pub fn is_lost(&self, epoch: Epoch) -> bool {
-        self.generations
-            .iter()
-            .any(|lost| lost.kept < epoch.0 && epoch.0 < lost.began || lost.reservations.contains(&epoch))
+        let is_in_gap = |lost: &Generation| lost.kept < epoch.0 && epoch.0 < lost.began;
+        self.generations.iter().any(|lost| is_in_gap(lost) || lost.reservations.contains(&epoch))
+            && !self.is_adopted(epoch)
+    }
+
+    /// Whether an administrator has adopted the running guest of this lost epoch.
+    pub fn is_adopted(&self, epoch: Epoch) -> bool {
+        self.generations.iter().any(|generation| generation.adopted.contains(&epoch))
     }
 
     /// Whether lost entries may have changed or ended the placement of this epoch.

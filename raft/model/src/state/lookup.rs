@@ -144,6 +144,7 @@ impl State {
             Kind::Operation => {
                 self.operations.get(&id.parse::<OperationId>().ok()?).map(|found| &found.project)
             }
+            Kind::Trash => self.trash.get(&id.parse().ok()?).map(|item| &item.project),
             Kind::Group => self.groups.get(&id.parse::<GroupId>().ok()?).map(|group| &group.project),
             _ => None,
         }

@@ -6,6 +6,12 @@ use crate::state::replicated::State;
 use crate::values::id::{NodeId, OperationId};
 
 impl State {
+    /// Whether an operation or a drain has stopped `vm`, and will start it again.
+    pub fn starts_again(&self, vm: &Vm) -> bool {
+        vm.recovery.stopped_for.is_some()
+            || self.operation_on(vm).is_some_and(|operation| operation.starts_vm)
+    }
+
     /// The operation that is running on `vm`.
     pub fn operation_on(&self, vm: &Vm) -> Option<&Operation> {
         self.operations.get(&vm.operation?)

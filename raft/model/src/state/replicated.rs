@@ -17,6 +17,7 @@ use crate::records::group::ServerGroup;
 use crate::records::guest::{GuestSeed, Keypair};
 use crate::records::image::{Image, QueuedImage};
 use crate::records::network::{EmptyNetwork, Network};
+use crate::records::node_files::NodeFiles;
 use crate::records::openstack::OpenStack;
 use crate::records::operation::Operation;
 use crate::records::policy::SchedulerPolicy;
@@ -24,6 +25,7 @@ use crate::records::port::Port;
 use crate::records::project::Project;
 use crate::records::rolling_reboot::RollingReboot;
 use crate::records::security_group::SecurityGroup;
+use crate::records::trash::TrashItem;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
 use crate::state::alerts::Alerts;
@@ -37,7 +39,7 @@ use crate::state::window::Window;
 use crate::values::defaults::is_default;
 use crate::values::id::{
     AggregateId, ClusterId, DiskId, FlavorId, GroupId, ImageId, Incarnation, NetworkId, NodeId, OperationId,
-    Revision, SecurityGroupId, SnapshotId, Timestamp, VmId, VolumeId,
+    Revision, SecurityGroupId, SnapshotId, Timestamp, TrashId, VmId, VolumeId,
 };
 use crate::values::resources::Resources;
 use crate::values::shared::{Scoped, Shared};
@@ -101,6 +103,12 @@ pub struct State {
     /// Snapshots of the disks of VMs.
     #[serde(default, skip_serializing_if = "Table::is_empty")]
     pub snapshots: Table<SnapshotId, Snapshot>,
+    /// Disk files that have left their VMs and volumes. Empty before cluster version 7.
+    #[serde(default, skip_serializing_if = "Table::is_empty")]
+    pub trash: Table<TrashId, TrashItem>,
+    /// The differences between the records and the files of each node that has any.
+    #[serde(default, skip_serializing_if = "Table::is_empty")]
+    pub files: Table<NodeId, NodeFiles>,
     #[serde(default, skip_serializing_if = "Table::is_empty")]
     pub networks: Table<NetworkId, Network>,
     #[serde(default, skip_serializing_if = "Table::is_empty")]

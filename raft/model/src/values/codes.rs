@@ -29,6 +29,7 @@ mod rolling_reboot;
 mod security;
 mod snapshots;
 mod transfers;
+mod trash;
 mod volumes;
 
 pub use self::actions::*;
@@ -47,6 +48,7 @@ pub use self::rolling_reboot::*;
 pub use self::security::*;
 pub use self::snapshots::*;
 pub use self::transfers::*;
+pub use self::trash::*;
 pub use self::volumes::*;
 
 /// Every code, with the names of its arguments.
@@ -60,6 +62,7 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     all.extend(disks::TABLE);
     all.extend(filters::TABLE);
     all.extend(transfers::TABLE);
+    all.extend(trash::TABLE);
     all.extend(migrations::TABLE);
     all.extend(volumes::TABLE);
     all.extend(rolling_reboot::TABLE);

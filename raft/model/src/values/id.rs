@@ -94,6 +94,10 @@ uuid_id!(
     SnapshotId
 );
 uuid_id!(
+    /// An item in the trash.
+    TrashId
+);
+uuid_id!(
     /// A security group.
     SecurityGroupId
 );

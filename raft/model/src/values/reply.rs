@@ -113,6 +113,8 @@ pub enum Kind {
     Alert,
     AlertTarget,
     SecurityGroup,
+    Trash,
+    Orphan,
 }
 
 impl std::fmt::Display for Kind {
@@ -141,6 +143,8 @@ impl std::fmt::Display for Kind {
             Self::Alert => "alert",
             Self::AlertTarget => "alert target",
             Self::SecurityGroup => "security group",
+            Self::Trash => "item in the trash",
+            Self::Orphan => "orphan",
         })
     }
 }

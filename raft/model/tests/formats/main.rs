@@ -26,6 +26,7 @@ mod rolling_reboot;
 mod rotation;
 mod samples;
 mod security_groups;
+mod trash;
 mod trouble;
 mod version;
 mod vm_actions;
@@ -179,6 +180,7 @@ fn snapshots_are_read_and_written_unchanged() {
         alerts::commands(),
         security_groups::commands(),
         openstack::commands(),
+        trash::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

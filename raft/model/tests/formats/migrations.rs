@@ -73,6 +73,7 @@ fn snapshot_with_migrations_is_read_and_written_unchanged() {
     state.vms.get_mut(&id).unwrap().handed_over = Some((Epoch(Revision(4)), Epoch(Revision(3))));
     (state.policy.migrations_per_node, state.policy.migration_rate_bytes_per_s) = (2, Some(1 << 20));
     state.generations.push(Generation {
+        adopted: Default::default(),
         number: 2,
         kept: Revision(1),
         began: Revision(2),

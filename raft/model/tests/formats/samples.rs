@@ -143,6 +143,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::alerts::commands());
     samples.extend(super::security_groups::commands());
     samples.extend(super::openstack::commands());
+    samples.extend(super::trash::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -154,6 +155,15 @@ pub fn samples() -> Vec<Command> {
     for sample in &samples {
         match sample {
             Command::InitCluster(_)
+            | Command::PurgeVm(_)
+            | Command::PurgeVolume(_)
+            | Command::RestoreTrash(_)
+            | Command::EmptyTrash(_)
+            | Command::ReportTrash(_)
+            | Command::ReportFiles(_)
+            | Command::AdoptOrphan(_)
+            | Command::DeleteOrphan(_)
+            | Command::AcceptStorage(_)
             | Command::SetVmPaused(_)
             | Command::RenameVm(_)
             | Command::DiscardVm(_)

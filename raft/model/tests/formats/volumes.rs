@@ -107,6 +107,7 @@ fn snapshot_with_a_lost_volume_is_read_and_written_unchanged() {
     }
     let problem = Some(FileProblem::Lost("node2".into()));
     state.volumes.get_mut(&VolumeId(uuid(16))).unwrap().file = VolumeFile {
+        from_trash: None,
         confirmed_gib: 100,
         is_deleting: false,
         problem,

@@ -19,6 +19,7 @@ mod rolling_reboot;
 mod snapshot_rules;
 mod snapshots;
 mod steps;
+mod trash;
 mod vm_actions;
 mod volumes;
 
@@ -169,7 +170,7 @@ proptest! {
 
     #[test]
     fn any_history_keeps_the_invariants(
-        steps in proptest::collection::vec(prop_oneof![12 => step(), 1 => steps::security()], 1..200)
+        steps in proptest::collection::vec(prop_oneof![12 => step(), 1 => steps::security(), 3 => trash::step().prop_map(steps::Step::Trash)], 1..200)
     ) {
         let mut state = begin();
         let mut other = state.clone();

@@ -36,6 +36,7 @@ pub enum Step {
     Migration(crate::migrations::MigrationStep),
     Mirror(crate::mirrors::MirrorStep),
     Snapshot(crate::snapshots::SnapshotStep),
+    Trash(crate::trash::TrashStep),
     /// Place the waiting VMs among `vms` on this node, with the current leadership.
     Place {
         node: u64,

@@ -30,6 +30,7 @@ pub fn spec(boot: Boot) -> StartSpec {
         cluster: None,
         start_order: 0,
         again: false,
+        keeps_root_disk: false,
         is_replicated: false,
     }
 }

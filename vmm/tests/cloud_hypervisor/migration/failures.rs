@@ -139,7 +139,7 @@ async fn refusal_of_the_destination_reaches_the_source_as_text() {
 
     pair.misbehave("");
     release_receiver(&pair).await;
-    pair.destination.driver.forget(pair.vm).await.expect("forgotten");
+    pair.destination.driver.forget(pair.vm, crate::any_disposal()).await.expect("forgotten");
     let (mut outgoing, _) = pair.begin().await;
     pair.prepare_state(&mut *outgoing).await;
     std::fs::remove_file(pair.destination.driver.storage().root_path(pair.vm)).expect("removed");

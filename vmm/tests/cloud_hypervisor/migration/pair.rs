@@ -143,7 +143,7 @@ impl Pair {
         old.stop(vm, StopMode::Force).await.expect("stopped");
         old.release(vm, self.spec.epoch).await.expect("released");
         self.source.assert_no_process_or_file(vm);
-        old.forget(vm).await.expect("forgotten");
+        old.forget(vm, crate::any_disposal()).await.expect("forgotten");
         self.spec = self.arriving_spec();
         std::mem::swap(&mut self.source, &mut self.destination);
         pause

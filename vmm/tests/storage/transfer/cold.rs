@@ -156,7 +156,8 @@ async fn vm_returns_only_after_its_old_volume_is_cleaned_up() {
     assert!(matches!(received, Err(Error::NotCleanedUp(VOLUME))), "{received:?}");
 
     first.driver.release(VM, PLACED.epoch).await.expect("released");
-    first.storage.delete_volume(VOLUME).expect("deleted");
+    first.storage.delete_volume(VOLUME, &crate::any_disposal()).expect("deleted");
+    first.driver.forget(VM, crate::any_disposal()).await.expect("forgotten");
     back().await.0.expect("returned");
     assert_same(&second, &first);
 }

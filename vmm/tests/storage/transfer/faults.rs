@@ -71,7 +71,7 @@ async fn resumed_transfer_repairs_and_removes_outdated_files() {
     receiving.await.expect("joined").expect_err("the sender was dropped");
     write(&open_root(&to), 4 * KIB, 1, 0);
     write(&open_root(&to), 50 * MIB, 4 * KIB, 0);
-    from.storage.delete_snapshot(VM, SNAPSHOT).expect("deleted");
+    from.storage.delete_snapshot(VM, SNAPSHOT, &crate::any_disposal()).expect("deleted");
     assert_eq!(transfer(&from, &to, Fault::None).await.expect("resumed"), 64 * KIB);
     assert_same(&from, &to);
 }

@@ -32,6 +32,7 @@ pub async fn run(cx: &Context, name: &str) -> Result<(), Error> {
     if restore.created_vm {
         let revision = cx.client.revision().unwrap_or(vm.revision);
         let deleted = Deleted {
+            trash_ms: None,
             id: vm.id.to_string(),
             name: Some(name.clone()),
             revision,

@@ -93,7 +93,7 @@ async fn act_without_options(call: &Call, vm: &Vm, action: &str) -> Reply {
             drop(call.retry(|| power::set_paused(app, intent, id, action == "pause")).await?)
         }
         "unrescue" => drop(call.retry(|| reimage::unrescue(app, intent, id)).await?),
-        "forceDelete" => drop(call.retry(|| vms::delete(app, intent, id)).await?),
+        "forceDelete" => drop(call.retry(|| vms::delete(app, intent, id, true)).await?),
         "revertResize" => call.retry(|| confirmation::revert(app, intent, id)).await?,
         _ => return call.retry(|| confirmation::confirm(app, intent, id)).await.and_then(|_| no_content()),
     }

@@ -106,7 +106,7 @@ async fn update(call: &Call) -> Reply {
 
 async fn delete(call: &Call) -> Reply {
     let intent = call.intent();
-    call.retry(|| vms::delete(&call.app, &intent, call.id())).await?;
+    call.retry(|| vms::delete(&call.app, &intent, call.id(), false)).await?;
     no_content()
 }
 

@@ -80,6 +80,7 @@ fn bound(name: &str, schema: &mut Object) {
         "lease_ttl_ms" => within(schema, cluster_policy::LEASE_TTL_MS_MIN, cluster_policy::LEASE_TTL_MS_MAX),
         "margin_ms" => within(schema, cluster_policy::MARGIN_MS_MIN, cluster_policy::MARGIN_MS_MAX),
         "autostart_wait_ms" => within(schema, 0, cluster_policy::AUTOSTART_WAIT_MS_MAX),
+        "trash_ms" => within(schema, 0, holm_model::trash::TRASH_MS_MAX),
         "migrations_per_node" => within(schema, 1, cluster_policy::MIGRATIONS_PER_NODE_MAX.into()),
         "max_pause_ms" => within(schema, 1, operation::MAX_PAUSE_MS_MAX),
         "bandwidth_bytes_per_s" => {

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::values::id::{DiskId, ImageId, SnapshotId, VmId};
+use crate::records::vm::Origin;
+use crate::values::id::{DiskId, ImageId, SnapshotId, TrashId, VmId};
+use crate::values::message::Message;
 
 /// The job that gives a new VM copies of the disks of another VM on its node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,4 +50,25 @@ pub struct CaptureImage {
     /// Properties in addition to those of the VM's image.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub properties: BTreeMap<String, String>,
+}
+
+/// The job that gives a VM the disks of an item in the trash.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoreDisks {
+    pub item: TrashId,
+    pub disks: Vec<CopiedDisk>,
+    /// The VM's snapshots whose files come from the item.
+    pub snapshots: Vec<SnapshotId>,
+    pub creates_vm: bool,
+    /// Set if the job replaces the root disk of an existing VM.
+    pub former: Option<GuestOrigin>,
+    /// The settings, volumes and snapshots that the VM does not get back.
+    pub notes: Vec<Message>,
+}
+
+/// The image that a root disk was made from, and the identity that cloud-init has recorded on it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GuestOrigin {
+    pub image: ImageId,
+    pub origin: Option<Box<Origin>>,
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::copy::{CaptureImage, CloneDisks, RebuildRoot};
+use super::copy::{CaptureImage, CloneDisks, RebuildRoot, RestoreDisks};
 use crate::records::disk_snapshot::{RevertToSnapshot, TakeSnapshot};
 use crate::values::id::SnapshotId;
 
@@ -23,6 +23,8 @@ pub enum Job {
 
     /// Stores the VM's root disk as a new image.
     Image(CaptureImage),
+    /// Gives the VM the disks of an item in the trash.
+    RestoreTrash(RestoreDisks),
 }
 
 /// The end of a job, as its node reports it.
@@ -31,6 +33,10 @@ pub enum JobResult {
     Done,
     /// The node has given up and removed its unfinished files. The reason comes from the host.
     Failed {
+        reason: String,
+    },
+    /// As `Failed`, because the file system lacks space. From cluster version 7.
+    NoSpace {
         reason: String,
     },
 }
@@ -45,6 +51,7 @@ impl Job {
             Self::Clone { .. } => "clone",
             Self::Rebuild { .. } => "rebuild",
             Self::Image(_) => "image",
+            Self::RestoreTrash(_) => "trash-restore",
         }
     }
 
@@ -57,17 +64,20 @@ impl Job {
             Self::Clone(CloneDisks { snapshot, .. }) | Self::Image(CaptureImage { snapshot, .. }) => {
                 snapshot.as_ref().map(|snapshot| snapshot.id)
             }
-            Self::Rebuild { .. } => None,
+            Self::Rebuild { .. } | Self::RestoreTrash(_) => None,
         }
     }
 
     /// Whether the job writes the VM's disks, so that the VM must not run meanwhile.
     pub fn needs_vm_off(&self) -> bool {
-        matches!(self, Self::Revert { .. } | Self::Clone { .. } | Self::Rebuild { .. })
+        matches!(
+            self,
+            Self::Revert { .. } | Self::Clone { .. } | Self::Rebuild { .. } | Self::RestoreTrash(_)
+        )
     }
 
     /// Whether the VM has no data without the job, and is deleted if the job does not succeed.
     pub fn creates_vm(&self) -> bool {
-        matches!(self, Self::Clone { .. })
+        matches!(self, Self::Clone { .. } | Self::RestoreTrash(RestoreDisks { creates_vm: true, .. }))
     }
 }

@@ -1,8 +1,11 @@
 //! The table of the actions that a VM allows in each phase.
 
-use super::Condition::{self, Booted, CanRetry, InError, Off, On, StartsAfterJob};
+use super::Condition::{
+    self, Booted, CanRetry, InError, Off, On, StartsAfterDrain, StartsAfterJob, StartsAfterMigration,
+};
 use super::Requirement::{
-    self, DiskUnprotected, InCell, InRescue, NoUnfinishedClone, NodeDown, Unprotected, VolumesFilled,
+    self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoUnfinishedClone, NodeDown,
+    StorageRecognised, Unprotected, VolumesFilled,
 };
 use super::VmPhase::{
     self, Building, Copying, Deleting, Failed, Leaving, Migrating, Paused, Replacing, Rescued, Restoring,
@@ -65,13 +68,20 @@ pub const TABLE: &[Row] = &[
         name: "start",
         phases: &[Unplaced, Stopping, Stopped, Rescued],
         conditional: &[(Waiting, CanRetry), (Building, Off), (Failed, Off)],
-        requires: &[],
+        requires: &[StorageRecognised, DisksPresent],
     },
     Row {
         action: VmAction::Stop,
         name: "stop",
         phases: &[Starting, Running, Paused, Stopping, Rescued, Restoring, Copying, Replacing],
-        conditional: &[(Building, On), (Failed, On), (Leaving, On), (Stopped, StartsAfterJob)],
+        conditional: &[
+            (Building, On),
+            (Failed, On),
+            (Leaving, On),
+            (Stopped, StartsAfterJob),
+            (Stopped, StartsAfterDrain),
+            (Migrating, StartsAfterMigration),
+        ],
         requires: &[],
     },
     Row {
@@ -79,7 +89,7 @@ pub const TABLE: &[Row] = &[
         name: "reboot",
         phases: &[Running, Paused, Rescued],
         conditional: &[(Starting, Booted), (Leaving, Booted)],
-        requires: &[],
+        requires: &[StorageRecognised, DisksPresent],
     },
     Row {
         action: VmAction::Pause,
@@ -142,21 +152,21 @@ pub const TABLE: &[Row] = &[
             Copying,
         ],
         conditional: &[],
-        requires: &[VolumesFilled],
+        requires: &[VolumesFilled, DisksMatch],
     },
     Row {
         action: VmAction::Restore,
         name: "restore",
         phases: &[Stopped, Restoring],
         conditional: &[(Waiting, Off), (Unplaced, Off), (Building, Off), (Failed, Off)],
-        requires: &[Unprotected, NoUnfinishedClone],
+        requires: &[Unprotected, NoUnfinishedClone, StorageRecognised],
     },
     Row {
         action: VmAction::Move,
         name: "move",
         phases: &[Building, Starting, Running, Paused, Stopping, Stopped, Failed, Leaving],
         conditional: &[],
-        requires: &[InCell, NoUnfinishedClone],
+        requires: &[InCell, NoUnfinishedClone, DisksMatch],
     },
     Row {
         action: VmAction::Evacuate,
@@ -201,42 +211,42 @@ pub const TABLE: &[Row] = &[
         name: "snapshot",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[VolumesFilled],
+        requires: &[VolumesFilled, DisksMatch],
     },
     Row {
         action: VmAction::RestoreSnapshot,
         name: "restore-snapshot",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[Unprotected, NoUnfinishedClone],
+        requires: &[Unprotected, NoUnfinishedClone, StorageRecognised],
     },
     Row {
         action: VmAction::Clone,
         name: "clone",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[VolumesFilled],
+        requires: &[VolumesFilled, DisksMatch],
     },
     Row {
         action: VmAction::CreateImage,
         name: "create-image",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[],
+        requires: &[DisksMatch],
     },
     Row {
         action: VmAction::Rebuild,
         name: "rebuild",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[Unprotected, NoUnfinishedClone],
+        requires: &[Unprotected, NoUnfinishedClone, StorageRecognised],
     },
     Row {
         action: VmAction::Rescue,
         name: "rescue",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[],
+        requires: &[StorageRecognised, DisksPresent],
     },
     Row {
         action: VmAction::Unrescue,
@@ -250,6 +260,6 @@ pub const TABLE: &[Row] = &[
         name: "migrate",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[VolumesFilled, NoUnfinishedClone],
+        requires: &[VolumesFilled, NoUnfinishedClone, DisksMatch],
     },
 ];

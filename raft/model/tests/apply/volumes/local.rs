@@ -1,5 +1,7 @@
 //! Local volumes: their space, their node, and the end of their data.
 
+mod trash;
+
 use holm_model::vm::{DiskLoss, ObservedState, StopMode, WantPower};
 
 use super::*;

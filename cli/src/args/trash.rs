@@ -1,0 +1,90 @@
+//! `holm trash …` and `holm orphan …` as typed.
+
+use clap::{Args, Subcommand};
+
+use super::project::ListOfProject;
+use super::value::BoundedWait;
+
+#[derive(Debug, Subcommand)]
+pub enum Verb {
+    /// List the deleted and replaced disks that you can still restore, newest first.
+    List(ListOfProject),
+    /// Bring back a deleted VM or volume, or the former disks of a VM.
+    ///
+    /// A deleted VM returns with its settings and its snapshots, and starts if it was running.
+    Restore(Restore),
+    /// Delete items permanently.
+    Empty(Empty),
+}
+
+#[derive(Debug, Args)]
+pub struct Restore {
+    /// The name or id of the item.
+    pub item: String,
+    /// Restore under another name. For the disks of a VM that still exists, this creates a second VM.
+    #[arg(long)]
+    pub name: Option<String>,
+    /// Give the disks back to the VM that had them. Its present disks move to the trash, and a running VM restarts.
+    #[arg(long, conflicts_with_all = ["name", "off", "image"])]
+    pub replace_disk: bool,
+    /// Leave the restored VM off.
+    #[arg(long)]
+    pub off: bool,
+    /// The image to record for a VM whose own image was deleted. It does not change the data.
+    #[arg(long)]
+    pub image: Option<String>,
+    #[command(flatten)]
+    pub wait: BoundedWait,
+}
+
+#[derive(Debug, Args)]
+pub struct Empty {
+    /// The name or id of one item [default: all items of the project].
+    pub item: Option<String>,
+    /// Delete the items of all projects.
+    #[arg(long, conflicts_with = "item")]
+    pub all_projects: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum OrphanVerb {
+    /// List the VMs, volumes and snapshots that nodes have without a record.
+    List,
+    /// Give an orphan a record, so that you can use it again.
+    ///
+    /// A VM that has a record moves to the orphan's node, and the files on its former node move to the trash. A running guest is
+    /// not interrupted.
+    Adopt(Adopt),
+    /// Move an orphan to the trash.
+    Delete(DeleteOrphan),
+}
+
+#[derive(Debug, Args)]
+pub struct Orphan {
+    /// The id or name of the orphan.
+    pub orphan: String,
+    /// The node, if several nodes have this orphan.
+    #[arg(long)]
+    pub node: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct Adopt {
+    #[command(flatten)]
+    pub target: Orphan,
+    /// The name for a VM, a volume or a snapshot that has no record.
+    #[arg(long)]
+    pub name: Option<String>,
+    /// The image that the VM was created from. A VM without a record needs it.
+    #[arg(long)]
+    pub image: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct DeleteOrphan {
+    #[command(flatten)]
+    pub target: Orphan,
+    /// Power the VM off if it is running.
+    #[arg(long)]
+    pub force: bool,
+}

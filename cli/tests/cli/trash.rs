@@ -1,0 +1,104 @@
+//! `holm trash`, with real daemons.
+
+use serde_json::Value;
+
+use crate::lost_disks::{run, until};
+use crate::vm_backup::Site;
+
+fn items(site: &Site) -> Vec<Value> {
+    let listed: Value = serde_json::from_str(&run(site, "trash list -o json")).unwrap();
+    listed.get("items").unwrap_or(&listed).as_array().unwrap().clone()
+}
+
+/// Waits for a stored item with this cause, and returns its id.
+fn stored(site: &Site, cause: &str) -> String {
+    let find = || items(site).into_iter().find(|item| item["cause"] == cause && item["status"] == "stored");
+    until(cause, || find().is_some());
+    find().unwrap()["id"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn deleted_vm_returns_with_its_data_settings_snapshots_and_volume() {
+    let Some(site) = Site::new() else { return };
+    for line in [
+        "volume create data --size 1G",
+        "vm attach web data",
+        "snapshot create web",
+        "snapshot schedule web --every 24h --keep 3",
+    ] {
+        run(&site, line);
+    }
+    site.write_disk("web", "after the snapshot");
+    let before = site.vm("web");
+
+    run(&site, "vm delete web");
+    assert!(
+        run(&site, "trash restore web")
+            .starts_with("VM web was restored from the trash, and is ACTIVE on n1")
+    );
+    site.assert_disk("web", "after the snapshot");
+    let after = site.vm("web");
+    for field in ["id", "image", "ports", "restart_policy", "requested_node", "volumes"] {
+        assert_eq!(after[field], before[field], "{field}");
+    }
+    assert_eq!(after["snapshot_schedule"]["keep"], 3);
+    assert_eq!(items(&site).len(), 0);
+    run(&site, "snapshot restore web snap-1");
+    site.assert_disk("web", "what the guest wrote");
+}
+
+#[test]
+fn replaced_and_migrated_disks_can_be_restored() {
+    let Some(site) = Site::new() else { return };
+    run(&site, "vm rebuild web --image debian");
+    let rebuilt = stored(&site, "rebuilt");
+    assert!(site.dev.bad(&["trash", "restore", &rebuilt]).contains("--replace-disk"));
+    run(&site, &format!("trash restore {rebuilt} --replace-disk"));
+    site.assert_disk("web", "what the guest wrote");
+    stored(&site, "restored");
+
+    run(&site, "vm migrate web --node n2");
+    site.write_disk("web", "on the second node");
+    let migrated = stored(&site, "migrated");
+    assert!(
+        site.dev.bad(&["trash", "restore", &migrated, "--replace-disk"]).contains("VM `web` is not there")
+    );
+    run(&site, &format!("trash restore {migrated} --name before"));
+    site.assert_disk("before", "what the guest wrote");
+    site.assert_disk("web", "on the second node");
+}
+
+#[test]
+fn purge_emptying_and_the_policy_leave_no_file() {
+    let Some(site) = Site::new() else { return };
+    let trash = site.disk("web").ancestors().nth(2).unwrap().join("trash");
+    let is_empty =
+        || items(&site).is_empty() && trash.read_dir().map_or(true, |mut items| items.next().is_none());
+    for name in ["second", "third"] {
+        run(&site, &format!("vm clone web {name} --stopped"));
+    }
+    run(&site, "vm delete second --purge");
+    assert!(is_empty());
+
+    run(&site, "vm delete third");
+    stored(&site, "deleted");
+    assert_eq!(run(&site, "trash empty"), "1 item deleted permanently\n");
+    until("the trash is empty", is_empty);
+
+    run(&site, "cluster policy set --trash off");
+    run(&site, "vm delete web");
+    assert!(is_empty());
+}
+
+#[test]
+fn each_project_has_its_own_trash() {
+    let Some(site) = Site::new() else { return };
+    run(&site, "project create shop");
+    run(&site, "vm delete web");
+    let item = stored(&site, "deleted");
+
+    assert_eq!(run(&site, "trash list --project shop -o name"), "");
+    site.dev.bad(&["trash", "restore", "web", "--project", "shop"]);
+    run(&site, "trash empty --project shop");
+    assert_eq!(stored(&site, "deleted"), item);
+}

@@ -1,0 +1,46 @@
+//! The latest result of examining the file system of this node's VMs.
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+use uuid::Uuid;
+
+/// The result of comparing the mark on the file system with the one that this node expects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Recognition {
+    /// The daemon has not decided yet.
+    Pending,
+    Recognised,
+    /// The reason and the next step.
+    Unrecognised(String),
+}
+
+/// The state that `agent::storage_identity` keeps for the rest of the daemon.
+pub struct OwnStorage {
+    /// The id in the mark, once this node has one.
+    pub(super) expected: Mutex<Option<Uuid>>,
+    pub(super) latest: watch::Sender<Recognition>,
+    /// Requests a comparison of the files with the records before its period has ended.
+    pub compare_files: Notify,
+}
+
+impl Default for OwnStorage {
+    fn default() -> Self {
+        Self {
+            expected: Mutex::default(),
+            latest: watch::Sender::new(Recognition::Pending),
+            compare_files: Notify::new(),
+        }
+    }
+}
+
+impl OwnStorage {
+    pub fn publish(&self, expected: Option<Uuid>, recognition: Recognition) {
+        *self.expected.lock() = expected;
+        self.latest.send_if_modified(|latest| std::mem::replace(latest, recognition.clone()) != recognition);
+    }
+
+    /// The latest result. Reading it does not touch the disk.
+    pub fn watch(&self) -> watch::Receiver<Recognition> {
+        self.latest.subscribe()
+    }
+}

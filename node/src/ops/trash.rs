@@ -1,0 +1,167 @@
+//! Finds, restores and deletes the items of the trash.
+
+use std::time::Duration;
+
+use holm_api::{Code, RestoreTrash, TrashEmptied};
+use holm_model::access::AccessRole;
+use holm_model::reply::Kind;
+use holm_model::trash::{Cause, Stage, TrashItem};
+use holm_model::{Command, State, TrashId, command};
+
+use super::admission::{Admitted, perform_admitted};
+use super::{
+    Accepted, Basis, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, checked_name, images, perform,
+};
+use crate::app::{App, Shared};
+
+/// How long a restore waits for the node to move the files of a new item.
+const PENDING_PATIENCE: Duration = Duration::from_secs(5);
+
+/// How long the trash keeps new items, if it keeps any.
+pub fn keeps_ms(state: &State) -> Option<u64> {
+    Some(state.policy.trash_ms).filter(|ms| *ms > 0 && state.has_trash())
+}
+
+/// Whether `caller` sees the item, in the list of `project` or in that of all projects. An item without an owner is in every
+/// list of an administrator.
+pub fn is_listed(item: &TrashItem, caller: &Caller, project: Option<&str>) -> bool {
+    let is_replacing = item.stage == Stage::Pending && matches!(item.cause, Cause::Rebuilt | Cause::Restored);
+    let is_owner = match item.project.as_str() {
+        "" => caller.role == AccessRole::Administrator,
+        owner => caller.project.as_deref().or(project).is_none_or(|project| project == owner),
+    };
+    item.keeps && item.stage != Stage::Deleting && !is_replacing && is_owner
+}
+
+/// Finds an item by its id in any project of the caller, or by its name in `project`. Among several items with that name,
+/// `prefers_deleted` selects the only one that came from a deletion.
+pub fn find<'a>(
+    state: &'a State,
+    caller: &Caller,
+    project: &Project,
+    name: &str,
+    prefers_deleted: bool,
+) -> Result<&'a TrashItem> {
+    let by_id = name.parse::<TrashId>().ok().and_then(|id| state.trash.get(&id));
+    if let Some(item) = by_id.filter(|item| is_listed(item, caller, None)) {
+        return Ok(item);
+    }
+    let project = project.known(state)?;
+    let mut named: Vec<_> =
+        state.trash.values().filter(|it| it.name == name && is_listed(it, caller, Some(project))).collect();
+    if prefers_deleted && named.iter().filter(|item| item.cause == Cause::Deleted).count() == 1 {
+        named.retain(|item| item.cause == Cause::Deleted);
+    }
+    match named.as_slice() {
+        [] => Err(Failure::not_found(Kind::Trash, name)),
+        [item] => Ok(item),
+        several => Err(Failure::new(
+            Code::WrongState,
+            format!("the trash has {} items named `{name}`", several.len()),
+        )
+        .hint("use the id of one of them, which `holm trash list` shows")),
+    }
+}
+
+/// Begins the restore of an item, in the item's project.
+pub async fn restore(
+    app: &Shared,
+    intent: &Intent,
+    name: &str,
+    body: &RestoreTrash,
+) -> Result<(TrashId, Admitted)> {
+    intent.require(AccessRole::Operator)?;
+    intent.refuse_if_match()?;
+    body.name.as_deref().map(checked_name).transpose()?;
+    let (mut in_project, mut id) = (intent.clone(), TrashId::default());
+    let read = app.raft.read(READ_TIMEOUT).await?;
+    // A repeated request no longer finds its item, and gets its first response.
+    if let Ok(item) = find(&read.state, &intent.caller, &intent.project, name, !body.replace_disk) {
+        id = item.id;
+        in_project.project = if item.project.is_empty() {
+            intent.project.clone()
+        } else {
+            intent.project.of_record(&item.project)
+        };
+        let mut states = app.raft.watch();
+        let moved =
+            states.wait_for(|now| now.state.trash.get(&id).is_none_or(|item| item.stage != Stage::Pending));
+        let _ = tokio::time::timeout(PENDING_PATIENCE, async { moved.await.is_ok() }).await;
+    }
+    let build = |state: &State| {
+        let item = find(state, &intent.caller, &intent.project, name, !body.replace_disk)?;
+        let image = |image: &String| {
+            images::find_for_vm(state, in_project.project.name(), "image", image).map(|it| it.id)
+        };
+        Ok(Command::RestoreTrash(command::RestoreTrash {
+            item: item.id,
+            name: body.name.clone(),
+            replaces: body.replace_disk,
+            off: body.off,
+            image: body.image.as_ref().map(image).transpose()?,
+            admitted: None,
+        }))
+    };
+    Ok((id, perform_admitted(app, &in_project, Basis::Fresh, &build).await?))
+}
+
+/// Deletes one item permanently.
+pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<(TrashEmptied, Accepted)> {
+    let one =
+        |state: &State| Ok((vec![find(state, &intent.caller, &intent.project, name, false)?.id], Vec::new()));
+    delete_items(app, intent, &one).await
+}
+
+/// Deletes the items of the request's project, or of all projects. Items that no record explained need their own request.
+pub async fn empty(app: &App, intent: &Intent, all_projects: bool) -> Result<(TrashEmptied, Accepted)> {
+    let all = |state: &State| {
+        let project = Some(intent.project.known(state)?).filter(|_| !all_projects);
+        let (mut ids, mut warnings) = (Vec::new(), Vec::new());
+        for TrashItem { id, name, stage, cause, project: owner, .. } in
+            state.trash.values().filter(|it| is_listed(it, &intent.caller, project))
+        {
+            match (stage, cause) {
+                (Stage::Restoring, _) => warnings.push(format!("`{name}` is kept, because it is being restored")),
+                (_, Cause::Lost) => warnings.push(format!(
+                    "`{name}` is kept, because it may be the only copy of a disk. To delete it, run `holm trash empty {id}`"
+                )),
+                _ if owner.is_empty() && !all_projects => warnings.push(format!(
+                    "`{name}` is kept, because it belongs to no project. To delete it, run `holm trash empty {id}`"
+                )),
+                _ => ids.push(*id),
+            }
+        }
+        Ok((ids, warnings))
+    };
+    delete_items(app, intent, &all).await
+}
+
+/// Chooses the items to delete, and describes those that stay.
+type Choice<'a> = dyn Fn(&State) -> Result<(Vec<TrashId>, Vec<String>)> + Sync + 'a;
+
+async fn delete_items(app: &App, intent: &Intent, choose: &Choice<'_>) -> Result<(TrashEmptied, Accepted)> {
+    intent.require(AccessRole::Operator)?;
+    intent.refuse_if_match()?;
+    let chosen = parking_lot::Mutex::default();
+    let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
+        require_trash(state)?;
+        let (items, warnings) = choose(state)?;
+        *chosen.lock() = (items.iter().map(|id| id.0).collect(), warnings);
+        Ok(Command::EmptyTrash(command::EmptyTrash { items }))
+    })
+    .await?;
+    let (deleted, warnings) = chosen.into_inner();
+    Ok((TrashEmptied { deleted, warnings }, accepted))
+}
+
+/// Refuses a request that would otherwise finish an upgrade as its side effect.
+pub fn require_trash(state: &State) -> Result<()> {
+    if state.has_trash() {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Code::WrongState,
+        "the cluster has no trash and no list of orphans until its upgrade is finished",
+    )
+    .hint("upgrade all nodes, and run `holm cluster upgrade`"))
+}
