@@ -35,6 +35,9 @@ fn kernel() -> Result<Kernel, String> {
     if !Command::new("qemu-system-x86_64").arg("--version").output().is_ok_and(|out| out.status.success()) {
         return Err("qemu-system-x86_64 is not installed".to_owned());
     }
+    if !has_iscsi_driver() {
+        return Err("qemu-system-x86_64 has no iSCSI driver (package qemu-block-extra)".to_owned());
+    }
     let root = std::env::var_os("HOLM_GUEST_ROOT").map_or(PathBuf::from("/"), PathBuf::from);
     let mut versions: Vec<_> = std::fs::read_dir(root.join("lib/modules"))
         .into_iter()
@@ -53,6 +56,13 @@ fn kernel() -> Result<Kernel, String> {
         |(role, wanted)| Ok((role, initramfs::modules(&root.join("lib/modules").join(&version), wanted)?));
     let modules = [target::ROLE, HOSTS].map(of).into_iter().collect::<Result<_, String>>()?;
     Ok(Kernel { image: root.join("boot").join(format!("vmlinuz-{version}")), modules })
+}
+
+/// Whether QEMU can load its iSCSI driver. Without a target, that driver complains about its options instead.
+fn has_iscsi_driver() -> bool {
+    let probe = ["-machine", "none", "-display", "none", "-drive", "if=none,driver=iscsi"];
+    let output = Command::new("qemu-system-x86_64").args(probe).stdin(Stdio::null()).output();
+    output.is_ok_and(|output| !String::from_utf8_lossy(&output.stderr).contains("Unknown driver"))
 }
 
 fn test(kernel: &Kernel) {
