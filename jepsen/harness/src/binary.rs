@@ -29,9 +29,20 @@ pub fn holmd() -> Result<PathBuf> {
 /// # Errors
 /// If it cannot be built.
 pub fn stand_in_vmm() -> Result<PathBuf> {
-    const PROGRAM: &str = "stand-in-vmm";
-    let selected = std::env::var_os(ENV).map(|holmd| PathBuf::from(holmd).with_file_name(PROGRAM));
-    selected.filter(|path| path.is_file()).map_or_else(|| find(PROGRAM), Ok)
+    companion("stand-in-vmm")
+}
+
+/// Path of a current `holm`. If [`ENV`] selects a `holmd`, a `holm` in the same directory is preferred.
+///
+/// # Errors
+/// If it cannot be built.
+pub fn holm() -> Result<PathBuf> {
+    companion("holm")
+}
+
+fn companion(program: &str) -> Result<PathBuf> {
+    let selected = std::env::var_os(ENV).map(|holmd| PathBuf::from(holmd).with_file_name(program));
+    selected.filter(|path| path.is_file()).map_or_else(|| find(program), Ok)
 }
 
 fn find(program: &str) -> Result<PathBuf> {

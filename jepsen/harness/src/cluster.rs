@@ -12,7 +12,7 @@ use crate::address::{self, Addresses};
 use crate::binary;
 use crate::client::Call;
 use crate::daemon::{Daemon, Hypervisor};
-use crate::disk::Disk;
+use crate::disk::{Disk, FileSystem};
 use crate::environment::NodeEnvironment;
 use crate::leftovers;
 use crate::netns::Network;
@@ -70,6 +70,31 @@ impl Cluster {
     /// # Errors
     /// When a daemon does not behave as its documentation says.
     pub async fn start(setup: &Setup) -> Result<Self> {
+        let mut cluster = Self::prepare(setup)?;
+        cluster.form(setup.nodes).await?;
+        Ok(cluster)
+    }
+
+    /// Starts a cluster on loopback whose nodes have their VMs on a file system of `bytes` each. The second node has XFS if
+    /// this machine supports it, and the others have ext4.
+    ///
+    /// # Errors
+    /// As [`start`](Self::start), and if the disks cannot be made.
+    pub async fn start_with_vm_disks(setup: &Setup, bytes: u64) -> Result<Self> {
+        let mut cluster = Self::prepare(setup)?;
+        for (at, daemon) in cluster.daemons.iter().enumerate() {
+            let has_xfs = at == 1 && FileSystem::Xfs.missing().is_none();
+            let file_system = if has_xfs { FileSystem::Xfs } else { FileSystem::Ext4 };
+            let mut disk =
+                Disk::with(file_system, bytes, daemon.dir().join("disk.img"), daemon.dir().join("disk"))?;
+            disk.bind(&daemon.vm_root())?;
+            cluster.scratch.disks.push(disk);
+        }
+        cluster.form(setup.nodes).await?;
+        Ok(cluster)
+    }
+
+    fn prepare(setup: &Setup) -> Result<Self> {
         leftovers::remove();
         let program = binary::holmd()?;
         let scratch = Scratch::new()?;
@@ -79,9 +104,7 @@ impl Cluster {
             let dir = scratch.path().join(&name);
             daemons.push(Daemon::new(&name, addresses, &dir, &program, setup)?);
         }
-        let mut cluster = Self { daemons, scratch, network: None };
-        cluster.form(setup.nodes).await?;
-        Ok(cluster)
+        Ok(Self { daemons, scratch, network: None })
     }
 
     /// Starts a cluster whose nodes have a network namespace and a disk each; clients use the Unix sockets.

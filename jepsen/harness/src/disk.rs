@@ -117,6 +117,8 @@ pub struct Disk {
     mount_point: PathBuf,
     device: Option<PathBuf>,
     mounted: bool,
+    /// Where a directory of the disk is mounted as well.
+    bound_at: Option<PathBuf>,
 }
 
 impl Disk {
@@ -151,14 +153,41 @@ impl Disk {
         };
         call(Command::new(format!("mkfs.{}", file_system.name())).args(options).arg(&file))?;
         let device = call(Command::new("losetup").args(["--find", "--show"]).arg(&file))?;
-        let mut disk =
-            Self { file_system, file, mount_point, device: Some(device.trim().into()), mounted: false };
+        let device = Some(device.trim().into());
+        let mut disk = Self { file_system, file, mount_point, device, mounted: false, bound_at: None };
         disk.mount()?;
         Ok(disk)
     }
 
     pub fn mount_point(&self) -> &Path {
         &self.mount_point
+    }
+
+    /// The directory that [`bind`](Self::bind) mounts. The harness can always read it here.
+    pub fn bound_dir(&self) -> PathBuf {
+        self.mount_point.join("bound")
+    }
+
+    /// Mounts a directory of this disk at `target`.
+    ///
+    /// # Errors
+    /// If it cannot be mounted.
+    pub fn bind(&mut self, target: &Path) -> Result<()> {
+        std::fs::create_dir_all(self.bound_dir())?;
+        std::fs::create_dir_all(target)?;
+        mount(Some(&self.bound_dir()), target, None::<&str>, MsFlags::MS_BIND, None::<&str>)
+            .with_context(|| format!("cannot mount {}", target.display()))?;
+        self.bound_at = Some(target.to_owned());
+        Ok(())
+    }
+
+    /// Undoes [`bind`](Self::bind).
+    ///
+    /// # Errors
+    /// If the directory cannot be unmounted.
+    pub fn unbind(&mut self) -> Result<()> {
+        let Some(target) = self.bound_at.take() else { return Ok(()) };
+        umount2(&target, MntFlags::MNT_DETACH).with_context(|| format!("cannot unmount {}", target.display()))
     }
 
     /// Cuts the power: no later write reaches the device. Verified by a write that fails.
@@ -314,6 +343,7 @@ fn holders(mount_point: &Path) -> Vec<Process> {
 
 impl Drop for Disk {
     fn drop(&mut self) {
+        let _ = self.unbind();
         if self.mounted {
             let _ = umount2(&self.mount_point, MntFlags::MNT_DETACH);
         }
