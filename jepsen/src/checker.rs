@@ -4,6 +4,7 @@
 pub mod acknowledged;
 pub mod capacity;
 pub mod claims;
+pub mod disk_contents;
 pub mod disturbed;
 pub mod epochs;
 pub mod equal_copies;

@@ -98,6 +98,7 @@ fn ci() -> Vec<Entry> {
         entry(Limits, ClockJump, 1),
         own(Wiped, 1),
         own(Test::Migration, 4),
+        own(Test::Disks, 200),
         // The replica does not lag in every round; one round in which it does is enough.
         real(own(GivenBack, 3)),
         real(entry(VmLifecycle, PowerOne, 1)),
@@ -177,6 +178,7 @@ fn nightly() -> Vec<Entry> {
         own(CatchUp, 2),
         own(Test::Migration, 100),
         own(Test::Copies, 70),
+        own(Test::Disks, 3_000),
     ]);
     list
 }
@@ -193,6 +195,7 @@ fn soak() -> Vec<Entry> {
         long(StaleRead, Mix, 1_800),
         long(Limits, Mix, 1_200),
         own(Test::Migration, 400),
+        own(Test::Disks, 10_000),
         Entry { nodes: 4, ..own(Test::Copies, 200) },
     ]
 }

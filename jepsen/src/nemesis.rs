@@ -3,6 +3,7 @@
 
 mod choice;
 pub mod copies;
+pub mod disks;
 pub mod faults;
 mod host;
 pub mod kill;

@@ -6,6 +6,7 @@ mod again;
 mod append;
 mod catch_up;
 mod copies;
+mod disks;
 mod failover;
 mod given_back;
 mod lagging_host;
@@ -128,7 +129,11 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
         ..Setup::simulated(options.nodes)
     };
     let start = async {
-        if parameters.isolated { Cluster::start_isolated(&setup).await } else { Cluster::start(&setup).await }
+        match test {
+            Test::Disks => Cluster::start_with_vm_disks(&setup, disks::FILE_SYSTEM_BYTES).await,
+            _ if parameters.isolated => Cluster::start_isolated(&setup).await,
+            _ => Cluster::start(&setup).await,
+        }
     };
     let cluster = start.await.context("the cluster did not start")?;
     let mut context = TestContext { options: options.clone(), plan, cluster, journal };
@@ -202,6 +207,7 @@ async fn gather(test: Test, context: &mut TestContext) -> Result<serde_json::Val
         Test::CatchUp => serde_json::to_value(catch_up::run(context).await?),
         Test::Migration => serde_json::to_value(migration::run(context).await?),
         Test::Copies => anyhow::bail!("this test runs on emulated hosts"),
+        Test::Disks => serde_json::to_value(Box::pin(disks::run(context)).await?),
         Test::Wiped => serde_json::to_value(wiped::run(context).await?),
     };
     Ok(evidence?)

@@ -4,6 +4,7 @@
 pub mod aggregates;
 pub mod burst;
 pub mod copies;
+pub mod disks;
 pub mod flavor_set;
 pub mod lists;
 pub mod migration;

@@ -136,6 +136,16 @@ pub enum FaultKind {
     PartitionCopies,
     /// Every access to the disk with one node's VMs fails, until the host has restarted.
     DiskFailed,
+    /// One daemon starts without the file system of its VMs, which is mounted again later.
+    Unmount,
+    /// The file of a root disk, a volume or a snapshot disappears, and may be put back later.
+    DiskFileLost,
+    /// Another file among those of one node's VMs disappears permanently.
+    OtherFileLost,
+    /// Most nodes are killed, one node continues with `holmd recover`, and the others follow it.
+    Recover,
+    /// An earlier cluster backup is restored, and all nodes rejoin with their newer files.
+    Rewind,
 }
 
 /// A fault, from its beginning until it was healed.

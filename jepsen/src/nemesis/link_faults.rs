@@ -54,6 +54,11 @@ pub fn cut(kind: FaultKind, nodes: usize, victim: usize, rng: &mut StdRng) -> Op
         | FaultKind::PauseAgain
         | FaultKind::PartitionCopies
         | FaultKind::DiskFailed
+        | FaultKind::Unmount
+        | FaultKind::DiskFileLost
+        | FaultKind::OtherFileLost
+        | FaultKind::Recover
+        | FaultKind::Rewind
         | FaultKind::PauseHost => None,
     }
 }

@@ -9,6 +9,9 @@ pub fn of(checker: &str) -> &'static str {
         }
         "capacity" => "At no revision do the VMs placed on a node need more than it has.",
         "claims" => "What a node counts as used is the sum over the VMs it holds, and no more than it has.",
+        "disk-contents" => {
+            "Every disk, snapshot, backup and trash item holds the data that the commands explain, and every loss is reported."
+        }
         "disturbed" => "Enough migrations succeeded, and enough faults hit one while it was running.",
         "epochs" => "Every process of a VM runs where the cluster placed it, at the epoch of that placement.",
         "equal-copies" => "In the end, both copies of a disk are equal and have every flushed block.",

@@ -9,8 +9,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
-    Parameters, Test, TestResult, append, catch_up, copies, did_not_heal, failover, given_back, lagging_host,
-    limits, migration, register, stale_read, vm_lifecycle, wiped,
+    Parameters, Test, TestResult, append, catch_up, copies, did_not_heal, disks, failover, given_back,
+    lagging_host, limits, migration, register, stale_read, vm_lifecycle, wiped,
 };
 use crate::history::stored::{self, Line};
 use crate::history::{Fault, Operation};
@@ -107,6 +107,7 @@ pub(super) fn judge(folder: &Path) -> Result<(Parameters, TestResult)> {
         Test::CatchUp => catch_up::judge(&stored.typed()?),
         Test::Migration => migration::judge(&stored.typed()?),
         Test::Copies => copies::judge(&stored.typed()?),
+        Test::Disks => disks::judge(&stored.typed()?),
         Test::Wiped => wiped::judge(&stored.typed()?),
     };
     Ok((parameters, judged?))

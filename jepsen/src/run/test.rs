@@ -2,6 +2,7 @@
 
 use clap::ValueEnum;
 
+use crate::harness::disk::FileSystem;
 use crate::harness::{cluster, uml};
 
 /// All tests.
@@ -31,6 +32,8 @@ pub enum Test {
     Migration,
     /// Inject faults into the hosts of a VM with two copies on DRBD. Requires User-Mode Linux. One node is a witness.
     Copies,
+    /// Mix all disk operations, and compare the files with a model. Uses its own faults. A round is one operation.
+    Disks,
 }
 
 impl Test {
@@ -49,6 +52,7 @@ impl Test {
                 | Self::GivenBack
                 | Self::Migration
                 | Self::Copies
+                | Self::Disks
         )
     }
 
@@ -59,12 +63,17 @@ impl Test {
 
     /// Why the test's nodes cannot get networks and disks of their own here, if they cannot.
     pub fn isolation_missing(self) -> Option<String> {
-        if self == Self::Copies { uml::missing() } else { cluster::isolation_missing() }
+        match self {
+            Self::Copies => uml::missing(),
+            Self::Disks => FileSystem::Ext4.missing(),
+            _ => cluster::isolation_missing(),
+        }
     }
 
     /// Number of faults by which the project's guarantee is measured.
     pub fn specified_rounds(self) -> u64 {
         match self {
+            Self::Disks => 10_000,
             Self::Copies => 200,
             Self::VmLifecycle | Self::Migration => 30,
             Self::StaleRead => 20,
