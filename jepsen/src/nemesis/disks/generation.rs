@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::Attack;
 use crate::harness::client::Call;
 use crate::harness::wait::wait_patiently;
-use crate::harness::{Daemon, Setup, address, binary, wait_for};
+use crate::harness::{Daemon, Setup, address, binary};
 use crate::history::FaultKind;
 use crate::workload::disks::Cli;
 
@@ -36,16 +36,7 @@ impl Attack<'_> {
         let daemon = &self.cluster.daemons[survivor];
         wait_patiently("`holmd recover`", LIMIT, async || run(daemon, &words).await.map(Some)).await?;
         let words = follow(daemon);
-        // A node that is not running carries out its plan at its next start.
-        let rejoining =
-            self.cluster.daemons.iter_mut().filter(|daemon| daemon.pid().is_none()).map(async |daemon| {
-                let (command, plan) =
-                    (tokio::spawn(run(daemon, &words)), daemon.data_dir().join("generation.json"));
-                wait_for("the plan to rejoin", LIMIT, async || Ok(plan.exists().then_some(()))).await?;
-                daemon.start()?;
-                command.await?
-            });
-        try_join_all(rejoining).await?;
+        self.rejoin(&lost, &words).await?;
         self.wait_reported().await?;
         self.healed(fault);
         Ok(())
@@ -87,7 +78,7 @@ impl Attack<'_> {
         })
         .await?;
         let words = follow(&restored);
-        try_join_all(self.cluster.daemons.iter().map(|daemon| run(daemon, &words))).await?;
+        self.rejoin(&nodes, &words).await?;
         self.took_hold(&mut fault);
         let old = &self.cluster.daemons[0];
         wait_patiently("the removal of the restored node", LIMIT, async || {
@@ -106,6 +97,25 @@ impl Attack<'_> {
         std::fs::remove_dir_all(dir)?;
         self.healed(fault);
         Ok(())
+    }
+
+    /// Runs `holmd recover --follow` on these nodes. A daemon also ends by itself when it meets a later generation. Like a service
+    /// manager, this starts each daemon that is not running, once it has its plan.
+    async fn rejoin(&mut self, nodes: &[usize], words: &[String]) -> Result<()> {
+        let commands = try_join_all(nodes.iter().map(|node| run(&self.cluster.daemons[*node], words)));
+        let mut commands = std::pin::pin!(commands);
+        loop {
+            if let Ok(ended) = tokio::time::timeout(Duration::from_millis(50), &mut commands).await {
+                return ended.map(drop);
+            }
+            for daemon in &mut self.cluster.daemons {
+                if daemon.data_dir().join("generation.json").exists()
+                    && (daemon.ended_by_itself().is_some() || daemon.pid().is_none())
+                {
+                    daemon.start()?;
+                }
+            }
+        }
     }
 
     fn backup_files(&self) -> [PathBuf; 2] {
