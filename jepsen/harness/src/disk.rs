@@ -2,12 +2,14 @@
 //! drops everything that was not durable. Removed when dropped, even after a panic.
 
 use std::fs::File;
+use std::io::Write;
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
@@ -18,6 +20,7 @@ use crate::process::Process;
 const BYTES: u64 = 4 << 30;
 /// Time limit for the last process of the harness to release the file system.
 const RELEASE_LIMIT: Duration = Duration::from_secs(10);
+const FILL_ATTEMPTS: usize = 20;
 
 nix::ioctl_write_ptr_bad!(shut_down, 0x8004_587d, u32);
 /// Flag that cuts the power at once, without even writing the journal.
@@ -223,14 +226,24 @@ impl Disk {
     /// # Errors
     /// When there is still space.
     pub fn fill(&self) -> Result<()> {
-        let path = self.filling();
-        let mut file = File::create(&path)?;
+        let file = File::create(self.filling())?;
+        // A node empties its trash meanwhile, and XFS frees the blocks of deleted files late.
+        for _ in 0..FILL_ATTEMPTS {
+            if self.take_free_space(&file)? {
+                return Ok(());
+            }
+        }
+        bail!("{} still takes writes", self.file.display())
+    }
+
+    /// Extends `file` as far as possible. Returns whether a write fails afterwards.
+    fn take_free_space(&self, file: &File) -> Result<bool> {
         let mut chunk = 64 << 20;
-        let mut length = 0_u64;
+        let mut length = file.metadata()?.len();
         // Blocks are reserved, not written: that fills the disk at once, and just as fully.
         while chunk >= 4096 {
             match nix::fcntl::fallocate(
-                &file,
+                file,
                 nix::fcntl::FallocateFlags::empty(),
                 length as i64,
                 chunk as i64,
@@ -240,15 +253,17 @@ impl Disk {
                 Err(error) => return Err(error).context("cannot fill the disk"),
             }
         }
-        use std::io::Write;
+        // XFS has room for small writes after it has refused to reserve blocks.
+        while file.write_all_at(&[1; 4096], length).and_then(|()| file.sync_data()).is_ok() {
+            length += 4096;
+        }
         let probe = self.mount_point.join("probe");
         let written = File::create(&probe).and_then(|mut probe| {
             probe.write_all(&[1; 16 << 10])?;
             probe.sync_all()
         });
         let _ = std::fs::remove_file(&probe);
-        ensure!(written.is_err(), "{} still takes writes", self.file.display());
-        file.flush().context("the file that fills the disk")
+        Ok(written.is_err())
     }
 
     /// Frees the space that [`fill`](Self::fill) took.
