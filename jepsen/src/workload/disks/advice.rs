@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use holm_api::Health;
+use holm_api::{Health, Volume};
 
 use super::{Clients, Observer};
 use crate::checker::disk_contents::BASE_IMAGE;
@@ -22,6 +22,8 @@ const GIVING_UP: [&str; 7] = [
     "volume delete ",
     "trash empty ",
 ];
+/// The beginnings of the commands that a refusal can require first.
+const PREPARING: [&str; 2] = ["vm stop ", "vm detach "];
 
 impl Clients {
     /// Runs the advised commands of one current report. Returns whether one of them has succeeded.
@@ -43,21 +45,36 @@ impl Clients {
             advised.dedup();
             let mut has_progress = false;
             for command in advised {
-                let Err(refusal) = self.follow(&command, steps).await else {
-                    has_progress = true;
-                    continue;
-                };
-                // A refusal names the command that has to come first, or a variant that applies.
-                let mut next = commands(&refusal, &[&KEEPING[..], &GIVING_UP[..1]].concat()).into_iter();
-                if let Some(next) = next.find(|next| *next != command) {
-                    has_progress |= self.follow(&next, steps).await.is_ok();
-                }
+                has_progress |= self.insist(command, observer, steps).await;
             }
             if has_progress {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// Runs `command`. A refusal can name a variant that applies, or a command that has to come first. Returns whether any of
+    /// them has succeeded.
+    async fn insist(&self, mut command: String, observer: &mut Observer, steps: &mut Vec<Step>) -> bool {
+        let allowed = [&KEEPING[..], &PREPARING].concat();
+        for _ in 0..3 {
+            if let Some(volume) = command.strip_prefix("vm detach VM ") {
+                let Ok(record) = observer.client.get::<Volume>(&format!("/v1/volumes/{volume}")).await else {
+                    break;
+                };
+                command = format!("vm detach {} {volume}", record.vms.concat());
+            }
+            let Err(refusal) = self.follow(&command, steps).await else { return true };
+            command = match commands(&refusal, &allowed).into_iter().find(|next| *next != command) {
+                Some(next) => next,
+                None if refusal.contains("--name") && !command.contains("--name") => {
+                    format!("{} --name NAME", command.trim_end_matches(" --replace-disk"))
+                }
+                None => break,
+            };
+        }
+        false
     }
 
     async fn follow(&self, command: &str, steps: &mut Vec<Step>) -> Result<(), String> {
