@@ -52,7 +52,7 @@ impl Schedule {
             self.series.shuffle(&mut self.rng);
             self.is_first_series = false;
         }
-        self.calm_batches = if self.is_first_series { 0 } else { self.rng.random_range(3..12) };
+        self.calm_batches = if self.is_first_series { 0 } else { self.rng.random_range(5..15) };
         kind
     }
 }

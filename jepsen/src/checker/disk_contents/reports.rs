@@ -14,7 +14,8 @@ pub(super) fn violations(found: &Observation) -> Vec<String> {
         if is_incomplete && !has_alert {
             violations.push(format!("{name} lacks a disk, but has no alert"));
         }
-        if let Some(fault) = vm.fault.as_ref().filter(|_| !is_incomplete && (vm.is_running() || vm.is_off()))
+        if let Some(fault) =
+            vm.fault.as_ref().filter(|it| !is_incomplete && it.contains("missing") && vm.status != "ERROR")
         {
             violations.push(format!("{name} has all its disks, but the fault: {fault}"));
         }

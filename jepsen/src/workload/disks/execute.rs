@@ -75,6 +75,9 @@ pub(super) async fn run(clients: &Clients, first: usize, call: &Call) -> Outcome
         Outcome::Fail(refusal) => return Outcome::Fail(refusal),
         Outcome::Info(detail) => return Outcome::Info(detail),
     };
+    if let Call::Create { vm, .. } = call {
+        return session.wait_for_build(vm).await;
+    }
     let Some(operation) = operation_in(&response) else { return Outcome::Ok(None) };
     if let Call::CancelMigration { after_ms, .. } = call {
         tokio::time::sleep(Duration::from_millis(*after_ms)).await;
@@ -142,6 +145,22 @@ impl Session<'_> {
             }
         }
         Outcome::Info(format!("operation {id} did not end within {} s", LIMIT.as_secs()))
+    }
+
+    /// A VM whose build fails has no data, and is deleted again.
+    async fn wait_for_build(&mut self, vm: &str) -> Outcome<Option<Saved>> {
+        let began = Instant::now();
+        while began.elapsed() < LIMIT {
+            tokio::time::sleep(SLOWEST_POLL).await;
+            let read = self.send(Request::get(format!("/v1/vms/{vm}?consistency=stale"))).await;
+            let Some(record) = read.ok().filter(|record| record["status"] != "BUILD") else { continue };
+            if record["status"] != "ERROR" || !record["node"].is_null() {
+                return Outcome::Ok(None);
+            }
+            self.send(Request::delete(format!("/v1/vms/{vm}"))).await;
+            return failure("failed", record["fault"]["message"].to_string());
+        }
+        Outcome::Info(format!("{vm} was not built within {} s", LIMIT.as_secs()))
     }
 
     /// A restore that fails may have replaced the disks first. It is abandoned, as the manual advises.

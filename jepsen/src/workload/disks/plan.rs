@@ -11,9 +11,9 @@ use crate::checker::disk_contents::{BASE_IMAGE, Discarded, Model};
 use crate::history::disks::{Call, Disk, Vm, Volume};
 
 /// The number of VMs that the planner aims for.
-const VMS: usize = 8;
+const VMS: usize = 12;
 /// The number of items at which the whole trash is emptied.
-const TRASH_MAX: usize = 24;
+const TRASH_MAX: usize = 36;
 /// Making an image reads a whole GiB on every node, so it happens once in this many batches.
 const BATCHES_PER_IMAGE: u64 = 250;
 
