@@ -72,7 +72,7 @@ struct Run {
     /// Use these faults instead of the test's default faults. Each node gets its own network and disk. Requires root.
     #[arg(long, value_enum)]
     nemesis: Option<Nemesis>,
-    /// Number of faults [default: depends on the test].
+    /// Number of faults, or of commands for `disks` [default: depends on the test].
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     rounds: Option<u64>,
     /// Run for this many seconds instead, with at least one fault.

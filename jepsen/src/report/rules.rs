@@ -77,7 +77,8 @@ mod tests {
     fn every_checker_has_a_description_of_its_rule() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/checker");
         let mut count = 0;
-        for file in fs::read_dir(folder).expect("the checkers' folder").flatten() {
+        let entries = fs::read_dir(folder).expect("the checkers' folder").flatten();
+        for file in entries.filter(|entry| entry.path().is_file()) {
             let text = fs::read_to_string(file.path()).expect("a source file");
             let Some((_, rest)) = text.split_once("const NAME: &str = \"") else { continue };
             let (name, _) = rest.split_once('"').expect("a closed string");
