@@ -98,7 +98,7 @@ fn ci() -> Vec<Entry> {
         entry(Limits, ClockJump, 1),
         own(Wiped, 1),
         own(Test::Migration, 4),
-        own(Test::Disks, 200),
+        own(Test::Disks, 100),
         // The replica does not lag in every round; one round in which it does is enough.
         real(own(GivenBack, 3)),
         real(entry(VmLifecycle, PowerOne, 1)),

@@ -40,6 +40,11 @@ impl Schedule {
         Self { rng, series, is_first_series: true, calm_batches: 5 }
     }
 
+    /// Whether each kind of fault has been scheduled.
+    pub fn has_covered_all(&self) -> bool {
+        !self.is_first_series
+    }
+
     /// The fault of the next batch.
     pub fn next_fault(&mut self) -> Option<FaultKind> {
         if self.calm_batches > 0 {

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use crate::checker::disk_contents::Model;
 use crate::harness::binary;
-use crate::history::disks::{Batch, Change, Step, Trouble};
+use crate::history::disks::{Batch, Call, Change, Step, Trouble};
 use crate::history::{FaultKind, Recorder};
 use crate::nemesis::disks::{Attack, Schedule};
 use crate::run::TestContext;
@@ -83,11 +83,11 @@ impl<'a> Tester<'a> {
         self.batches
     }
 
-    /// Runs at least this many steps.
+    /// Runs at least this many steps, and each kind of fault.
     pub(super) async fn run(&mut self, steps: u64) -> Result<()> {
         let _alerts = self.clients.prepare().await?;
         let mut done = 0;
-        while done < steps {
+        while done < steps || !self.schedule.has_covered_all() || self.awaits_commands() {
             let kind = self.schedule.next_fault();
             match Box::pin(self.under(kind)).await {
                 Err(error) if error.is::<Rejected>() => break,
@@ -103,6 +103,11 @@ impl<'a> Tester<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a short run continues, because some kind of command has not succeeded yet.
+    fn awaits_commands(&self) -> bool {
+        self.batches.len() < 50 && !Call::KINDS.iter().all(|kind| self.planner.succeeded.contains(kind))
     }
 
     /// Runs the batches of one fault, or a single batch without a fault.
