@@ -7,10 +7,10 @@ import { may } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
+import { exactDuration, parseSeconds } from '../text/durations';
 import { TextField } from '../widgets/fields';
 import { Facts, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
-import { exactDuration, parseSeconds } from './durations';
 
 const DAY_S = 86_400;
 

@@ -1,8 +1,12 @@
 import { expect, test } from 'vitest';
-import { exactDuration, parseSeconds } from './durations';
+import { durationInWords, exactDuration, parseSeconds } from './durations';
 
 test('durations are shown without rounding', () => {
   expect([0, 61, 5400, 172_800].map(exactDuration)).toEqual(['0 s', '61 s', '90 min', '2 d']);
+});
+
+test('durations in sentences are not rounded either', () => {
+  expect([0.5, 5400, 86_400].map(durationInWords)).toEqual(['0.5 seconds', '90 minutes', '1 day']);
 });
 
 test('durations other than zero need a unit', () => {
