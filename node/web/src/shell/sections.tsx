@@ -68,6 +68,15 @@ export const SECTIONS: Section[] = [
     ),
   },
   {
+    path: 'trash',
+    label: 'Trash',
+    icon: 'trash',
+    group: 'Resources',
+    page: () => (
+      <LazyPage key="trash" title="Trash" load={async () => (await import('../trash/trash-page')).TrashPage} />
+    ),
+  },
+  {
     path: 'nodes',
     label: 'Nodes',
     icon: 'node',

@@ -1,0 +1,106 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { write } from '../api/client';
+import type { TrashItem } from '../api/types';
+import { follow } from '../operations/follow';
+import { homeProject } from '../session/session';
+import { notify } from '../shell/notices';
+import { holm } from '../text/command';
+import { Callout } from '../widgets/callout';
+import { CheckField, nameError, TextField } from '../widgets/fields';
+import { ImageField } from '../widgets/image-field';
+import { FormPanel } from '../widgets/panel';
+import { ProjectField } from '../widgets/project-field';
+import { trashText, useTrashMs } from './retention';
+
+function introduction({ kind, node }: TrashItem): string {
+  if (kind === 'vm') return `The VM returns on ${node} with its settings and snapshots. It starts if it was running.`;
+  if (kind === 'disks') return 'The VM still exists. Create another VM from these disks, or give them back to it.';
+  return `Each disk of this item becomes a volume on ${node}.`;
+}
+
+export function RestoreItemPanel({ item }: { item: TrashItem }): VNode {
+  const [name, setName] = useState('');
+  const [isReplacing, setReplacing] = useState(false);
+  const [isOff, setOff] = useState(false);
+  const [image, setImage] = useState('');
+  const [project, setProject] = useState(item.project || homeProject());
+  const trashMs = useTrashMs();
+  const hasVm = item.kind === 'disks';
+  const replaces = isReplacing && item.kind !== 'vm';
+  const needsName = hasVm && !replaces;
+  const body = replaces ? { replace_disk: true } : { name: name || undefined, off: isOff, image: image || undefined };
+
+  async function submit(): Promise<undefined> {
+    const { operation, warnings } = await write('post', '/v1/trash/{item}/restore', {
+      path: { item: item.id },
+      project,
+      body,
+    });
+    notify(`Restoring ${body.name ?? item.name}.`, warnings);
+    if (operation) follow(operation);
+  }
+
+  return (
+    <FormPanel
+      title={`Restore ${item.name}`}
+      command={holm('trash restore', [item.id], {
+        name: body.name ?? (needsName && 'NAME'),
+        'replace-disk': replaces,
+        off: body.off,
+        image: body.image,
+        project,
+      })}
+      submitLabel={replaces && hasVm ? 'Replace disks' : 'Restore'}
+      isDestructive={replaces && hasVm}
+      onSubmit={submit}
+    >
+      <p>{introduction(item)}</p>
+      {!item.project && <ProjectField value={project} onChange={setProject} />}
+      {item.kind !== 'vm' && (
+        <CheckField
+          label={hasVm ? 'Replace the disks of the VM' : 'Replace a missing file'}
+          help={
+            hasVm
+              ? `The VM must be on ${item.node}.`
+              : 'Use this if the volume still exists, and has the status `missing`.'
+          }
+          value={isReplacing}
+          onChange={setReplacing}
+        />
+      )}
+      {replaces && hasVm && (
+        <Callout
+          tone="warn"
+          text={[
+            trashText('the present disks', trashMs),
+            'A running VM is shut down for the restore, and then starts again.',
+          ]}
+        />
+      )}
+      {!replaces && (
+        <TextField
+          label="Name"
+          value={name}
+          onChange={setName}
+          error={nameError(name)}
+          required={needsName}
+          help={needsName ? 'The name of the new VM.' : 'Leave this empty to keep the former name.'}
+          isFirst
+        />
+      )}
+      {!replaces && item.kind !== 'volume' && (
+        <>
+          <ImageField
+            project={project}
+            value={image}
+            onChange={setImage}
+            none="The image that the VM had"
+            help="Choose another one if that image was deleted. This does not change the data."
+          />
+          <CheckField label="Leave the VM off" value={isOff} onChange={setOff} />
+        </>
+      )}
+    </FormPanel>
+  );
+}
