@@ -6,6 +6,7 @@ import { useQuery } from '../live/query';
 import { follow } from '../operations/follow';
 import { notify } from '../shell/notices';
 import { bytes, duration, gibibytes, moment } from '../text/units';
+import { trashText, useTrashMs } from '../trash/retention';
 import { vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { nameError, TextField } from '../widgets/fields';
@@ -58,6 +59,7 @@ export function RestorePanel({ vm, snapshot }: { vm: Vm; snapshot: Snapshot }): 
       }),
     );
   }
+  const trashMs = useTrashMs();
   const disks = snapshot.disks.map((disk) => (disk.volume ? `volume ${disk.volume}` : 'the root disk')).join(', ');
   return (
     <FormPanel
@@ -71,7 +73,8 @@ export function RestorePanel({ vm, snapshot }: { vm: Vm; snapshot: Snapshot }): 
       <Callout
         tone="bad"
         text={[
-          `Everything that ${vm.name} has written since ${moment(snapshot.created_at)} is permanently lost on: ${disks}.`,
+          `Everything that ${vm.name} has written since ${moment(snapshot.created_at)} is removed from: ${disks}.`,
+          trashText('the present disks', vm.cell ? undefined : trashMs),
           vm.power === 'on' && 'The VM is shut down for the restore, and then starts again.',
         ]}
       />
@@ -97,7 +100,7 @@ export function DeleteSnapshotPanel({ vm, snapshot }: { vm: Vm; snapshot: Snapsh
     >
       <Callout
         tone="bad"
-        text={`You can no longer return ${vm.name} to ${moment(snapshot.created_at)}. This frees ${gibibytes(snapshot.space_gib)}. The current disks do not change.`}
+        text={`You can no longer return ${vm.name} to ${moment(snapshot.created_at)}. The snapshot does not go to the trash. This frees ${gibibytes(snapshot.space_gib)}. The current disks do not change.`}
       />
     </FormPanel>
   );

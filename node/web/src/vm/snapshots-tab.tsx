@@ -6,12 +6,14 @@ import { may } from '../session/session';
 import { panelHref, param } from '../shell/router';
 import { bytes, duration, moment } from '../text/units';
 import { allows } from '../vms/vm-state';
-import { Badge } from '../widgets/badge';
+import { Badge, type Tone } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { Empty, Loaded, Section } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
 import { DeleteSnapshotPanel, RestorePanel } from './snapshot-panels';
+
+const TONES: Record<string, Tone> = { ready: 'good', missing: 'bad' };
 
 export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
   const query = useQuery(vm.id, (signal) => list('/v1/vms/{vm}/snapshots', { path: { vm: vm.id }, signal }));
@@ -19,9 +21,9 @@ export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
   const target = canChange ? query.data?.find((snapshot) => snapshot.id === param('on')) : undefined;
   const schedule = vm.snapshot_schedule;
   const actions = ({ id, name, state }: Snapshot): VNode | null =>
-    state === 'ready' ? (
+    state === 'ready' || state === 'missing' ? (
       <>
-        {allows(vm, 'restore-snapshot') && (
+        {state === 'ready' && allows(vm, 'restore-snapshot') && (
           <RowAction verb="Restore" name={name} href={panelHref('restore-snapshot', id)} />
         )}
         <RowAction verb="Delete" name={name} href={panelHref('delete-snapshot', id)} />
@@ -74,7 +76,12 @@ export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
                 },
                 {
                   title: 'State',
-                  cell: ({ state }) => <Badge label={state} tone={state === 'ready' ? 'good' : 'info'} />,
+                  cell: ({ state }) => (
+                    <>
+                      <Badge label={state} tone={TONES[state] ?? 'info'} />
+                      {state === 'missing' && <p>The node does not find its files, so you cannot restore it.</p>}
+                    </>
+                  ),
                 },
                 { title: 'Taken', cell: (snapshot) => <Time at={snapshot.created_at} /> },
                 { title: 'Data', cell: (snapshot) => bytes(snapshot.data_bytes) },

@@ -113,6 +113,13 @@ function Attention({ vm }: { vm: Vm }): VNode {
           text="The VM may still be running. This page shows its last known state."
         />
       )}
+      {vm.starts_again && (
+        <Callout
+          tone="info"
+          title="This VM will start again"
+          text="It is off only until an operation or the drain of its node ends. To keep it off, choose Stop."
+        />
+      )}
       {pending && (
         <Callout
           tone="info"

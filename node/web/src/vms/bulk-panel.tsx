@@ -4,10 +4,21 @@ import type { Vm } from '../api/types';
 import { notify, notifyFailure } from '../shell/notices';
 import { closePanel } from '../shell/router';
 import { count, listed, number } from '../text/units';
+import { PurgeField } from '../trash/purge-field';
+import { deletionNotice, useTrashMs } from '../trash/retention';
 import { Callout } from '../widgets/callout';
 import { CheckField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
-import { bulkCommand, deletionCost, POWER_ACTIONS, type PowerAction, request, requestAll, skipReason } from './bulk';
+import {
+  bulkCommand,
+  deletionCost,
+  hasRootDisk,
+  POWER_ACTIONS,
+  type PowerAction,
+  request,
+  requestAll,
+  skipReason,
+} from './bulk';
 
 interface BulkPanelProps {
   action: PowerAction;
@@ -29,21 +40,22 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
   useEffect(() => (vms.length === 0 ? closePanel() : undefined), []);
   if (vms.length === 0) return null;
 
-  const { label, progressive, forceFlag } = POWER_ACTIONS[action];
+  const { label, progressive } = POWER_ACTIONS[action];
   const targets = vms.filter((vm) => !skipReason(action, vm));
   const skipped = skippedLines(action, vms);
+  const restarting = targets.filter((vm) => vm.starts_again).map((vm) => vm.name);
   const subject = vms.length === 1 ? vms[0]?.name : count(targets.length, 'VM');
 
   async function submit(): Promise<undefined> {
     const url = location.href;
-    const { accepted, failed, unsent, warnings } = await requestAll(
+    const { accepted, failed, unsent, warnings, trashMs } = await requestAll(
       targets,
       (vm) => request(action, vm, isForced),
       setDone,
     );
     setDone(undefined);
     if (vms.length === 1 && failed[0]) throw failed[0].problem;
-    if (accepted.length === vms.length) notify(`${progressive} ${subject}.`, warnings);
+    if (accepted.length === vms.length) notify(deletionNotice(`${progressive} ${subject}.`, trashMs), warnings);
     else {
       notifyFailure(
         `${progressive} only ${number(accepted.length)} of ${count(vms.length, 'selected VM')}.`,
@@ -77,9 +89,15 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
           )}
         </p>
       )}
-      {action === 'delete' && targets.length > 0 && <Callout tone="bad" text={deletionCost(targets)} />}
+      {action === 'delete' && targets.length > 0 && <Deletion vms={targets} isPurged={isForced} onChange={setForced} />}
       {action === 'start' && <p>Each VM boots on its node.</p>}
-      {forceFlag && (
+      {action === 'stop' && restarting.length > 0 && (
+        <Callout
+          tone="info"
+          text={`This also cancels the start that would follow the operation or the drain: ${listed(restarting)}.`}
+        />
+      )}
+      {(action === 'stop' || action === 'reboot') && (
         <>
           <p>
             Holm asks the guest to shut down, and powers it off if it takes too long. Its services are unavailable until
@@ -97,5 +115,22 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
         <Callout tone="warn" title={`${count(vms.length - targets.length, 'VM')} will be skipped`} text={skipped} />
       )}
     </FormPanel>
+  );
+}
+
+interface DeletionProps {
+  vms: Vm[];
+  isPurged: boolean;
+  onChange: (isPurged: boolean) => void;
+}
+
+function Deletion({ vms, isPurged, onChange }: DeletionProps): VNode {
+  const trashMs = useTrashMs();
+  const mayBeKept = vms.some((vm) => hasRootDisk(vm) && (trashMs !== 0 || vm.cell));
+  return (
+    <>
+      <Callout tone="bad" text={deletionCost(vms, trashMs, isPurged)} />
+      {mayBeKept && <PurgeField value={isPurged} onChange={onChange} />}
+    </>
   );
 }

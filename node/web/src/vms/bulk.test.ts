@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Problem, type ProblemCode } from '../api/problem';
 import type { Vm } from '../api/types';
-import { bulkCommand, requestAll } from './bulk';
+import { bulkCommand, deletionCost, requestAll } from './bulk';
 
 const vms = ['a', 'b', 'c', 'd', 'e'].map((name) => ({ name, project: name === 'b' ? 'shop' : 'default' }) as Vm);
 
@@ -31,4 +31,17 @@ test('each project gets its own command', () => {
 test('a VM in a cell is named by its id', () => {
   const till = { id: '0a1b', name: 'till', project: 'default', cell: 'harbour' } as Vm;
   expect(bulkCommand('delete', [till], false)).toBe('holm vm delete 0a1b');
+});
+
+const web = { name: 'web', node: 'n1', flavor: { disk_gib: 2 } } as Vm;
+
+test.each([
+  ['is on', web, 3_600_000, false, 'The trash keeps the data for 1 hour'],
+  ['is off', web, 0, false, 'The trash is off, so Holm permanently deletes the data.'],
+  ['is unknown', web, undefined, false, 'If the trash is on'],
+  ['belongs to a cell', { ...web, cell: 'harbour' }, 3_600_000, false, 'If the trash is on'],
+  ['is skipped', web, 3_600_000, true, 'This permanently deletes 1 VM'],
+  ['gets no disk', { ...web, node: null }, 3_600_000, false, 'This permanently deletes 1 VM'],
+])('a deletion states its cost if the trash %s', (_, vm, trashMs, isPurged, text) => {
+  expect(deletionCost([vm], trashMs, isPurged)[0]).toContain(text);
 });

@@ -5,15 +5,17 @@ import { asProblem, type Problem } from '../api/problem';
 import type { Vm } from '../api/types';
 import { holm } from '../text/command';
 import { count, gibibytes, listed } from '../text/units';
+import { deletionText } from '../trash/retention';
 import { allows, operandOf, statusOf } from './vm-state';
 
 const PARALLEL_REQUESTS = 3;
 
+/** `forceFlag` is the option that skips the guest's shutdown, or the trash. */
 export const POWER_ACTIONS = {
   start: { label: 'Start', progressive: 'Starting', forceFlag: undefined },
   stop: { label: 'Stop', progressive: 'Stopping', forceFlag: 'force' },
   reboot: { label: 'Reboot', progressive: 'Rebooting', forceFlag: 'hard' },
-  delete: { label: 'Delete', progressive: 'Deleting', forceFlag: undefined },
+  delete: { label: 'Delete', progressive: 'Deleting', forceFlag: 'purge' },
 } as const;
 
 export type PowerAction = keyof typeof POWER_ACTIONS;
@@ -38,7 +40,17 @@ export function bulkCommand(action: PowerAction, vms: Vm[], isForced: boolean): 
   return projects.map((project) => holm(`vm ${action}`, namesIn(project), { ...force, project })).join('\n');
 }
 
-export function deletionCost(vms: Vm[]): string[] {
+/** Whether the trash can keep anything of the VM. Its volumes are not deleted with it. */
+export function hasRootDisk(vm: Vm): boolean {
+  return vm.flavor.disk_gib > 0 && Boolean(vm.node);
+}
+
+/** `trashMs` is the time of this cluster's trash, if it is known. */
+export function deletionCost(vms: Vm[], trashMs: number | undefined, isPurged: boolean): string[] {
+  const diskless = vms.filter((vm) => !hasRootDisk(vm)).map((vm) => vm.name);
+  const isPermanent = isPurged || diskless.length === vms.length;
+  const unstarted = vms.filter((vm) => hasRootDisk(vm) && vm.run === 0).map((vm) => vm.name);
+  const hasCells = vms.some((vm) => vm.cell);
   const disks = vms.map((vm) => vm.flavor.disk_gib).filter((sizeGib) => sizeGib > 0);
   const snapshots = vms.flatMap((vm) => vm.snapshots ?? []).length;
   const volumes = vms.flatMap((vm) => vm.volumes ?? []);
@@ -49,13 +61,27 @@ export function deletionCost(vms: Vm[]): string[] {
     snapshots > 0 && count(snapshots, 'snapshot'),
   ].flatMap((part) => part || []);
   return [
-    `This permanently deletes ${new Intl.ListFormat('en-GB').format(lost)}. You cannot undo it.`,
+    deletionText(new Intl.ListFormat('en-GB').format(lost), hasCells ? undefined : trashMs, isPermanent),
+    !isPermanent && hasCells && 'Each cell has its own trash, which this page does not show.',
+    !isPermanent &&
+      trashMs !== 0 &&
+      diskless.length > 0 &&
+      `You cannot restore VMs that have no root disk: ${listed(diskless)}.`,
+    !isPermanent &&
+      trashMs !== 0 &&
+      unstarted.length > 0 &&
+      `VMs that have never started may have no disk yet, and you then cannot restore them: ${listed(unstarted)}.`,
     running > 0 && `${count(running, 'running VM is', 'running VMs are')} powered off first.`,
     volumes.length > 0 && `These volumes are kept: ${listed(volumes)}.`,
   ].flatMap((line) => line || []);
 }
 
-export function request(action: PowerAction, vm: Vm, isForced = false): Promise<{ warnings?: string[] }> {
+interface Reply {
+  warnings?: string[];
+  trash_ms?: number | null;
+}
+
+export function request(action: PowerAction, vm: Vm, isForced = false): Promise<Reply> {
   const path = { vm: vm.id };
   switch (action) {
     case 'start':
@@ -65,7 +91,7 @@ export function request(action: PowerAction, vm: Vm, isForced = false): Promise<
     case 'reboot':
       return write('post', '/v1/vms/{vm}/reboot', { path, body: { hard: isForced } });
     case 'delete':
-      return write('delete', '/v1/vms/{vm}', { path });
+      return write('delete', '/v1/vms/{vm}', { path, query: { purge: isForced || undefined } });
   }
 }
 
@@ -75,12 +101,14 @@ export interface BulkResult {
   /** The VMs that were left out after the cluster stopped responding. */
   unsent: Vm[];
   warnings: string[];
+  /** The shortest time for which a trash keeps the disks of a deleted VM. Absent if no trash keeps any. */
+  trashMs?: number;
 }
 
 /** Every VM ends up in exactly one list of the result. A refusal for one VM does not stop the others. */
 export async function requestAll(
   vms: Vm[],
-  send: (vm: Vm) => Promise<{ warnings?: string[] }>,
+  send: (vm: Vm) => Promise<Reply>,
   onProgress: (done: number) => void,
 ): Promise<BulkResult> {
   const result: BulkResult = { accepted: [], failed: [], unsent: [...vms], warnings: [] };
@@ -90,7 +118,8 @@ export async function requestAll(
       const vm = result.unsent.shift();
       if (!vm) return;
       try {
-        const { warnings = [] } = await send(vm);
+        const { warnings = [], trash_ms } = await send(vm);
+        if (trash_ms) result.trashMs = Math.min(trash_ms, result.trashMs ?? trash_ms);
         result.warnings.push(...warnings.filter((warning) => !result.warnings.includes(warning)));
         result.accepted.push(vm);
       } catch (error) {

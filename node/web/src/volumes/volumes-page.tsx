@@ -8,8 +8,10 @@ import { notify } from '../shell/notices';
 import { href, panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
 import { gibibytes } from '../text/units';
+import { PurgeField } from '../trash/purge-field';
+import { deletionNotice, deletionText, useTrashMs } from '../trash/retention';
 import { Badge, type Status, type Tone } from '../widgets/badge';
-import { DeletePanel } from '../widgets/delete-panel';
+import { Callout } from '../widgets/callout';
 import { NameField, TextField } from '../widgets/fields';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
@@ -101,21 +103,7 @@ export function VolumesPage(): VNode {
         }
       </Loaded>
       {canChange && param('do') === 'create' && <CreateVolumePanel />}
-      {doomed && (
-        <DeletePanel
-          noun="volume"
-          name={doomed.name}
-          cost={`This permanently deletes all data on this volume of ${gibibytes(doomed.size_gib ?? 0)}. You cannot undo it.`}
-          command={holm('volume delete', [doomed.name], { 'delete-data': true, project: doomed.project })}
-          request={() =>
-            write('delete', '/v1/volumes/{volume}', {
-              path: { volume: doomed.id },
-              query: { delete_data: true },
-              project: doomed.project,
-            })
-          }
-        />
-      )}
+      {doomed && <DeleteVolumePanel key={doomed.id} volume={doomed} />}
     </Page>
   );
 }
@@ -148,6 +136,42 @@ function CreateVolumePanel(): VNode {
         onChange={setSizeGib}
         help="The volume is stored on the node of the first VM that you attach it to."
       />
+    </FormPanel>
+  );
+}
+
+function DeleteVolumePanel({ volume: { id, name, project, size_gib, node, copies } }: { volume: Volume }): VNode {
+  const [isPurged, setPurged] = useState(false);
+  const trashMs = useTrashMs();
+  const isPlaced = Boolean(node || copies?.length);
+
+  async function submit(): Promise<undefined> {
+    const { warnings, trash_ms } = await write('delete', '/v1/volumes/{volume}', {
+      path: { volume: id },
+      query: { delete_data: true, purge: isPurged || undefined },
+      project,
+    });
+    notify(deletionNotice(`Deleting volume ${name}.`, trash_ms), warnings);
+  }
+
+  return (
+    <FormPanel
+      title={`Delete volume ${name}?`}
+      isConfirmation
+      isDestructive
+      command={holm('volume delete', [name], { 'delete-data': true, purge: isPurged, project })}
+      submitLabel="Delete volume"
+      onSubmit={submit}
+    >
+      <Callout
+        tone="bad"
+        text={
+          isPlaced
+            ? deletionText(`this volume of ${gibibytes(size_gib ?? 0)}`, trashMs, isPurged)
+            : 'No node stores data for this volume, so it does not go to the trash.'
+        }
+      />
+      {isPlaced && trashMs !== 0 && <PurgeField value={isPurged} onChange={setPurged} />}
     </FormPanel>
   );
 }
