@@ -11,6 +11,7 @@ import { Facts, Loaded, Page, Section } from '../widgets/page';
 import { CancelDrainPanel, CordonPanel } from './cordon-panels';
 import { DrainPanel, DrainStatus } from './drain';
 import { NodeBadges, NodeMeters } from './node-state';
+import { AcceptStoragePanel, DiskDifferences, STORAGE_UNRECOGNISED } from './storage';
 
 export function NodePage({ name }: { name: string }): VNode {
   const query = useQuery(name, (signal) => read('/v1/nodes/{node}', { path: { node: name }, signal }), {
@@ -35,9 +36,18 @@ export function NodePage({ name }: { name: string }): VNode {
               />
             )}
             {Object.entries(node.conditions).map(([condition, { message }]) => (
-              <Callout key={condition} tone="warn" title={condition} text={message} />
+              <Callout key={condition} tone="warn" title={condition} text={message}>
+                {condition === STORAGE_UNRECOGNISED && may('POST /v1/nodes/{node}/accept-storage') && (
+                  <p>
+                    <a class="button small" href={panelHref('accept-storage')}>
+                      Accept storage
+                    </a>
+                  </p>
+                )}
+              </Callout>
             ))}
             {node.drain && <DrainStatus node={node} />}
+            <DiskDifferences node={node} />
             <div class="columns">
               <Section title="Allocated to VMs">
                 <div class="card padded stack spread">
@@ -116,6 +126,7 @@ function OpenPanel({ node }: { node: ClusterNode }): VNode | null {
   const panel = param('do');
   if (panel === 'drain') return <DrainPanel node={node} />;
   if (panel === 'cancel-drain') return <CancelDrainPanel node={node} />;
+  if (panel === 'accept-storage' && node.conditions[STORAGE_UNRECOGNISED]) return <AcceptStoragePanel node={node} />;
   if (panel === 'cordon' || panel === 'uncordon') return <CordonPanel node={node} verb={panel} />;
   return null;
 }

@@ -24,6 +24,7 @@ const SECTIONS: Record<string, string> = {
   cells: 'cells',
   conditions: 'nodes',
   copies: 'vms',
+  disks: 'nodes',
   guests: 'nodes',
   hypervisors: 'nodes',
   nodes: 'nodes',
