@@ -58,6 +58,11 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await expect(row(page, 'next')).toBeVisible();
   await expect(row(page, 'debian')).toBeVisible();
   await expect(page.getByRole('main').getByRole('link')).toHaveCount(0);
+  await cluster.sh('holm vm create old --image debian --memory 1G --disk 1G && holm vm delete old');
+  await link(page, 'Trash').click();
+  await expect(row(page, 'old')).toBeVisible();
+  await expect(page.getByRole('region', { name: 'Policy' })).toContainText('1 day');
+  await expect(page.getByRole('main').getByRole('link')).toHaveText(['n1']);
   await link(page, 'Access').click();
   await expect(page.getByText('No SSH keys')).toBeVisible();
   await expectLoaded(page);
@@ -77,6 +82,7 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
     'Volumes',
     'Networks',
     'Security groups',
+    'Trash',
     'Operations',
     'Access',
   ]);
@@ -86,6 +92,17 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await expect(page.locator('.xterm-rows')).toContainText('Holm simulated guest vm-1');
   await link(page.getByRole('main'), 'VMs').click();
   await expect(page.getByRole('table').getByRole('link')).toHaveText(['shop/vm-1']);
+  await page.getByLabel('Select all matching VMs').check();
+  await link(page, 'Delete').click();
+  await expect(page.getByRole('dialog')).toContainText('If the trash is on');
+  await submit(page, 'Delete vm-1');
+  await link(page, 'Trash').click();
+  await expect(row(page, 'vm-1')).toContainText('shop');
+  await expect(row(page, 'old')).toHaveCount(0);
+  await expect(page.getByRole('region', { name: 'Policy' })).toHaveCount(0);
+  await link(page, 'Empty trash').click();
+  await submit(page, 'Empty trash');
+  await expect(page.getByText('The trash is empty')).toBeVisible();
 
   await button(page, 'Sign out').click();
   await expect(page.getByLabel('Login')).toBeVisible();

@@ -46,7 +46,7 @@ test('the first view needs less than 150 KiB and no inline script', async ({ pag
   console.log(`The first view transferred ${kib.toFixed(1)} KiB.`);
   expect(kib).toBeGreaterThan(50);
   expect(kib).toBeLessThan(150);
-  expect([...firstOfEach.keys()].filter((name) => /terminal|plot|alerts-page/.test(name))).toEqual([]);
+  expect([...firstOfEach.keys()].filter((name) => /terminal|plot|alerts-page|trash-page/.test(name))).toEqual([]);
   await screenshot(page, 'overview');
 });
 
@@ -121,7 +121,7 @@ test('pages fit on a phone', async ({ page, cluster }) => {
   const overflow = (): Promise<number> => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
   await expectLoaded(page);
   expect(await overflow()).toBe(0);
-  for (const section of ['Overview', 'Images', 'Nodes', 'Alerts', 'Access', 'VMs']) {
+  for (const section of ['Overview', 'Images', 'Trash', 'Nodes', 'Alerts', 'Access', 'VMs']) {
     await button(page, 'Menu').click();
     await link(page.getByRole('navigation', { name: 'Main' }), section).click();
     await expect(page.getByRole('heading', { level: 1 })).toHaveText(section);

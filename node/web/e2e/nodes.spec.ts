@@ -109,3 +109,14 @@ test('a blocked drain is announced, reported and cancelled', async ({ page, clus
   await expect(pageHead(page)).toContainText('cordoned');
   expect(await cluster.vm('tied')).toMatchObject({ node: 'n2', status: 'ACTIVE' });
 });
+
+test('a VM that a drain has stopped can be kept off', async ({ page, cluster }) => {
+  await cluster.createVms({ name: 'db', node: 'n2' });
+  await cluster.sh('holm node drain n2 --pinned stop');
+  await page.goto(cluster.url('vms/db'));
+  await expect(page.getByText('This VM will start again')).toBeVisible();
+  await link(page, 'Stop').click();
+  await expect(page.getByRole('dialog')).toContainText('cancels the start');
+  await submit(page, 'Stop db');
+  await expect(page.getByText('This VM will start again')).toBeHidden();
+});

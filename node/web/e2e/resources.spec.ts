@@ -51,7 +51,7 @@ test('a volume is created, attached, detached and deleted', async ({ page, clust
 
   await link(page, 'Volumes').click();
   await link(page, 'Delete data').click();
-  await expect(page.getByRole('dialog')).toContainText('permanently deletes all data on this volume of 1 GiB');
+  await expect(page.getByRole('dialog')).toContainText('This deletes this volume of 1 GiB. The trash keeps the data');
   await submit(page, 'Delete volume');
   await expect(page.getByText('No volumes yet')).toBeVisible();
 });

@@ -99,7 +99,7 @@ test('a VM is stopped, resized, started, edited and deleted', async ({ page, clu
   await expect(row(page, 'created')).toContainText('admin');
 
   await chooseAction(page, 'Delete');
-  await expect(page.getByRole('dialog')).toContainText('This permanently deletes 1 VM and 1 root disk (2 GiB).');
+  await expect(page.getByRole('dialog')).toContainText('This deletes 1 VM and 1 root disk (2 GiB).');
   await expectAccessible(page);
   await submit(page, 'Delete web');
   await expect(page.getByText('No VMs yet')).toBeVisible();
@@ -116,7 +116,7 @@ test('a snapshot is taken, restored and deleted', async ({ page, cluster }) => {
   await expect(row(page, 'before-upgrade')).toContainText('ready');
 
   await link(page, 'Restore before-upgrade').click();
-  await expect(page.getByRole('dialog')).toContainText('is permanently lost on: the root disk');
+  await expect(page.getByRole('dialog')).toContainText('is removed from: the root disk');
   await submit(page, 'Restore snapshot');
   await link(page, 'Operations').click();
   await expect(page.getByRole('row', { name: /Restore.*before-upgrade/ })).toContainText('succeeded');
