@@ -31,7 +31,9 @@ export function EmptyTrashPanel({ items }: { items: TrashItem[] }): VNode {
   const [projects] = useState(() => [...new Set(items.flatMap((item) => item.project || []))].sort());
   // An item without an owner is in the trash of every project.
   const chosen = items.filter((item) => !project || !item.project || item.project === project);
-  const doomed = chosen.filter((item) => item.cause !== 'lost' && item.status !== 'restoring');
+  const isKept = (item: TrashItem): boolean =>
+    item.cause === 'lost' || item.status === 'restoring' || (project !== '' && !item.project);
+  const doomed = chosen.filter((item) => !isKept(item));
   const kept = chosen.filter((item) => !doomed.includes(item));
   const names = (some: TrashItem[]): string => listed(some.map((item) => item.name));
 
@@ -68,7 +70,7 @@ export function EmptyTrashPanel({ items }: { items: TrashItem[] }): VNode {
         <Callout
           tone="warn"
           title={`${count(kept.length, 'item')} will be kept`}
-          text={`Holm keeps items that are being restored or that had no record: ${names(kept)}.`}
+          text={`Holm keeps items that are being restored, had no record or belong to no project: ${names(kept)}.`}
         />
       )}
     </FormPanel>
