@@ -16,7 +16,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Create(typed) => create::run(cx, typed).await,
         Verb::List(typed) => list::run(cx, &typed).await,
         Verb::Show(typed) => show::run(cx, &typed).await,
-        Verb::Resize(typed) => resize::run(cx, &typed).await,
+        Verb::Resize(typed) => Box::pin(resize::run(cx, &typed)).await,
         Verb::Delete(typed) => delete::run(cx, &typed).await,
     }
 }

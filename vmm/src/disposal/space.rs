@@ -47,7 +47,7 @@ pub fn give_way(dir: &Path, bytes: u64, takes_less: bool) -> bool {
         let _ = unlink(&item_dir(root, item));
     }
     // XFS and btrfs free the blocks of a deleted file in the background.
-    let _ = File::open(&root).and_then(|root| Ok(nix::unistd::syncfs(root)?));
+    let _ = File::open(root).and_then(|root| Ok(nix::unistd::syncfs(root)?));
     true
 }
 
