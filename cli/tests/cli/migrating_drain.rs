@@ -106,9 +106,7 @@ fn failed_rebalance_names_the_vms_that_it_migrated() {
     let plan: serde_json::Value =
         serde_json::from_str(&good(&site, "cluster rebalance --min-gain 0.01 --migrate -o json")).unwrap();
     let [first, second] = [0, 1].map(|at| plan["moves"][at]["vm"].as_str().unwrap());
-    // A directory in place of its disk makes the migration fail.
-    std::fs::remove_file(site.disk(second)).unwrap();
-    std::fs::create_dir(site.disk(second)).unwrap();
+    holm_harness::make_unreadable(&site.disk(second));
     let failed = holm(&site, "cluster rebalance --min-gain 0.01 --migrate --apply --max-pause 1m");
     let errors = stderr(&failed);
     assert_eq!(code(&failed), 1, "{errors}");

@@ -25,10 +25,12 @@ pub mod scratch;
 pub mod site;
 mod steps;
 pub mod uml;
+mod unreadable;
 pub mod vms;
 pub mod wait;
 pub mod wire;
 
+pub use self::unreadable::make_unreadable;
 pub use client::Client;
 pub use clocks::Clocks;
 pub use cluster::{Cluster, Setup};

@@ -144,9 +144,7 @@ async fn vm_runs_again_in_its_cell_if_its_disk_cannot_be_read() {
     (body["cell"], body["disk_gib"]) = (json!("berlin"), json!(1));
     let id = top.post("/v1/vms", body).await.expect(202).json["id"].clone();
     top.until_status("web", "ACTIVE").await;
-    // A directory in place of the disk cannot be read.
-    std::fs::remove_file(disk_of(&cells[0], &id)).expect("the VM has a disk");
-    std::fs::create_dir_all(disk_of(&cells[0], &id)).expect("a directory");
+    holm_harness::make_unreadable(&disk_of(&cells[0], &id));
 
     let web = move_to_hamburg(&top, &cells).await;
     assert_eq!((&web["cell"], &web["status"]), (&json!("berlin"), &json!("ACTIVE")), "{web}");

@@ -91,7 +91,10 @@ pub async fn used_gib(daemon: &Daemon) -> Value {
 
 /// Begins an operation, and returns it when it has ended.
 pub async fn perform(daemon: &Daemon, path: &str, body: Value) -> Value {
-    let begun = daemon.post(path, body).await.expect(202).json;
+    until_ended(daemon, &daemon.post(path, body).await.expect(202).json).await
+}
+
+async fn until_ended(daemon: &Daemon, begun: &Value) -> Value {
     let path = format!("/v1/operations/{}", begun["id"].as_str().expect("an operation has an id"));
     let ended = async |daemon: &Daemon| {
         Some(daemon.get(&path).await.expect(200).json).filter(|now| now["state"] != "running")
@@ -178,8 +181,12 @@ async fn restore_keeps_grown_sizes_and_changes_only_attached_volumes_of_the_snap
 
     daemon.until_status("web", "ACTIVE").await;
     fs::remove_file(&web.disks[1]).expect("the volume has a file");
-    let failed = perform(&daemon, SNAPSHOTS, json!({"name": "b"})).await;
-    assert_eq!(failed["result"]["code"], "failed", "a lost volume must not be stored as a blank one");
+    // The request is refused if the node has already reported the loss.
+    let answer = daemon.post(SNAPSHOTS, json!({"name": "b"})).await;
+    if answer.status != 409 {
+        let failed = until_ended(&daemon, &answer.expect(202).json).await;
+        assert_eq!(failed["result"]["code"], "failed", "a lost volume must not be stored as a blank one");
+    }
     assert_eq!(
         (daemon.get("/v1/vms/web").await.json["snapshots"].clone(), web.stored_snapshots()),
         (json!(["a"]), 1)
