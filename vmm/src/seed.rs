@@ -5,6 +5,8 @@
 //! <https://docs.cloud-init.io/en/latest/reference/datasources/nocloud.html>
 
 mod disk;
+#[cfg(test)]
+mod schema_tests;
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -80,8 +82,9 @@ fn files(seed: &Seed, vm: VmId, name: &str, nics: &[Nic]) -> Files {
 /// systemd-networkd, cloud-init's NetworkManager and the kernel all take the EUI-64 address from router advertisements.
 fn network_config(macs: &[(u8, String)], nics: &[Nic]) -> Value {
     let one = |(number, mac): &(u8, String)| {
-        // Without the search domain, systemd-resolved does not look up the short names of other VMs.
-        let overrides = json!({"use-domains": true});
+        // Without the search domain, systemd-resolved does not look up the short names of other VMs. The schema of
+        // cloud-init requires a string, because `route` is a value too.
+        let overrides = json!({"use-domains": "true"});
         let name = format!("eth{number}");
         let Some(nic) = nics.iter().find(|nic| nic.mac == *mac) else {
             // An interface that is missing holds up no boot, and does not keep other interfaces from their names.
@@ -170,7 +173,7 @@ mod tests {
             json!({"version": 2, "ethernets": {
                 "eth0": {
                     "match": {"macaddress": "52:54:00:00:00:01"}, "set-name": "eth0", "dhcp4": true,
-                    "dhcp4-overrides": {"use-domains": true},
+                    "dhcp4-overrides": {"use-domains": "true"},
                 },
                 "eth1": {
                     "match": {"macaddress": "52:54:00:00:00:02"}, "set-name": "eth1", "mtu": 1450, "dhcp4": false,
@@ -180,7 +183,7 @@ mod tests {
                 },
                 "eth3": {
                     "match": {"macaddress": "52:54:00:00:00:03"}, "dhcp4": true, "optional": true,
-                    "dhcp4-overrides": {"use-domains": true},
+                    "dhcp4-overrides": {"use-domains": "true"},
                 },
             }})
         );
