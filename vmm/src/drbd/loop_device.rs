@@ -7,6 +7,8 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::Path;
 
+use nix::sys::statfs::{BTRFS_SUPER_MAGIC, FsType, fstatfs};
+
 use super::kernel_module;
 use crate::durable;
 
@@ -48,11 +50,9 @@ impl Loop {
     /// Creates a device for `file`, which is open for reading and writing.
     pub fn new(file: &File) -> io::Result<Self> {
         let control = File::open(CONTROL)?;
-        let direct = if direct_writes_are_synchronous(&kernel_module::kernel_release()) {
-            LO_FLAGS_DIRECT_IO
-        } else {
-            0
-        };
+        let is_direct =
+            may_write_directly(&kernel_module::kernel_release(), fstatfs(file)?.filesystem_type());
+        let direct = if is_direct { LO_FLAGS_DIRECT_IO } else { 0 };
         let config = Config {
             fd: file.as_raw_fd().cast_unsigned(),
             // The guest's sector size must not depend on the node's drive.
@@ -106,7 +106,27 @@ fn checked(result: libc::c_int) -> io::Result<u32> {
     u32::try_from(result).map_err(|_| io::Error::last_os_error())
 }
 
+/// A guest may change a page while it is being written. With direct I/O, btrfs before Linux 6.15 then stores a wrong checksum,
+/// and can no longer read the block. Later kernels use the page cache for such writes anyway.
+fn may_write_directly(kernel_release: &str, file_system: FsType) -> bool {
+    file_system != BTRFS_SUPER_MAGIC && direct_writes_are_synchronous(kernel_release)
+}
+
 /// Before Linux 6.0, the direct writes of a loop device ignore `chattr +S`, on which rule 26 depends.
 fn direct_writes_are_synchronous(release: &str) -> bool {
     release.split('.').next().and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major >= 6)
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::sys::statfs::XFS_SUPER_MAGIC;
+
+    use super::*;
+
+    #[test]
+    fn direct_writes_need_linux_6_and_another_file_system_than_btrfs() {
+        assert!(may_write_directly("6.1.0-37-amd64", XFS_SUPER_MAGIC));
+        assert!(!may_write_directly("5.15.0-91-generic", XFS_SUPER_MAGIC));
+        assert!(!may_write_directly("6.12.38+deb13-amd64", BTRFS_SUPER_MAGIC));
+    }
 }
