@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs, UdpSocket};
 
 use holm_api::AlertNotice;
 use holm_model::alert::{Email, SmtpTls};
@@ -11,6 +12,7 @@ use lettre::message::Mailbox;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue, MimeVersion};
 use lettre::transport::smtp::authentication::Credentials;
 use lettre::transport::smtp::client::{Tls, TlsParameters};
+use lettre::transport::smtp::extension::ClientId;
 use lettre::transport::smtp::response::Category;
 use lettre::transport::smtp::{self, SmtpTransport};
 use lettre::{Address, Message, Transport};
@@ -62,13 +64,53 @@ fn transport(email: &Email) -> anyhow::Result<SmtpTransport> {
         SmtpTls::Implicit => Tls::Wrapper(TlsParameters::new(email.host.clone())?),
         SmtpTls::None => Tls::None,
     };
-    let mut builder =
-        SmtpTransport::builder_dangerous(&email.host).port(email.port).tls(tls).timeout(Some(STEP_TIMEOUT));
+    let mut builder = SmtpTransport::builder_dangerous(&email.host)
+        .hello_name(greeting(email)?)
+        .port(email.port)
+        .tls(tls)
+        .timeout(Some(STEP_TIMEOUT));
     if let Some((user, password)) = &email.login {
         let password = String::from_utf8_lossy(password.reveal()).into_owned();
         builder = builder.credentials(Credentials::new(user.clone(), password));
     }
     Ok(builder.build())
+}
+
+fn greeting(email: &Email) -> anyhow::Result<ClientId> {
+    let host = nix::unistd::gethostname().unwrap_or_default();
+    let own_address = || {
+        let server = (email.host.as_str(), email.port).to_socket_addrs().ok()?.next()?;
+        let any: IpAddr =
+            if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        // Connecting a UDP socket only consults the routing table.
+        let socket = UdpSocket::bind((any, 0)).ok()?;
+        socket.connect(server).and_then(|()| socket.local_addr()).ok().map(|own| own.ip())
+    };
+    Ok(client_id(&host.to_string_lossy(), own_address, email.from.parse::<Address>()?.domain()))
+}
+
+/// RFC 5321 requires a fully qualified name, or else the client's address. Relays refuse short names and loopback addresses.
+fn client_id(host: &str, own_address: impl FnOnce() -> Option<IpAddr>, sender_domain: &str) -> ClientId {
+    let host = host.trim_end_matches('.');
+    let is_label = |label: &str| {
+        !label.is_empty() && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+    };
+    if host.contains('.')
+        && host.split('.').all(is_label)
+        && !host.starts_with("localhost.")
+        && !host.ends_with(".localdomain")
+    {
+        return ClientId::Domain(host.to_owned());
+    }
+    match own_address().filter(|address| !address.is_loopback()) {
+        Some(IpAddr::V4(address)) => ClientId::Ipv4(address),
+        Some(IpAddr::V6(address)) => ClientId::Ipv6(address),
+        // A command may contain only ASCII.
+        None => ClientId::Domain(
+            url::Host::parse(sender_domain)
+                .map_or_else(|_| sender_domain.to_owned(), |host| host.to_string()),
+        ),
+    }
 }
 
 fn message(email: &Email, notice: &AlertNotice) -> anyhow::Result<Message> {
@@ -113,4 +155,18 @@ fn explain(error: &smtp::Error, tls: SmtpTls) -> String {
         _ => "Check the server's address, its port and encryption, and the node's connection to it",
     };
     format!("{error}. {advice}")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn greeting_is_a_full_name_or_the_address_of_the_node() {
+        let greeting = |host, address: &str| {
+            super::client_id(host, || address.parse().ok(), "bücher.example").to_string()
+        };
+        assert_eq!(greeting("n1.shop.example", "192.0.2.7"), "n1.shop.example");
+        assert_eq!(greeting("n1", "192.0.2.7"), "[192.0.2.7]");
+        assert_eq!(greeting("localhost.localdomain", "2001:db8::7"), "[IPv6:2001:db8::7]");
+        assert_eq!(greeting("n1", "127.0.0.1"), "xn--bcher-kva.example");
+    }
 }
