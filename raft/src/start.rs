@@ -193,7 +193,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         stopping,
         yielding: AtomicBool::new(false),
     });
-    let tasks = tasks(&core, listener, queue, outgoing, config.timing.replace_voter_after);
+    let tasks = tasks(&core, listener, queue, outgoing, &config.timing);
     Ok(Handle::new(core, tasks, peer_addr))
 }
 
@@ -224,7 +224,7 @@ fn tasks(
     listener: Listener,
     queue: read_barrier::Queue,
     outgoing: outbox::Queue,
-    replace_voter_after: Duration,
+    timing: &Timing,
 ) -> JoinSet<()> {
     let share = || Arc::clone(core);
     // As they are on disk: none of the tasks has changed them yet.
@@ -238,7 +238,7 @@ fn tasks(
     spawn("quorum rounds", read::run_rounds(share(), queue).boxed());
     spawn("leases", leases::run(share()).boxed());
     spawn("leadership", leadership::begin::run(share()).boxed());
-    spawn("membership", members::run(share(), replace_voter_after).boxed());
+    spawn("membership", members::run(share(), timing.replace_voter_after).boxed());
     spawn("member addresses", members::follow(share()).boxed());
     spawn("generation", superseded::watch(share()).boxed());
     spawn("forwarding", forward::run(share(), outgoing).boxed());
@@ -246,6 +246,7 @@ fn tasks(
     spawn("status", status::publish(share()).boxed());
     spawn("Raft monitor", status::watch(share()).boxed());
     spawn("disk monitor", stall::run(share()).boxed());
+    spawn("leader monitor", leadership::vacancy::run(share(), timing.election_max).boxed());
     tasks
 }
 

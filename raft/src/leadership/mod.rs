@@ -7,3 +7,4 @@ pub mod progress;
 pub(crate) mod read_barrier;
 pub(crate) mod stall;
 pub(crate) mod transfer;
+pub(crate) mod vacancy;
