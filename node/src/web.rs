@@ -2,6 +2,7 @@
 
 pub mod certificate;
 mod page;
+mod self_signed;
 mod sessions;
 
 use std::sync::Arc;

@@ -3,19 +3,20 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use holm_model::secret::Digest;
-use holm_vmm::durable::{self, Sync};
 use parking_lot::Mutex;
 use rustls::ServerConfig;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use tokio_rustls::TlsAcceptor;
+
+use super::self_signed::SelfSigned;
 
 /// The folder of the self-signed certificate in the data directory.
 pub const DIR: &str = "web";
@@ -32,7 +33,7 @@ pub struct PemFiles {
 /// The certificate that new connections get.
 #[derive(Debug)]
 pub struct Certificate {
-    self_signed: Arc<CertifiedKey>,
+    self_signed: Mutex<SelfSigned>,
     files: Option<PemFiles>,
     loaded: Mutex<Loaded>,
 }
@@ -52,16 +53,17 @@ impl Certificate {
     /// When the self-signed certificate cannot be stored. An error in `files` is only logged.
     pub fn open(data_dir: &Path, host: &str, files: Option<PemFiles>) -> Result<Arc<Self>> {
         let folder = data_dir.join(DIR);
-        let self_signed = self_signed(&folder, host)
+        let self_signed = SelfSigned::open(&folder, host, SystemTime::now())
             .with_context(|| format!("cannot create a certificate in {}", folder.display()))?;
-        let certificate = Self { self_signed: Arc::new(self_signed), files, loaded: Mutex::default() };
+        let certificate = Self { self_signed: Mutex::new(self_signed), files, loaded: Mutex::default() };
         certificate.reload();
         Ok(Arc::new(certificate))
     }
 
     /// The SHA-256 of the self-signed certificate, while that one is in use.
     pub fn self_signed_fingerprint(&self) -> Option<Digest> {
-        let certificate = self.self_signed.cert.first().filter(|_| self.loaded.lock().valid.is_none())?;
+        let key = self.self_signed.lock().key.clone();
+        let certificate = key.cert.first().filter(|_| self.loaded.lock().valid.is_none())?;
         Some(Digest::of(certificate))
     }
 
@@ -74,13 +76,24 @@ impl Certificate {
         TlsAcceptor::from(Arc::new(config))
     }
 
-    /// Picks up a renewed certificate without a restart. Does not return if there are files to follow.
+    /// Picks up a renewed certificate without a restart. Does not return.
     pub async fn follow(self: Arc<Self>) {
-        while self.files.is_some() {
+        loop {
             tokio::time::sleep(RELOAD_PERIOD).await;
             let certificate = self.clone();
             // A panic has already been logged, and the next round tries again.
-            let _ = holm_vmm::task::spawn_blocking(move || certificate.reload()).await;
+            let _ = holm_vmm::task::spawn_blocking(move || {
+                certificate.reload();
+                certificate.renew();
+            })
+            .await;
+        }
+    }
+
+    fn renew(&self) {
+        let current = self.self_signed.lock().clone();
+        if let Some(renewed) = current.renewed(SystemTime::now()) {
+            *self.self_signed.lock() = renewed;
         }
     }
 
@@ -112,11 +125,12 @@ impl Certificate {
 
 impl ResolvesServerCert for Certificate {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.loaded.lock().valid.as_ref().unwrap_or(&self.self_signed).clone())
+        let own = self.loaded.lock().valid.clone();
+        Some(own.unwrap_or_else(|| self.self_signed.lock().key.clone()))
     }
 }
 
-fn provider() -> CryptoProvider {
+pub(super) fn provider() -> CryptoProvider {
     // The provider with post-quantum key exchange needs a C++ toolchain for every build.
     #[allow(deprecated)]
     ring::default_provider()
@@ -131,23 +145,4 @@ fn read(PemFiles { certificate, key }: &PemFiles) -> Result<CertifiedKey> {
         .with_context(|| format!("cannot read an unencrypted private key in PEM format from {key_name}"))?;
     CertifiedKey::from_der(chain, key, &provider())
         .with_context(|| format!("cannot use the key {key_name} with the certificate {certificate_name}"))
-}
-
-/// Also replaces files that do not match, which a crash between the two writes leaves behind.
-fn self_signed(folder: &Path, host: &str) -> Result<CertifiedKey> {
-    let (certificate_file, key_file) = (folder.join("certificate.der"), folder.join("key.der"));
-    let stored = || -> Result<CertifiedKey> {
-        let key = PrivatePkcs8KeyDer::from(std::fs::read(&key_file)?);
-        Ok(CertifiedKey::from_der(vec![std::fs::read(&certificate_file)?.into()], key.into(), &provider())?)
-    };
-    stored().or_else(|_| {
-        let key = rcgen::KeyPair::generate()?;
-        let mut params = rcgen::CertificateParams::new([host.to_owned()])?;
-        params.distinguished_name = rcgen::DistinguishedName::new();
-        params.distinguished_name.push(rcgen::DnType::CommonName, format!("Holm web page on {host}"));
-        std::fs::create_dir_all(folder)?;
-        durable::replace(&key_file, &key.serialize_der(), 0o600, Sync::Yes)?;
-        durable::replace(&certificate_file, params.self_signed(&key)?.der(), 0o644, Sync::Yes)?;
-        stored()
-    })
 }
