@@ -4,7 +4,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("too_many_networks", "the cluster has reached its limit of {max} networks. Delete one first"),
     (
         "subnet_overlaps",
-        "{subnet} overlaps {other} of network `{network}`. Choose another subnet, for example 10.87.0.0/16",
+        "{subnet} overlaps {other} of network `{network}`. Choose another subnet, or omit it to get a free one",
     ),
     (
         "invalid_device",
