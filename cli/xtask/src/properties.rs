@@ -7,8 +7,18 @@ use crate::rounds::{self, Arguments};
 use crate::workspace;
 
 /// Includes unit tests, since some properties are beside the code. Builds the whole workspace, so that nothing is
-/// compiled anew.
-const TESTS: &[&str] = &["test", "--workspace", "--lib", "--test", "properties", "--test", "sched"];
+/// compiled anew. `--lib` would also run the tests of `holm-raft-shipped`, which work only as those of `holm-raft`.
+const TESTS: &[&str] = &[
+    "test",
+    "--workspace",
+    "--exclude",
+    "holm-raft-shipped",
+    "--lib",
+    "--test",
+    "properties",
+    "--test",
+    "sched",
+];
 /// Variable from which `proptest` reads its seed.
 const SEED: &str = "PROPTEST_RNG_SEED";
 
@@ -19,8 +29,11 @@ const SEED: &str = "PROPTEST_RNG_SEED";
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     rounds::run(arguments, |seed| {
         println!("==> {SEED}={seed}");
-        let status =
-            workspace::cargo(TESTS).env(SEED, seed.to_string()).status().context("cannot run cargo")?;
+        let status = workspace::cargo(TESTS)
+            .env(SEED, seed.to_string())
+            .env("HOLM_FULL_SWEEPS", "1")
+            .status()
+            .context("cannot run cargo")?;
         if !status.success() {
             bail!(
                 "failed with {SEED}={seed}. To reproduce the failure, run \

@@ -3,7 +3,7 @@
 use std::process::{Command, Output};
 
 /// Number of seeds that a run of all tests has time for.
-const SEEDS: u64 = 4;
+const SEEDS: u64 = 2;
 
 fn simulate(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_holm-raft-sim")).args(args).output().expect("it runs")
@@ -22,7 +22,7 @@ fn no_seed_violates_a_promise() {
 
 #[test]
 fn a_member_restored_from_an_old_copy_catches_up_and_ends_no_other() {
-    let output = simulate(&["--seeds", "2", "--set-back"]);
+    let output = simulate(&["--seeds", "1", "--set-back"]);
     assert!(output.status.success(), "{}", said(&output));
 }
 

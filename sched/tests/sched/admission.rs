@@ -16,6 +16,7 @@ use proptest::prelude::*;
 
 use crate::cluster::{Cluster, SMALL_VM};
 use crate::n_plus_one::{TWO, cluster as three, failover, on, start, to_failover};
+use crate::sweep;
 use crate::world::{Dice, world};
 
 fn actor() -> Actor {
@@ -363,7 +364,7 @@ pub fn any_command(cluster: &mut Cluster, dice: &mut Dice) -> Command {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(50) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(sweep(50)) })]
 
     /// From a state in which N+1 holds, N+1 holds after every admitted command, whether it was judged then, too early,
     /// or never.

@@ -45,3 +45,9 @@ mod volumes;
 mod weighers;
 mod what_if;
 mod world;
+
+/// A number of random cases. `cargo xtask properties` runs all of them, and `cargo test` a quarter.
+#[allow(clippy::disallowed_methods, reason = "the variable only chooses the length of a test")]
+fn sweep<T: From<u8> + std::ops::Div<Output = T>>(full: T) -> T {
+    if std::env::var_os("HOLM_FULL_SWEEPS").is_some() { full } else { full / T::from(4) }
+}

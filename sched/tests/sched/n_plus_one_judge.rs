@@ -10,6 +10,7 @@ use crate::admission::any_command;
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 use crate::n_plus_one::TWO;
 use crate::properties::come_to_rest;
+use crate::sweep;
 use crate::world::{Dice, world};
 
 /// Many hosts, somewhat or quite full of failover VMs, some of them apart from each other.
@@ -33,7 +34,7 @@ fn many_hosts(seed: u64) -> Cluster {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(60) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(sweep(60)) })]
 
     #[test]
     fn counting_the_room_of_many_hosts_agrees_with_placing_every_vm(seed: u64) {

@@ -13,6 +13,7 @@ use holm_sched::{Controller, Facts, Policy, explain};
 use holm_wording::Worded;
 
 use crate::cluster::{Cluster, MEDIUM};
+use crate::sweep;
 use crate::world::{Dice, world};
 
 fn size(vcpus: u32) -> Size {
@@ -224,7 +225,7 @@ fn a_vm_that_does_not_wait_evicts_no_vm() {
 #[test]
 fn evictions_of_random_clusters_hold_and_come_to_rest() {
     let (mut evicted, mut placed) = (0, 0);
-    for seed in 0..300 {
+    for seed in 0..sweep(300) {
         let mut cluster = world(seed);
         let mut dice = Dice(seed ^ 3);
         cluster.policy(|policy| policy.preemption = true);
@@ -258,7 +259,7 @@ fn evictions_of_random_clusters_hold_and_come_to_rest() {
             }
         }
     }
-    assert!(evicted > 50 && placed > 30, "{evicted} evicted, {placed} placed");
+    assert!(evicted > sweep(50) && placed > sweep(30), "{evicted} evicted, {placed} placed");
 }
 
 #[test]

@@ -25,6 +25,7 @@ use proptest::prelude::*;
 
 use crate::cluster::{Cluster, SMALL_VM};
 use crate::n_plus_one::{start, to_failover};
+use crate::sweep;
 use crate::world::{Dice, unheard, wish, world};
 
 fn decide(state: &State) -> Vec<Command> {
@@ -167,7 +168,7 @@ fn seeds_that_failed_before_hold() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(75) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(sweep(75)) })]
 
     #[test]
     fn apply_accepts_every_decision_within_capacity_and_quota_at_every_index(seed: u64) {

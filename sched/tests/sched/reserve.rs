@@ -14,6 +14,7 @@ use holm_wording::Worded;
 use proptest::prelude::*;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
+use crate::sweep;
 use crate::world::Dice;
 
 const BIG: Size = Size { vcpus: 6, memory_mib: 2048, disk_gib: 1 };
@@ -234,7 +235,7 @@ fn at_most_a_quarter_of_the_hosts_is_kept_for_the_first_in_the_queue() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(40) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(sweep(40)) })]
 
     /// Small VMs come and go for ever, and every bit of room is taken at once; each VM lives for two minutes
     /// at most. The big VM, which fits an empty host, is placed before its build time-out.

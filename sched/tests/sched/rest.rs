@@ -15,6 +15,7 @@ use holm_sched::controllers::{Placement, RETRY_PAUSE_MS};
 use holm_sched::{Controller, Facts, IdleDecision};
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
+use crate::sweep;
 use crate::world::{Dice, unheard, world};
 
 const TINY: HostSize = HostSize { vcpus: 1, memory_mib: 8192, disk_gib: 100 };
@@ -122,7 +123,7 @@ fn placement_wakes_when_a_failed_build_is_due_again() {
 #[test]
 fn a_resting_controller_would_decide_nothing() {
     let (mut rested, mut woken) = (0, 0);
-    for seed in 0..100 {
+    for seed in 0..sweep(100) {
         let mut cluster = world(seed);
         if cluster.state.vms.is_empty() {
             continue;
@@ -147,7 +148,7 @@ fn a_resting_controller_would_decide_nothing() {
             }
         }
     }
-    assert!(rested > 100 && woken > 100, "{rested} rested, {woken} woken");
+    assert!(rested > sweep(100) && woken > sweep(100), "{rested} rested, {woken} woken");
 }
 
 /// A random change by an operator, a node or time.

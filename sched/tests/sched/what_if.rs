@@ -16,6 +16,7 @@ use holm_sched::{Controller, Facts, explain_request, what_if};
 use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
+use crate::sweep;
 use crate::world::{Dice, world};
 
 const TWO: HostSize = HostSize { vcpus: 2, memory_mib: 8192, disk_gib: 100 };
@@ -119,7 +120,7 @@ fn prediction_for_nodes_without_vms_is_empty() {
 
 #[test]
 fn prediction_covers_every_vm_of_random_clusters_and_moves_none_to_a_lost_node() {
-    for seed in 0..200 {
+    for seed in 0..sweep(200) {
         let cluster = world(seed);
         let lost = NodeId(1);
         let answer = what_if(&cluster.state, &[lost], &[], &Voters::All);
@@ -248,7 +249,7 @@ fn vms_that_no_fence_frees_stay_with_their_node() {
 #[test]
 fn prediction_agrees_with_a_later_fence_vm_by_vm() {
     let mut moved = 0;
-    for seed in 0..250 {
+    for seed in 0..sweep(250) {
         let mut cluster = world(seed);
         if cluster.state.nodes.len() < 3 {
             continue;
@@ -279,7 +280,7 @@ fn prediction_agrees_with_a_later_fence_vm_by_vm() {
             assert_eq!(cluster.record(stuck.vm).claim, None, "seed {seed}: {}", stuck.name);
         }
     }
-    assert!(moved > 50, "only {moved} VMs moved");
+    assert!(moved > sweep(50), "only {moved} VMs moved");
 }
 
 fn actor() -> Actor {

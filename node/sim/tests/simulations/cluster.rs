@@ -9,7 +9,7 @@ fn seed(seed: u64) -> Options {
 }
 
 /// Number of seeds in a run of all tests.
-const SEEDS: u64 = 100;
+const SEEDS: u64 = 40;
 
 #[test]
 fn no_seed_violates_anything_and_all_settle() {

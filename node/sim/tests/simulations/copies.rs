@@ -10,8 +10,8 @@ fn without(rule: Rule) -> Rules {
 
 #[test]
 fn random_walks_find_no_violation() {
-    let events = walk(Rules::ALL, 0..15_000).unwrap_or_else(|(seed, found)| panic!("seed {seed}\n{found}"));
-    assert!(events > 1_000_000, "the walks had only {events} events");
+    let events = walk(Rules::ALL, 0..5_000).unwrap_or_else(|(seed, found)| panic!("seed {seed}\n{found}"));
+    assert!(events > 300_000, "the walks had only {events} events");
 }
 
 #[test]

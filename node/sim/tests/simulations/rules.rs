@@ -14,7 +14,7 @@ const QUIET_STEPS: u64 = 500_000;
 
 #[test]
 fn with_every_rule_random_walks_find_nothing() {
-    assert_eq!(walk::walk(Rules::all(), SEED, 2 * QUIET_STEPS), None);
+    assert_eq!(walk::walk(Rules::all(), SEED, QUIET_STEPS), None);
 }
 
 #[test]

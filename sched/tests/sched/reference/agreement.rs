@@ -12,6 +12,7 @@ use holm_sched::{Controller, Facts};
 use proptest::prelude::*;
 
 use super::{Plain, place};
+use crate::sweep;
 use crate::world::{unheard, world};
 
 fn decided(state: &State, unheard: BTreeSet<NodeId>) -> Vec<Placed> {
@@ -133,7 +134,7 @@ impl Plain<'_> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(500) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(sweep(500)) })]
 
     #[test]
     fn the_scheduler_agrees_with_the_definitions_on_random_clusters(seed: u64) {
