@@ -54,7 +54,7 @@ use self::invocation::Invocation;
 /// The exit code is 0 on success, 1 if the request was refused or failed, and 2 if the command line is invalid. It is
 /// 3 if no node could be reached or the outcome is unknown.
 #[derive(Debug, Parser)]
-#[command(name = "holm", version, propagate_version = true, subcommand_required = true)]
+#[command(name = "holm", version = env!("HOLM_VERSION"), propagate_version = true, subcommand_required = true)]
 pub struct Cli {
     #[command(flatten)]
     pub global: Global,

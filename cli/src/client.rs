@@ -66,6 +66,12 @@ pub struct Client {
     project: Option<String>,
 }
 
+fn write_call(method: Method, target: &str, body: &impl Serialize, look: &str) -> Call {
+    let body = serde_json::to_vec(body).expect("the API's types are JSON");
+    let body = if body == b"null" { Bytes::new() } else { Bytes::from(body) };
+    Call { method, body, key: Some(Uuid::new_v4().to_string()), look: look.into(), ..Call::read(target) }
+}
+
 impl Client {
     /// A client that tries `endpoints` in order.
     ///
@@ -251,12 +257,22 @@ impl Client {
         body: &impl Serialize,
         look: &str,
     ) -> Result<T, Error> {
-        let body = serde_json::to_vec(body).expect("the API's types are JSON");
-        let body = if body == b"null" { Bytes::new() } else { Bytes::from(body) };
-        let key = Some(Uuid::new_v4().to_string());
-        let call = Call { method, body, key, matching, look: look.into(), ..Call::read(target) };
-        let answer = self.exchange(call).await?;
-        self.parse(&answer)
+        self.parse(&self.exchange(Call { matching, ..write_call(method, target, body, look) }).await?)
+    }
+
+    /// Posts a dry run to `path`. `is_preview` keeps it out of the audit log, because the user has not requested it.
+    ///
+    /// # Errors
+    /// As [`Client::write`].
+    pub async fn dry_run<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+        look: &str,
+        is_preview: bool,
+    ) -> Result<T, Error> {
+        let call = write_call(Method::POST, &format!("{path}?dry_run=true"), body, look);
+        self.parse(&self.exchange(Call { is_preview, ..call }).await?)
     }
 
     fn parse<T: DeserializeOwned>(&self, answer: &ApiResponse) -> Result<T, Error> {

@@ -13,6 +13,7 @@ mod hardware_interfaces;
 pub mod host_facts;
 pub mod host_parts;
 pub mod host_topology;
+mod hypervisor_facts;
 pub mod image_deletions;
 pub mod images;
 pub mod jobs;

@@ -2,6 +2,7 @@
 //! `refusals.log` for refused requests. A flood of refusals drives out no record of a write, since it has a file of its own, and
 //! is recorded in part only (`crate::rate_limit`). The log never holds a body or a secret. No request waits for it.
 
+pub mod notes;
 mod read;
 mod record;
 

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 
 pub use self::guests::{AllowGuests, Shim, StopGuests, TestGuest, Variant, Watchdog};
-pub use self::install::{Init, InstallHypervisor, Join, Node};
+pub use self::install::{HypervisorRelease, Init, InstallHypervisor, Join, Node, VmStorage};
 pub use self::repair::{Recover, Reset, SetAddress};
 pub use self::run::Run;
 
@@ -32,9 +32,11 @@ pub enum Command {
     Join(Join),
     /// Install Cloud Hypervisor and its UEFI firmware in /usr/local, if they are missing.
     ///
-    /// Downloads the latest releases from github.com/cloud-hypervisor with curl. A Cloud Hypervisor in /usr/local/bin is replaced
-    /// only if Holm cannot use it.
+    /// Downloads the tested releases from github.com/cloud-hypervisor with curl, and verifies their checksums. A Cloud Hypervisor in
+    /// /usr/local/bin is replaced only if Holm cannot use it, or if --hypervisor-release names another release.
     InstallHypervisor(InstallHypervisor),
+    /// Install the systemd units in /etc/systemd/system, for programs that `cargo install` has put in /usr/local/bin.
+    InstallUnits,
     /// Run the daemon.
     Run(Run),
     /// Recover the cluster after the permanent loss of most voters.

@@ -1,6 +1,7 @@
 //! The commands of `holmd`. All of them except `run` work on this host's files, without the REST API.
 
 mod guests;
+mod hypervisor_release;
 mod init;
 mod install_hypervisor;
 mod join;
@@ -12,6 +13,7 @@ mod run;
 mod set_address;
 mod test_guest;
 mod units;
+mod vm_storage;
 mod watchdog;
 mod web_licenses;
 
@@ -19,17 +21,20 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 
 use crate::cli::{Cli, Command};
 use crate::web::EmbeddedFiles;
 
 /// Runs the program and returns its exit code.
-pub fn main(page: EmbeddedFiles) -> ExitCode {
-    let result = match Cli::parse().command {
+pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
+    let command = || Cli::command().version(version);
+    let cli = Cli::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit());
+    let result = match cli.command {
         Command::Init(args) => init::run(args),
         Command::Join(args) => join::run(args),
         Command::InstallHypervisor(args) => install_hypervisor::run(&args),
+        Command::InstallUnits => units::install(),
         Command::Run(args) => run::run(args, page),
         Command::Recover(args) => recover::run(&args),
         Command::SetAddress(args) => set_address::run(args),
@@ -42,7 +47,7 @@ pub fn main(page: EmbeddedFiles) -> ExitCode {
         Command::TestGuest(args) => test_guest::run(&args),
         Command::WebLicenses => web_licenses::run(page),
         Command::Manual { folder } => {
-            clap_mangen::generate_to(Cli::command(), folder).context("cannot write the manual pages")
+            clap_mangen::generate_to(command(), folder).context("cannot write the manual pages")
         }
     };
     match result {

@@ -56,7 +56,7 @@ pub use membership::join::{
 };
 pub use membership::other_host::DuplicateDataDir;
 pub use peers::audited::AuditedCall;
-pub use peers::rpc::JoinOptions;
+pub use peers::rpc::{ClusterHypervisor, JoinOptions};
 pub use progress_exchange::ProgressView;
 pub use published::{Committed, ProposeError, Published, RaftStatus, ReadError, Removed};
 pub use start::{Config, StartError, Timing, start};

@@ -19,6 +19,7 @@ mod pause_recovery;
 mod receive;
 mod reconfigure;
 mod relay_socket;
+mod reminder;
 mod send;
 pub mod settings;
 mod start;
@@ -51,7 +52,7 @@ use crate::shim::{CONSOLE_SOCKET, cgroup};
 use crate::storage::Storage;
 use crate::vm_dir::VmDir;
 use crate::vm_files;
-pub use crate::vmm_process::program::find as find_program;
+pub use crate::vmm_process::program::{Finder as ProgramFinder, file_sha256, find as find_program};
 use crate::vmm_process::{config, program};
 use crate::volume;
 

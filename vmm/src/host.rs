@@ -116,6 +116,21 @@ pub fn guest_cpu_features() -> Vec<u32> {
     Vec::new()
 }
 
+/// The width of the physical addresses of a guest that boots here: that of the CPU, up to Cloud Hypervisor's default limit.
+pub fn guest_address_bits() -> u8 {
+    const LIMIT: u8 = 46;
+    #[cfg(target_arch = "x86_64")]
+    {
+        use std::arch::x86_64::__cpuid;
+        /// The width of a CPU that does not report one.
+        const UNREPORTED: u8 = 36;
+        let is_reported = __cpuid(0x8000_0000).eax >= 0x8000_0008;
+        if is_reported { __cpuid(0x8000_0008).eax.to_le_bytes()[0].min(LIMIT) } else { UNREPORTED }
+    }
+    #[cfg(not(target_arch = "x86_64"))]
+    LIMIT
+}
+
 /// Whether KVM can give a guest the Hyper-V interfaces.
 pub fn kvm_has_hyperv() -> bool {
     Kvm::new().is_ok_and(|kvm| kvm.check_extension(Cap::HypervSynic))

@@ -67,6 +67,8 @@ pub struct Cost {
     /// The data in the disks. Without reflinks, all of it is copied.
     pub data_bytes: u64,
     pub can_reflink: bool,
+    /// Whether a migration finds changed blocks without reading the disks.
+    pub can_compare_extents: bool,
 }
 
 /// The assumed rate at which a node reads and hashes the disks of a paused guest. The node also measures the real rate before it
@@ -81,7 +83,7 @@ pub fn expected_pause_ms(data_bytes: u64) -> u64 {
 impl Cost {
     /// The expected pause of a live migration. None if it does not depend on the amount of data.
     pub fn migration_pause_ms(&self) -> Option<u64> {
-        (!self.can_reflink && self.data_bytes > 0).then(|| expected_pause_ms(self.data_bytes))
+        (!self.can_compare_extents && self.data_bytes > 0).then(|| expected_pause_ms(self.data_bytes))
     }
 }
 
@@ -174,12 +176,22 @@ impl Storage {
                 data_bytes += files::allocated_bytes(&file)?;
             }
         }
-        Ok(Cost { data_bytes, can_reflink: self.can_reflink() })
+        let can_reflink = self.can_reflink();
+        Ok(Cost {
+            data_bytes,
+            can_reflink,
+            can_compare_extents: can_reflink && files::has_comparable_extents(&self.root),
+        })
     }
 
     /// Whether disk files can share their blocks. This creates and removes two empty files.
     pub fn can_reflink(&self) -> bool {
         files::can_reflink(&self.root)
+    }
+
+    /// Whether a migration finds changed blocks without reading the disks.
+    pub fn can_compare_extents(&self) -> bool {
+        files::has_comparable_extents(&self.root) && self.can_reflink()
     }
 
     pub(crate) fn root(&self) -> &Path {
@@ -193,4 +205,16 @@ impl Storage {
 
 fn is_root(vm: VmId, disk: DiskId) -> bool {
     disk.0 == vm.0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reflinks_without_comparable_extents_do_not_shorten_a_migration() {
+        let on_zfs = Cost { data_bytes: 4_000_000_000, can_reflink: true, can_compare_extents: false };
+        assert_eq!(on_zfs.migration_pause_ms(), Some(10_000));
+        assert_eq!(Cost { can_compare_extents: true, ..on_zfs }.migration_pause_ms(), None);
+    }
 }

@@ -1,6 +1,7 @@
 //! One Cloud Hypervisor process: finding and checking the program, the configuration it gets, forking and ending it,
 //! its API and its events. The shim drives it; the driver, above both, only asks which program there is.
 
+pub mod address_width;
 pub mod client;
 pub mod config;
 pub mod disks;

@@ -72,14 +72,15 @@ mod tests {
     }
 
     #[test]
-    fn readme_links_to_every_manual_page() {
+    fn index_links_to_every_manual_page() {
         let pages = Page::all();
-        let readme = pages.iter().find(|page| page.path == Path::new("README.md")).expect("it exists");
-        let manual: Vec<&Page> = pages.iter().filter(|page| page.path.starts_with("docs")).collect();
+        let index = pages.iter().find(|page| page.path == Path::new("docs/README.md")).expect("it exists");
+        let manual: Vec<&Page> =
+            pages.iter().filter(|page| page.path.starts_with("docs") && page.path != index.path).collect();
         assert!(!manual.is_empty());
         for page in manual {
-            let is_linked = readme.links.iter().any(|(_, link)| Path::new(link) == page.path);
-            assert!(is_linked, "add {} to the table in README.md", page.path.display());
+            let is_linked = index.links.iter().any(|(_, link)| Path::new("docs").join(link) == page.path);
+            assert!(is_linked, "add {} to docs/README.md", page.path.display());
         }
     }
 }

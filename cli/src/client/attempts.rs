@@ -43,6 +43,8 @@ pub(super) struct Call {
     pub upgrade: Option<&'static str>,
     /// Whether to ask for a stream in frames.
     pub framed: bool,
+    /// Whether this dry run only prepares another write.
+    pub is_preview: bool,
 }
 
 /// A daemon's answer.
@@ -66,6 +68,7 @@ impl Call {
             open: false,
             upgrade: None,
             framed: false,
+            is_preview: false,
         }
     }
 
@@ -85,6 +88,9 @@ impl Call {
         }
         if let Some(protocol) = self.upgrade {
             request = request.header(CONNECTION, "upgrade").header(UPGRADE, protocol);
+        }
+        if self.is_preview {
+            request = request.header(header::PREVIEW, "true");
         }
         if self.framed {
             request = request.header(header::FRAMING, holm_api::frame::VERSION);

@@ -24,6 +24,9 @@ const VM: &str = "payroll-of-the-plant";
 const TEXT: &str = "the recipe of the secret sauce; ";
 const IMAGE_BYTES: usize = 256 << 10;
 const PATIENCE: Duration = Duration::from_secs(60);
+/// The checksums of the files that `curl.sh` serves in place of the real ones.
+const CHECKSUMS: &str = "HOLMD_FIRMWARE_SHA256=$(echo _FVH | sha256sum | cut -c-64) \
+    HOLMD_HYPERVISOR_SHA256=$(printf '#!/bin/sh\\necho cloud-hypervisor v53.0\\n' | sha256sum | cut -c-64)";
 
 /// Four machines, on which nothing is installed. Fields are dropped in this order.
 struct Site {
@@ -99,6 +102,11 @@ impl Site {
                 word => word,
             };
             let command = line.command.split(' ').map(word).collect::<Vec<_>>().join(" ");
+            let command = if command.contains("--install-hypervisor") {
+                format!("{CHECKSUMS} {command}")
+            } else {
+                command
+            };
             let pasted = printed.last().filter(|_| line.asks).cloned().unwrap_or_default();
             let output = self.type_in(at, &command, &pasted);
             printed.extend(Some(output).filter(|output| output.starts_with("holm-")));
@@ -217,6 +225,7 @@ fn failed_installation_step_creates_no_node_and_names_the_fix() {
     fails("rmdir /run/systemd/system; holmd init --start", "--start needs systemd");
     // Hides a firmware that the host's distribution has installed.
     site.type_in(0, "mount -t tmpfs share /usr/share", "");
+    fails("holmd init --install-hypervisor", "instead of 9fb511fc0dd423d9");
     fails(
         "printf '#!/bin/sh\\nexit 6' >/usr/local/bin/curl; holmd init --install-hypervisor",
         "install-hypervisor --from DIR",

@@ -2,6 +2,7 @@
 
 mod access;
 mod alerts;
+mod audit;
 mod backup_mounts;
 mod bad_values;
 mod catalog;

@@ -33,7 +33,8 @@ async fn completion_and_help_need_no_cluster() {
     assert_eq!(code(&output), 0);
     assert!(stdout(&output).contains("HOLM_COMPLETE=\"bash\""), "{}", stdout(&output));
     let output = run(&["--version"]).await;
-    assert_eq!(stdout(&output), format!("holm {}\n", env!("CARGO_PKG_VERSION")));
+    let version = stdout(&output);
+    assert!(version.starts_with("holm 0.4.0 (commit ") && version.ends_with(")\n"), "{version}");
 }
 
 /// Runs `args` with a reader that has gone before anything is printed.

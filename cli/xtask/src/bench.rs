@@ -21,6 +21,7 @@ mod migration;
 mod openstack;
 mod placement;
 mod report;
+mod storage_file;
 mod tls;
 mod usage;
 mod web;
@@ -62,8 +63,10 @@ enum Part {
     Placement,
     /// Replicated writes, compared with etcd's.
     Writes,
-    /// VMs created, placed and committed; leaders killed.
+    /// VMs created, placed and committed.
     Creates,
+    /// The time until writes resume after the leader is killed, compared with etcd's.
+    Failover,
     /// Costs of an idle cluster.
     Idle,
     /// Processor time and disk writes for the usage of 200 VMs.
@@ -88,6 +91,8 @@ enum Part {
     Devices,
     /// Snapshots and clones on XFS and ext4, compared with `cp`. Needs root.
     Disks,
+    /// Disk I/O on XFS in the file of `holmd init --storage-file`, compared with the file system below it. Needs root.
+    StorageFile,
     /// Security groups with 200 ports and 2,000 rules: a rule change, and throughput compared with no rules. Needs root.
     Groups,
     /// A cold migration, compared with `tar` through TLS, and the pause of a live one on XFS, which needs root.
@@ -205,7 +210,8 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
         report.add(placement::measure(arguments.quick)?);
     }
     let (writes, creates) = (arguments.wants(Part::Writes), arguments.wants(Part::Creates));
-    if writes || creates {
+    let kills = arguments.wants(Part::Failover);
+    if writes || creates || kills {
         eprintln!("three daemons, hypervisor simulated");
         let cluster = DevCluster::up(programs, parent, 3, "simulated")?;
         report.add(memory::daemons(&cluster, "idle", "target < 50")?);
@@ -214,6 +220,9 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
         }
         if creates {
             measure_creates(programs, &cluster, &extent, report)?;
+        }
+        if kills {
+            failover::measure(&cluster, parent, extent.kills, report)?;
         }
         cluster.down()?;
     }
@@ -281,6 +290,9 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
         let hypervisor = if real_guests().is_ok() { "cloud-hypervisor" } else { "simulated" };
         disks::measure(programs, parent, hypervisor, report)?;
     }
+    if arguments.wants(Part::StorageFile) {
+        storage_file::measure(programs, parent, report)?;
+    }
     if arguments.wants(Part::Groups) {
         eprintln!("one node in a network namespace, security groups");
         groups::measure(arguments.programs.as_deref(), arguments.quick, report)?;
@@ -325,7 +337,6 @@ fn measure_creates(
         report.add(creates::batch(cluster, creates::Load { clients, count }, extent.batch, "placed")?);
     }
     report.add(memory::daemons(cluster, "after the load", "the log's cache and the window included")?);
-    report.add(failover::measure(cluster, extent.kills)?);
     Ok(())
 }
 

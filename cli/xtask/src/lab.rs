@@ -31,7 +31,7 @@ const MEMORY_MIB: u32 = 6144;
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `failed-pause`, `vlan`, `migrate`,
     /// `migrate-upgraded`, `rolling-reboot`, `copies`, `copies-encrypted`, `networks`, `networks-encrypted`,
-    /// `security-groups`, `systemd`, `package`, `old-kernel`, `hypervisor`, or your own bash script.
+    /// `security-groups`, `systemd`, `package`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
     /// restores it. `hypervisor` boots the same image without Holm, to check that the lab itself works.
@@ -179,7 +179,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of changes, cloud-image, copies, copies-encrypted, failed-pause, hypervisor, migrate, migrate-upgraded, networks, networks-encrypted, old-kernel, openstack, package, rolling-reboot, security-groups, systemd, trash, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, changes, cloud-image, copies, copies-encrypted, failed-pause, hypervisor, install, migrate, migrate-upgraded, networks, networks-encrypted, old-kernel, openstack, package, rolling-reboot, security-groups, systemd, trash, vlan, web-console"
         );
     }
 }

@@ -1,5 +1,5 @@
-//! `cargo xtask package`: a Debian package with both programs, the systemd units, completions and manual pages. The
-//! templates and the scripts that run at installation lie in `cli/xtask/package/`.
+//! `cargo xtask package`: a Debian package and a tarball, each with both programs, the systemd units, completions and manual pages.
+//! The templates and the scripts that run at installation lie in `cli/xtask/package/`.
 
 mod notices;
 
@@ -31,7 +31,7 @@ pub struct Arguments {
     version: Option<String>,
 }
 
-/// Builds the package and prints its path.
+/// Builds the package, the tarball and their checksums, and prints their paths.
 ///
 /// # Errors
 /// When this machine lacks `dpkg-deb`, a program does not compile, or `holmd` has no web page.
@@ -52,12 +52,40 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     fs::create_dir_all(&out).with_context(|| format!("cannot make {}", out.display()))?;
     let package = out.join(format!("holm_{version}_{}.deb", architecture.trim()));
     let tree = tempfile::tempdir()?;
-    fill(tree.path(), &programs)?;
+    fill(&tree.path().join("usr"), "/usr", &programs)?;
     describe(tree.path(), &programs, &version, architecture.trim())?;
     let mut build = Command::new("dpkg-deb");
     process::capture(build.args(["--root-owner-group", "--build"]).arg(tree.path()).arg(&package))?;
-    println!("{}\ninstall it with: apt install {0}", package.display());
+    let tarball = tarball(&out, &format!("holm-{version}-linux-{}", std::env::consts::ARCH), &programs)?;
+    let names = [&package, &tarball].map(|file| file.file_name().unwrap_or_default());
+    let sums = out.join("SHA256SUMS");
+    put(&sums, process::capture(Command::new("sha256sum").args(names).current_dir(&out))?.as_bytes(), FILE)?;
+    println!("{}\n  install it with: apt install {0}", package.display());
+    println!(
+        "{}\n  install it with: tar -xf {0} -C /usr/local --strip-components=1 --no-overwrite-dir",
+        tarball.display()
+    );
+    println!("{}\n  verify copies with: sha256sum --check --ignore-missing SHA256SUMS", sums.display());
     Ok(())
+}
+
+/// Packs the files for `/usr/local` below a folder `name`, and returns the archive's path.
+fn tarball(out: &Path, name: &str, programs: &Programs) -> anyhow::Result<PathBuf> {
+    let (tree, file) = (tempfile::tempdir()?, out.join(format!("{name}.tar.gz")));
+    fill(&tree.path().join(name), "/usr/local", programs)?;
+    let mut tar = Command::new("tar");
+    tar.args([
+        "--create",
+        "--gzip",
+        "--sort=name",
+        "--owner=0",
+        "--group=0",
+        "--numeric-owner",
+        "--mode=go=rX",
+        "--file",
+    ]);
+    process::capture(tar.arg(&file).arg(name).current_dir(tree.path()))?;
+    Ok(file)
 }
 
 /// The version of Holm with the time and id of the last commit, so that a later build counts as an upgrade.
@@ -68,49 +96,52 @@ fn version() -> anyhow::Result<String> {
     Ok(format!("{}{}", env!("CARGO_PKG_VERSION"), build.trim()))
 }
 
-/// Puts the files to be installed below `tree`.
-fn fill(tree: &Path, programs: &Programs) -> anyhow::Result<()> {
+/// Puts the files that will be installed in `prefix` below `tree`.
+fn fill(tree: &Path, prefix: &str, programs: &Programs) -> anyhow::Result<()> {
     let page_notices = process::capture(Command::new(&programs.holmd).arg("web-licenses"))
         .context("the package must include the web page")?;
     for program in [&programs.holm, &programs.holmd] {
         let name = program.file_name().context("a program has a name")?;
-        put(&tree.join("usr/bin").join(name), &fs::read(program)?, PROGRAM)?;
-        let pages = tree.join("usr/share/man/man1");
+        put(&tree.join("bin").join(name), &fs::read(program)?, PROGRAM)?;
+        let pages = tree.join("share/man/man1");
         fs::create_dir_all(&pages)?;
         process::capture(Command::new(program).arg("manual").arg(&pages))?;
     }
-    for page in fs::read_dir(tree.join("usr/share/man/man1"))? {
+    for page in fs::read_dir(tree.join("share/man/man1"))? {
         // A fixed time in the file makes equal pages equal packages.
         process::capture(Command::new("gzip").args(["--best", "--no-name"]).arg(page?.path()))?;
     }
     for unit in fs::read_dir(workspace::root().join("node/systemd"))? {
         let unit = unit?.path();
         if unit.extension().is_some_and(|extension| extension == "service" || extension == "timer") {
-            let text = fs::read_to_string(&unit)?.replace("/usr/local/bin/", "/usr/bin/");
+            let text = fs::read_to_string(&unit)?.replace("/usr/local/bin/", &format!("{prefix}/bin/"));
             let name = unit.file_name().context("a unit has a name")?;
-            put(&tree.join("usr/lib/systemd/system").join(name), text.as_bytes(), FILE)?;
+            put(&tree.join("lib/systemd/system").join(name), text.as_bytes(), FILE)?;
         }
     }
     for (shell, file) in [
-        ("bash", "usr/share/bash-completion/completions/holm"),
-        ("zsh", "usr/share/zsh/vendor-completions/_holm"),
-        ("fish", "usr/share/fish/vendor_completions.d/holm.fish"),
+        ("bash", "share/bash-completion/completions/holm"),
+        (
+            "zsh",
+            if prefix == "/usr" {
+                "share/zsh/vendor-completions/_holm"
+            } else {
+                "share/zsh/site-functions/_holm"
+            },
+        ),
+        ("fish", "share/fish/vendor_completions.d/holm.fish"),
     ] {
         let script = process::capture(Command::new(&programs.holm).args(["completion", shell]))?;
         put(&tree.join(file), script.as_bytes(), FILE)?;
     }
-    put(
-        &tree.join("usr/share/doc/holm/third-party-notices.txt"),
-        notices::of_dependencies()?.as_bytes(),
-        FILE,
-    )?;
+    put(&tree.join("share/doc/holm/third-party-notices.txt"), notices::of_dependencies()?.as_bytes(), FILE)?;
     for name in ["rules.yml", "dashboard.json"] {
         let bytes = fs::read(workspace::root().join("node/monitoring").join(name))?;
-        put(&tree.join("usr/share/holm/monitoring").join(name), &bytes, FILE)?;
+        put(&tree.join("share/holm/monitoring").join(name), &bytes, FILE)?;
     }
-    put(&tree.join("usr/share/doc/holm/web-page-notices.txt"), page_notices.as_bytes(), FILE)?;
-    put(&tree.join("usr/share/doc/holm/rust-library-notices.html"), &notices::of_standard_library()?, FILE)?;
-    put(&tree.join("usr/share/doc/holm/copyright"), &fs::read(workspace::root().join("LICENSE"))?, FILE)
+    put(&tree.join("share/doc/holm/web-page-notices.txt"), page_notices.as_bytes(), FILE)?;
+    put(&tree.join("share/doc/holm/rust-library-notices.html"), &notices::of_standard_library()?, FILE)?;
+    put(&tree.join("share/doc/holm/copyright"), &fs::read(workspace::root().join("LICENSE"))?, FILE)
 }
 
 /// Writes what `dpkg` reads: name, version and dependencies, checksums, and the scripts.

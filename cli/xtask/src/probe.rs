@@ -31,11 +31,39 @@ pub fn unavailability(
     endpoints: &[String],
     break_it: impl FnOnce() -> anyhow::Result<()>,
 ) -> anyhow::Result<Duration> {
+    let write = |through: &Client, flavor: &str| {
+        through.post("/v1/flavors", &json!({ "name": flavor, "vcpus": 1, "memory_mib": 16 }))?;
+        let acknowledged = Instant::now();
+        // A probe's flavors have no further use; one that stays because this fails does no harm.
+        let _ = through.delete(&format!("/v1/flavors/{flavor}"));
+        Ok(acknowledged)
+    };
+    unavailability_of(&Writes { name, endpoints, patience: PATIENCE, write: &write }, break_it)
+}
+
+/// The writes of a probe.
+pub struct Writes<'a> {
+    pub name: &'a str,
+    pub endpoints: &'a [String],
+    /// How long a write may hang.
+    pub patience: Duration,
+    /// Writes a record with this name, and returns the time of the acknowledgement.
+    pub write: &'a (dyn Fn(&Client, &str) -> anyhow::Result<Instant> + Sync),
+}
+
+/// As [`unavailability`], for any server.
+///
+/// # Errors
+/// As [`unavailability`].
+pub fn unavailability_of(
+    writes: &Writes,
+    break_it: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<Duration> {
     let probe = Probe::default();
     thread::scope(|scope| {
         for client in 0..CLIENTS {
             let probe = &probe;
-            scope.spawn(move || probe.write_on_the_beat(name, endpoints, client));
+            scope.spawn(move || probe.write_on_the_beat(writes, client));
         }
         let result = probe.measure(break_it);
         probe.end.store(true, Ordering::Relaxed);
@@ -74,30 +102,29 @@ impl Probe {
         }
     }
 
-    fn write_on_the_beat(&self, name: &str, endpoints: &[String], client: u32) {
-        let clients: Vec<Client> = endpoints.iter().map(|endpoint| Client::new(endpoint, PATIENCE)).collect();
+    fn write_on_the_beat(&self, writes: &Writes, client: u32) {
+        let Writes { name, endpoints, patience, .. } = *writes;
+        let clients: Vec<Client> = endpoints.iter().map(|endpoint| Client::new(endpoint, patience)).collect();
         let start = Instant::now();
         let mut turn = 0u32;
         while !self.end.load(Ordering::Relaxed) && interrupt::check().is_ok() {
             let due = start + BEAT * client + BEAT * CLIENTS * turn;
             thread::sleep(due.saturating_duration_since(Instant::now()));
             let through = &clients[(client + turn) as usize % clients.len()];
-            self.write(through, &format!("{name}-{client}-{turn}"));
+            self.write(writes, through, &format!("{name}-{client}-{turn}"));
             turn += 1;
         }
     }
 
-    fn write(&self, through: &Client, flavor: &str) {
+    fn write(&self, writes: &Writes, through: &Client, name: &str) {
         let begun = Instant::now();
-        match through.post("/v1/flavors", &json!({ "name": flavor, "vcpus": 1, "memory_mib": 16 })) {
-            Ok(_) => {
-                let now = Instant::now();
+        match (writes.write)(through, name) {
+            Ok(now) => {
                 self.acknowledged.fetch_add(1, Ordering::Relaxed);
                 if self.broken.lock().is_some_and(|broken| begun >= broken) {
-                    self.back.lock().get_or_insert(now);
+                    let mut back = self.back.lock();
+                    *back = Some(back.map_or(now, |earlier| earlier.min(now)));
                 }
-                // A probe's flavors have no further use; one that stays because this fails does no harm.
-                let _ = through.delete(&format!("/v1/flavors/{flavor}"));
             }
             Err(error) => *self.last_error.lock() = format!("{error:#}"),
         }

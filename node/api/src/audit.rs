@@ -40,6 +40,12 @@ pub struct AuditRecord {
     pub reason: Option<String>,
     /// Number of similar records that were omitted before this one. Holm records only part of a flood of refusals.
     pub left_out: u64,
+    /// The records that the request concerns, each with its kind and its name at that time, such as `VM web`. At most 8.
+    #[serde(default)]
+    pub names: Vec<String>,
+    /// Whether the request was a dry run, which changes no record.
+    #[serde(default)]
+    pub dry_run: bool,
 }
 
 /// A node that did not send its records.

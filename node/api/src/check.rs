@@ -5,6 +5,7 @@ mod alerts;
 mod disks;
 mod evaluate;
 mod failover;
+mod hypervisor_builds;
 mod observations;
 mod recovery;
 mod replication;

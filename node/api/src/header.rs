@@ -38,3 +38,7 @@ pub const CONSOLE_PROTOCOL: &str = "holm-console";
 pub const TUNNEL_PROTOCOL: &str = "holm-tunnel";
 /// Request: the id of the restore operation that an uploaded disk belongs to.
 pub const OPERATION: &str = "holm-operation";
+/// Request: this dry run prepares the real request that follows, so the audit log omits it unless it is refused.
+pub const PREVIEW: &str = "holm-preview";
+/// Between nodes, response: the additions to the audit record of a forwarded request, as JSON.
+pub const AUDIT_NOTES: &str = "holm-audit-notes";

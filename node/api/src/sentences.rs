@@ -49,10 +49,8 @@ pub fn freeze_state(freeze: &Freeze, now: Now) -> String {
 pub fn guest_limits(node: &Node) -> Vec<String> {
     let has = |capability: &str| node.capabilities.get(capability).map(String::as_str);
     let firmware = (has("firmware") == Some("none")).then(|| {
-        "disk images cannot boot, because the firmware CLOUDHV.fd is missing. Install the Debian package \
-         cloudhv-efi-x86-64, or save \
-         https://github.com/cloud-hypervisor/edk2/releases/latest/download/CLOUDHV.fd in \
-         /usr/local/share/cloud-hypervisor/"
+        "disk images cannot boot, because the firmware CLOUDHV.fd is missing. Run `holmd install-hypervisor` on \
+         the node, or install the Debian package cloudhv-efi-x86-64"
             .to_owned()
     });
     let landlock = has("landlock").filter(|landlock| *landlock != "yes");

@@ -30,7 +30,7 @@ pub struct MigrationProbe {
 impl MigrationProbe {
     pub async fn new(app: &Shared) -> Self {
         let storage = app.hypervisor.storage();
-        let probe = holm_vmm::task::spawn_blocking(move || storage.can_reflink());
+        let probe = holm_vmm::task::spawn_blocking(move || storage.can_compare_extents());
         let can_reflink = matches!(tokio::time::timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(true)));
         Self {
             cpu_features: holm_vmm::host::guest_cpu_features(),

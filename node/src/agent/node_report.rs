@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::host_facts::{self, Cpu};
 use super::host_parts::{DedicatedParts, DetectedParts};
 use super::host_topology::Topology;
+use super::hypervisor_facts::HypervisorProbe;
 use super::load;
 use super::migration_facts::{self, MigrationProbe};
 use super::orphans::Orphans;
@@ -42,7 +43,7 @@ const RESURVEY: Duration = Duration::from_secs(2);
 /// Pause before a node without a lease repeats a report that the cluster already has.
 const REPEAT_AFTER: Duration = Duration::from_secs(20);
 /// Disk space kept for the log and other files of the daemon.
-const DISK_RESERVE_GIB: u64 = 10;
+pub const DISK_RESERVE_GIB: u64 = 10;
 const GIB: u64 = 1 << 30;
 /// Directory in which the kernel describes the host.
 const SYSFS: &str = "/sys";
@@ -58,6 +59,8 @@ pub struct NodeSettings {
     pub dedicated: DedicatedParts,
     /// Firmware that boots disk images, if it is not in a usual place.
     pub firmware: Option<PathBuf>,
+    /// Cloud Hypervisor, if it is not on `PATH`.
+    pub binary: Option<PathBuf>,
     pub cpu: Cpu,
     pub reboot: RebootConfig,
     /// Directories and addresses that the health checks examine.
@@ -69,6 +72,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut last: Option<NodeReport> = None;
     let mut reported_at: Option<Instant> = None;
     let mut probe = HostProbe::new(here.places.clone());
+    let mut hypervisor = HypervisorProbe::new(here.binary.clone());
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
     let migration = MigrationProbe::new(&app).await;
     let mut storage = app.storage.watch();
@@ -86,8 +90,10 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             }
         };
         let facts = app.hypervisor.facts().await;
-        let report =
+        let of_hypervisor = hypervisor.capabilities(&facts).await;
+        let mut report =
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
+        report.capabilities.extend(of_hypervisor);
         let replication = replication_facts::facts(&app, &drbd).await;
         let report = NodeReport { migration: migration.facts(&app).await, replication, ..report };
         // A node that gets no lease may have missed that another host reports as this node: its own report reveals it.

@@ -118,6 +118,7 @@ pub fn record(node: NodeId) -> Vm {
         mirror: None,
         unconfirmed: None,
         has_failed_rebuild: false,
+        kept_width: None,
     }
 }
 

@@ -34,6 +34,11 @@ pub struct Record {
     /// Why the request was refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The kinds and names of the records that the request concerns.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
     /// Number of further records that were left out.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub left_out: u64,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::values::seconds;
+use super::values::{release_tag, seconds, sha256, storage_bytes};
 use crate::config::DEFAULT_DATA_DIR;
 
 /// Directory and addresses of this node.
@@ -43,6 +43,10 @@ pub struct Node {
     /// First download and install Cloud Hypervisor and its firmware if they are missing, as `holmd install-hypervisor` does.
     #[arg(long)]
     pub install_hypervisor: bool,
+    #[command(flatten)]
+    pub release: HypervisorRelease,
+    #[command(flatten)]
+    pub storage: VmStorage,
     /// Also enable and start the systemd units. Omit this option if you want to edit holmd.toml before the first start.
     #[arg(long)]
     pub start: bool,
@@ -56,6 +60,42 @@ impl Node {
             self.api_listen.set_ip(address);
         }
     }
+}
+
+/// The files to install as the hypervisor and its firmware.
+#[derive(Debug, Default, Args)]
+pub struct HypervisorRelease {
+    /// Release of Cloud Hypervisor to install, such as v53.0 [default: that of the cluster for `join`, otherwise the tested one].
+    #[arg(long, env = "HOLMD_HYPERVISOR_RELEASE", value_name = "TAG", value_parser = release_tag)]
+    pub hypervisor_release: Option<String>,
+    /// SHA-256 that Cloud Hypervisor must have, instead of the checksums that Holm or the cluster has.
+    #[arg(long, env = "HOLMD_HYPERVISOR_SHA256", value_name = "HEX", value_parser = sha256)]
+    pub hypervisor_sha256: Option<String>,
+    /// SHA-256 that the firmware must have, instead of that of the tested release.
+    #[arg(long, env = "HOLMD_FIRMWARE_SHA256", value_name = "HEX", value_parser = sha256)]
+    pub firmware_sha256: Option<String>,
+}
+
+impl HypervisorRelease {
+    pub fn is_given(&self) -> bool {
+        self.hypervisor_release.is_some()
+            || self.hypervisor_sha256.is_some()
+            || self.firmware_sha256.is_some()
+    }
+}
+
+/// A new XFS file system for VM disks and images.
+#[derive(Debug, Args)]
+pub struct VmStorage {
+    /// Format this empty disk or partition with XFS, and store VM disks and images on it. A device that contains any data is refused.
+    #[arg(long, value_name = "DEVICE", conflicts_with = "storage_file")]
+    pub storage_device: Option<PathBuf>,
+    /// With --storage-device, check only the first and last 64 MiB for data. Use this for a large disk that you know to be new.
+    #[arg(long, requires = "storage_device")]
+    pub storage_quick_check: bool,
+    /// Store VM disks and images on XFS in a preallocated file of this size, such as 200G. A number without a unit means GiB.
+    #[arg(long, value_name = "SIZE", value_parser = storage_bytes, allow_hyphen_values = true)]
+    pub storage_file: Option<u64>,
 }
 
 /// `holmd init`
@@ -86,7 +126,7 @@ pub struct Join {
     pub seed: Vec<String>,
     /// Join as a witness, which votes but runs no VMs and needs no hypervisor. Use a witness as the third node of a
     /// cluster with two hosts.
-    #[arg(long, conflicts_with = "install_hypervisor")]
+    #[arg(long, conflicts_with_all = ["install_hypervisor", "storage_device", "storage_file"])]
     pub witness: bool,
     /// Replace this permanently lost node of an open cluster, and use its name. `holm node replace` prints the complete
     /// command.
@@ -108,4 +148,6 @@ pub struct InstallHypervisor {
     /// Copy `cloud-hypervisor-static` and `CLOUDHV.fd` from this directory instead of downloading them.
     #[arg(long, value_name = "DIR")]
     pub from: Option<PathBuf>,
+    #[command(flatten)]
+    pub release: HypervisorRelease,
 }

@@ -29,3 +29,33 @@ pub fn member(text: &str) -> Result<(String, String), String> {
         )),
     }
 }
+
+/// The tag of a release of Cloud Hypervisor, with or without its `v` and its minor number.
+pub fn release_tag(text: &str) -> Result<String, String> {
+    let numbers = text.strip_prefix('v').unwrap_or(text);
+    let (major, minor) = numbers.split_once('.').unwrap_or((numbers, "0"));
+    match (major.parse::<u32>(), minor.parse::<u32>()) {
+        (Ok(major), Ok(minor)) => Ok(format!("v{major}.{minor}")),
+        _ => Err(format!("`{text}` is not a release of Cloud Hypervisor. Use a tag such as v53.0")),
+    }
+}
+
+/// A checksum as `sha256sum` or GitHub shows it.
+pub fn sha256(text: &str) -> Result<String, String> {
+    let digits = text.trim().trim_start_matches("sha256:");
+    match digits.len() == 64 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        true => Ok(digits.to_ascii_lowercase()),
+        false => Err("a SHA-256 has 64 hexadecimal digits".to_owned()),
+    }
+}
+
+/// The size of a file system, in whole GiB.
+pub fn storage_bytes(text: &str) -> Result<u64, String> {
+    const GIB: u64 = 1 << 30;
+    let gib = holm_api::quantity::size(text, GIB).map_err(|error| error.to_string())?;
+    // Sizes are rounded up, so a mistaken `100M` would otherwise pass.
+    let is_fraction = text.trim() != "1" && holm_api::quantity::size(text, 1).is_ok_and(|bytes| bytes < GIB);
+    gib.checked_mul(GIB)
+        .filter(|bytes| *bytes > 0 && !(gib == 1 && is_fraction))
+        .ok_or_else(|| format!("`{text}` is out of range. Use a size such as 200G"))
+}

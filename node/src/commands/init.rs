@@ -26,7 +26,7 @@ pub fn run(mut args: Init) -> Result<()> {
     if holm_model::limits::name("cluster", &args.cluster).is_err() {
         bail!("--cluster {}", invalid_name(&args.cluster));
     }
-    prepare(&args.node, &config, is_closed)?;
+    prepare(&args.node, &config, is_closed, None)?;
     let data_dir = &args.node.data_dir;
     // The configuration comes before the identity: a host that fails in between is no node yet, and `init` can run
     // again.
@@ -61,7 +61,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
         Backup::open(&bytes, &passphrase).with_context(|| format!("cannot restore {}", file.display()))?;
     holm_raft::generation::forget_unstarted(data_dir)
         .with_context(|| format!("cannot repeat the restore in {}", data_dir.display()))?;
-    prepare(node, config, state.access.mode != AccessMode::Open || state.access.authority.is_some())?;
+    prepare(node, config, state.access.mode != AccessMode::Open || state.access.authority.is_some(), None)?;
     config.write(data_dir)?;
     let (peer_addr, api_addr) = (config.peer.advertised(), config.api.advertised());
     let first = NewNode { data_dir, name: &config.name, peer_addr: &peer_addr, api_addr: &api_addr };

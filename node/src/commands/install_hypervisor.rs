@@ -8,10 +8,12 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use holm_vmm::cloud_hypervisor::{find_program, firmware};
+use holm_raft::ClusterHypervisor;
+use holm_vmm::cloud_hypervisor::{file_sha256, find_program, firmware};
 
+use super::hypervisor_release::{self, Wanted, tag_of};
 use super::output::print;
-use crate::cli::InstallHypervisor;
+use crate::cli::{HypervisorRelease, InstallHypervisor};
 
 /// A file of a release on GitHub, and where it is installed.
 struct ReleaseFile {
@@ -19,6 +21,7 @@ struct ReleaseFile {
     name: &'static str,
     target: &'static str,
     mode: u32,
+    checksum_option: &'static str,
     validate: fn(&Path) -> Result<()>,
 }
 
@@ -27,6 +30,7 @@ const PROGRAM: ReleaseFile = ReleaseFile {
     name: "cloud-hypervisor-static",
     target: "/usr/local/bin/cloud-hypervisor",
     mode: 0o755,
+    checksum_option: "--hypervisor-sha256",
     validate: |path| version(path).map(drop),
 };
 const FIRMWARE: ReleaseFile = ReleaseFile {
@@ -34,6 +38,7 @@ const FIRMWARE: ReleaseFile = ReleaseFile {
     name: "CLOUDHV.fd",
     target: "/usr/local/share/cloud-hypervisor/CLOUDHV.fd",
     mode: 0o644,
+    checksum_option: "--firmware-sha256",
     validate: validate_firmware,
 };
 
@@ -43,46 +48,77 @@ const PACKAGED_PROGRAM: &str = "/usr/bin/cloud-hypervisor";
 const FIRMWARE_VOLUME: &[u8] = b"_FVH";
 
 pub fn run(args: &InstallHypervisor) -> Result<()> {
-    if install_missing(args.from.as_deref())? {
+    if install_missing(args.from.as_deref(), &args.release, None)? {
         print("If holmd is running, run `systemctl restart holmd` so that it uses Cloud Hypervisor.");
     }
     Ok(())
 }
 
 /// Installs the files that this host lacks, from the directory `from` or from GitHub. Returns whether the program was one of them.
-pub fn install_missing(from: Option<&Path>) -> Result<bool> {
+pub fn install_missing(
+    from: Option<&Path>,
+    options: &HypervisorRelease,
+    cluster: Option<&ClusterHypervisor>,
+) -> Result<bool> {
+    let wanted = hypervisor_release::program(options, cluster);
     match firmware::find(None) {
-        Ok(path) => print(&format!("The firmware is already installed as {}.", path.display())),
-        Err(_) => {
-            FIRMWARE.install(from).context("neither Cloud Hypervisor nor its firmware was installed")?
+        Ok(path) => {
+            FIRMWARE.verify_installed(&path, &hypervisor_release::firmware(options))?;
+            print(&format!("The firmware is already installed as {}.", path.display()));
         }
+        Err(_) => FIRMWARE
+            .install(from, &hypervisor_release::firmware(options))
+            .context("neither Cloud Hypervisor nor its firmware was installed")?,
     }
     if let Some(path) =
         [PROGRAM.target, PACKAGED_PROGRAM].map(Path::new).into_iter().find(|path| path.is_file())
     {
         match version(path) {
+            Ok(version) if options.hypervisor_release.is_some() && tag_of(&version) != wanted.tag => {
+                print(&format!("Installing Cloud Hypervisor {} in place of {version}.", wanted.tag));
+            }
             Ok(version) => {
+                PROGRAM.verify_installed(path, &wanted)?;
                 print(&format!("Cloud Hypervisor {version} is already installed as {}.", path.display()));
+                if cluster.is_some() && tag_of(&version) != wanted.tag {
+                    print(&format!(
+                        "The cluster uses {0}, and a running VM cannot migrate to an older release. To install the same release, run \
+                         `holmd install-hypervisor --hypervisor-release {0}`.",
+                        wanted.tag
+                    ));
+                }
                 return Ok(false);
             }
             Err(error) => print(&format!("Holm cannot use the installed Cloud Hypervisor: {error}")),
         }
     }
-    PROGRAM.install(from)?;
+    PROGRAM.install(from, &wanted)?;
+    if options.hypervisor_release.is_some() {
+        let version = version(Path::new(PROGRAM.target))?;
+        ensure!(
+            tag_of(&version) == wanted.tag,
+            "the installed file is Cloud Hypervisor {version}, not {}. Get the file of that release, and repeat the command",
+            wanted.tag
+        );
+    }
     Ok(true)
 }
 
 impl ReleaseFile {
-    fn install(&self, from: Option<&Path>) -> Result<()> {
+    fn install(&self, from: Option<&Path>, wanted: &Wanted) -> Result<()> {
         let target = Path::new(self.target);
         let (partial, old) = (target.with_extension("partial"), target.with_extension("old"));
         let dir = target.parent().expect("the target is an absolute path");
         fs::create_dir_all(dir)
             .and_then(|()| File::create(&partial).map(drop))
             .with_context(|| format!("cannot write to {}. Run this command as root", dir.display()))?;
-        let installed = self.fetch(from, &partial).and_then(|()| {
+        let installed = self.fetch(from, &wanted.tag, &partial).and_then(|()| {
+            // Validation runs the program, so the checksum comes first.
+            self.verify(&partial, wanted, from.is_none() || wanted.is_checksum_given)?;
             fs::set_permissions(&partial, Permissions::from_mode(self.mode))?;
-            (self.validate)(&partial)?;
+            (self.validate)(&partial).with_context(|| {
+                format!("{} is not usable. Download it again from the release page", self.name)
+            })?;
             File::open(&partial)?.sync_all()?;
             if target.exists() {
                 fs::rename(target, &old)?;
@@ -99,9 +135,45 @@ impl ReleaseFile {
         Ok(())
     }
 
-    fn fetch(&self, from: Option<&Path>, to: &Path) -> Result<()> {
+    /// An installed file is checked only against a checksum that the user gave.
+    fn verify_installed(&self, path: &Path, wanted: &Wanted) -> Result<()> {
+        if !wanted.is_checksum_given {
+            return Ok(());
+        }
+        self.verify(path, wanted, true).with_context(|| format!("{} is already installed", path.display()))
+    }
+
+    /// A file that the user has brought may be another build, so its checksum must match only if `is_required`.
+    fn verify(&self, path: &Path, wanted: &Wanted, is_required: bool) -> Result<()> {
+        let found = file_sha256(path)?;
+        if wanted.checksums.contains(&found) {
+            print(&format!("Verified the SHA-256 of {}.", self.name));
+            return Ok(());
+        }
+        ensure!(
+            !is_required || wanted.checksums.is_empty(),
+            "{} has the SHA-256 {found} instead of {}. The file is damaged, was changed on its way, or is another build. Try again. \
+             To accept a file that you have checked, give its checksum with {}",
+            self.name,
+            wanted.checksums.join(" or "),
+            self.checksum_option
+        );
+        print(&format!(
+            "Warning: {} was not verified, because Holm has no checksum for this build. Its SHA-256 is {found}. Compare it with that \
+             on the release page.{}",
+            self.name,
+            if self.name == PROGRAM.name {
+                " `holm check` reports nodes whose Cloud Hypervisor differs."
+            } else {
+                ""
+            }
+        ));
+        Ok(())
+    }
+
+    fn fetch(&self, from: Option<&Path>, tag: &str, to: &Path) -> Result<()> {
         let url = format!(
-            "https://github.com/cloud-hypervisor/{}/releases/latest/download/{}",
+            "https://github.com/cloud-hypervisor/{}/releases/download/{tag}/{}",
             self.repository, self.name
         );
         if let Some(dir) = from {
@@ -149,6 +221,6 @@ fn version(path: &Path) -> Result<String> {
 
 fn validate_firmware(path: &Path) -> Result<()> {
     let is_firmware = fs::read(path)?.windows(FIRMWARE_VOLUME.len()).any(|bytes| bytes == FIRMWARE_VOLUME);
-    ensure!(is_firmware, "the file is not a UEFI firmware. Download CLOUDHV.fd again");
+    ensure!(is_firmware, "the file is not a UEFI firmware");
     Ok(())
 }

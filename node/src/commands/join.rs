@@ -44,13 +44,13 @@ pub fn run(mut args: Join) -> Result<()> {
     }
     let config = config(&mut args.node)?;
     let data_dir = &args.node.data_dir;
-    prepare(&args.node, &config, invitation.is_some())?;
+    let members = invitation.as_ref().map_or(Members::Seeds(&args.seed), Members::Invitation);
+    prepare(&args.node, &config, invitation.is_some(), Some(&members))?;
     config.write(data_dir)?;
     let (peer_addr, api_addr) = (config.peer.advertised(), config.api.advertised());
     let timeout = Duration::from_secs(args.timeout.into());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let node = NewNode { data_dir, name: &config.name, peer_addr: &peer_addr, api_addr: &api_addr };
-    let members = invitation.as_ref().map_or(Members::Seeds(&args.seed), Members::Invitation);
     let identity = runtime.block_on(holm_raft::join_wishing(node, &members, wishes, timeout))?;
     finish(&args.node, &|next| {
         format!(

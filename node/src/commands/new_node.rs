@@ -5,10 +5,11 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use holm_raft::Identity;
+use holm_raft::join::Members;
+use holm_raft::{ClusterHypervisor, Identity};
 
 use super::output::print;
-use super::{install_hypervisor, units};
+use super::{install_hypervisor, units, vm_storage};
 use crate::cli::Node;
 use crate::config::{
     Config, CpuConfig, DEFAULT_DATA_DIR, HypervisorConfig, InventoryConfig, Listen, LogConfig,
@@ -53,8 +54,9 @@ pub fn config(node: &mut Node) -> Result<Config> {
     })
 }
 
-/// Validates the options, installs the hypervisor if requested, and creates the data directory.
-pub fn prepare(node: &Node, config: &Config, is_closed: bool) -> Result<()> {
+/// Validates the options, installs the hypervisor if requested, and creates the data directory and the storage. `members` are the
+/// nodes of the cluster that this host joins.
+pub fn prepare(node: &Node, config: &Config, is_closed: bool, members: Option<&Members>) -> Result<()> {
     let listen = |option| if node.address.is_some() { "--address" } else { option };
     let options = [
         (
@@ -87,12 +89,30 @@ pub fn prepare(node: &Node, config: &Config, is_closed: bool) -> Result<()> {
         units::check(data_dir)?;
     }
     if node.install_hypervisor {
-        install_hypervisor::install_missing(None)
+        install_hypervisor::install_missing(None, &node.release, members.and_then(hypervisor_of).as_ref())
             .context("--install-hypervisor failed, so the node was not created")?;
+    } else if node.release.is_given() {
+        print(
+            "Warning: the release and the checksums of the hypervisor have no effect without --install-hypervisor.",
+        );
     }
     std::fs::create_dir_all(data_dir)
         .with_context(|| format!("cannot create --data-dir {}", data_dir.display()))?;
-    Ok(())
+    vm_storage::create(data_dir, &node.storage)
+        .context("cannot set up the storage, so the node was not created")
+}
+
+fn hypervisor_of(members: &Members) -> Option<ClusterHypervisor> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+    let reason = match runtime.block_on(members.hypervisor()) {
+        Ok(Some(found)) => return Some(found),
+        Ok(None) => "no node reports one".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    print(&format!(
+        "Warning: cannot get the cluster's release of Cloud Hypervisor: {reason}. Run `holm check` after the join to compare the releases."
+    ));
+    None
 }
 
 /// Makes a path absolute, because processes with another working directory read it from the configuration.

@@ -7,10 +7,11 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
+use holm_api::text::count as counted;
 use holm_raft::Identity;
 use holm_vmm::storage::Storage;
 
-use super::guests;
+use super::{guests, vm_storage};
 use crate::cli::Reset;
 use crate::config::{Config, FILE};
 use crate::hypervisor::{self, vm_dir};
@@ -30,17 +31,19 @@ pub fn run(args: &Reset) -> Result<()> {
         (None, Err(error)) => return Err(error.into()),
     };
     check_is_idle(config.as_ref(), args, data_dir)?;
+    let xfs = vm_storage::root(data_dir)?;
     let disks = vm_dir(data_dir);
     let (guests, volumes) =
         (count(&disks), Storage::new(&disks).volumes().context("cannot list the volumes")?.len());
     let items = Storage::new(&disks).trash().context("cannot list the trash")?.len();
     let has_disks = guests + volumes + items > 0;
     let owners = match volumes {
-        0 => format!("{guests} guests"),
-        _ => format!("{guests} guests and {volumes} volumes"),
+        0 => counted(guests, "guest"),
+        _ => format!("{} and {}", counted(guests, "guest"), counted(volumes, "volume")),
     };
-    let owners = if items == 0 { owners } else { format!("{owners} and {items} items of the trash") };
-    let kept = free_name(data_dir, &format!("disks-of-{name}"));
+    let owners =
+        if items == 0 { owners } else { format!("{owners} and {} of the trash", counted(items, "item")) };
+    let kept = free_name(xfs.as_deref().unwrap_or(data_dir), &format!("disks-of-{name}"));
     let fate = match (has_disks, args.delete_disks) {
         (false, _) => "The node has no guest disks.".to_owned(),
         (true, true) => format!("The disks of {owners} in {} are deleted permanently.", disks.display()),
@@ -66,7 +69,7 @@ pub fn run(args: &Reset) -> Result<()> {
     if let Some(config) = &config {
         stop_replication(&disks, args.run_dir.as_ref().unwrap_or(&config.run_dir))?;
     }
-    if has_disks && !args.delete_disks && is_mount_point(&disks) {
+    if has_disks && !args.delete_disks && xfs.is_none() && is_mount_point(&disks) {
         bail!(
             "{} is a separate file system and cannot be renamed. No data was changed. To keep the disks of its \
              {owners}, unmount it and run this command again. To delete them, add --delete-disks",
@@ -75,7 +78,10 @@ pub fn run(args: &Reset) -> Result<()> {
     }
     holm_raft::erase_node(data_dir, || {
         if has_disks && !args.delete_disks {
-            std::fs::rename(&disks, &kept)?;
+            match &xfs {
+                Some(root) => move_entries(&vm_dir(root), &kept)?,
+                None => std::fs::rename(&disks, &kept)?,
+            }
         }
         remove(&data_dir.join(crate::usage::DIR))?;
         remove(&data_dir.join(crate::web::certificate::DIR))?;
@@ -156,6 +162,14 @@ fn free_name(dir: &Path, name: &str) -> PathBuf {
     names.find(|path| !path.exists()).expect("numbers do not end")
 }
 
+/// Empties a directory that is mounted elsewhere, and so must keep its name.
+fn move_entries(from: &Path, to: &Path) -> std::io::Result<()> {
+    std::fs::create_dir(to)?;
+    std::fs::set_permissions(to, from.metadata()?.permissions())?;
+    let entries = std::fs::read_dir(from)?.collect::<Result<Vec<_>, _>>()?;
+    entries.iter().try_for_each(|entry| std::fs::rename(entry.path(), to.join(entry.file_name())))
+}
+
 /// Removes a directory; one that is a mount point stays, empty.
 fn remove(dir: &Path) -> std::io::Result<()> {
     match std::fs::remove_dir_all(dir) {
@@ -166,7 +180,7 @@ fn remove(dir: &Path) -> std::io::Result<()> {
 }
 
 /// Whether a file system is mounted there; a subvolume is none.
-fn is_mount_point(dir: &Path) -> bool {
+pub fn is_mount_point(dir: &Path) -> bool {
     let Ok(dir) = dir.canonicalize() else { return false };
     let mounts = procfs::process::Process::myself().and_then(|process| process.mountinfo());
     mounts.is_ok_and(|mounts| mounts.into_iter().any(|mount| mount.mount_point == dir))

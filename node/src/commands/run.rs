@@ -30,6 +30,7 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
         ..Timing::default()
     };
     let config = configuration(args)?;
+    super::vm_storage::root(&data_dir)?;
     log::init(&config.log).context("cannot start the log")?;
     let runtime = tokio::runtime::Builder::new_multi_thread().thread_name(log::TASKS).enable_all().build()?;
     // Work on VMs and images writes to disks on threads of its own. If a disk hangs, only they do: leases, leadership

@@ -2,6 +2,7 @@
 //! rendering. This module imports no resource.
 
 pub mod answer;
+pub mod audit_entry;
 pub mod browser;
 pub mod caller;
 pub mod cross_site;

@@ -67,6 +67,11 @@ impl Caller {
         Some(Self { name, role: AccessRole::Reader, project: None })
     }
 
+    /// Whether the caller is a node of this cluster that acts for itself. The name of a token cannot contain a slash.
+    pub fn is_node(&self) -> bool {
+        self.name.starts_with("node/")
+    }
+
     /// The cell that the caller is.
     pub fn cell(&self) -> Option<ClusterId> {
         self.name.strip_prefix(CELL)?.parse().ok()

@@ -2,6 +2,7 @@
 
 mod appliance;
 pub mod changes;
+pub mod download;
 pub mod import;
 mod inspect;
 pub mod uploads;

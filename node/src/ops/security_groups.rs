@@ -41,6 +41,17 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateSecurityGroup) -> R
 
 /// Adds and removes rules in one step.
 pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchSecurityGroup) -> Result<Accepted> {
+    update_spelled(app, intent, name, body, None).await
+}
+
+/// As [`update`]. The new rules also store `spelling`, if all nodes can read it.
+pub async fn update_spelled(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    body: &PatchSecurityGroup,
+    spelling: Option<&holm_model::security_group::Spelling>,
+) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
     if *body == PatchSecurityGroup::default() {
         let message = "is required, unless the request removes a rule or changes the description";
@@ -51,11 +62,16 @@ pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchSecurity
         let id = find(state, &intent.project, name)?;
         let project = state.security_groups.get(&id).map_or("", |group| &group.project);
         let group = |name: &str| reference(state, project, "remote_group", name);
+        let spelling = spelling
+            .filter(|_| state.version() >= holm_model::security_group::SPELLING_SINCE)
+            .cloned()
+            .map(Box::new);
+        let rules = read_rules("add_rules", &body.add_rules, &group)?;
         Ok(Command::UpdateSecurityGroup(command::UpdateSecurityGroup {
             id,
             description: body.description.clone(),
             remove: body.remove_rules.iter().copied().collect(),
-            add: read_rules("add_rules", &body.add_rules, &group)?,
+            add: rules.into_iter().map(|rule| Rule { spelling: spelling.clone(), ..rule }).collect(),
             expected: intent.expected,
         }))
     })

@@ -43,7 +43,7 @@ pub async fn dry_run(
     vm: VmId,
     body: &CreateSnapshot,
 ) -> Result<SnapshotCost> {
-    let (command, Cost { data_bytes, can_reflink }) = measure(app, intent, vm, body).await?;
+    let (command, Cost { data_bytes, can_reflink, .. }) = measure(app, intent, vm, body).await?;
     let record = intent.project.find_vm(state, &vm.to_string())?;
     let proposal = Proposal { key: None, seen: state.revision, actor: intent.actor(), command };
     if let Reply::Rejected(reason) = apply_hypothetically(&mut state.clone(), app.raft.now(), proposal) {

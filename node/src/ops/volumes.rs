@@ -1,6 +1,7 @@
 //! Creates, grows and deletes volumes. A shared volume is a path on the hosts, which can be any of their disks, so only
 //! administrators may create or delete one.
 
+mod shared_path;
 pub mod status;
 
 use holm_api::{CreateVolume, ResizeVolume, VolumeLock};
@@ -16,8 +17,9 @@ use crate::app::{App, Shared};
 
 pub async fn create(app: &App, intent: &Intent, body: &CreateVolume) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
-    if body.path.is_some() {
+    if let Some(path) = &body.path {
         intent.caller.require(AccessRole::Administrator, "registering a shared volume")?;
+        shared_path::check(app, path).await?;
     }
     intent.refuse_if_match()?;
     checked_name(&body.name)?;

@@ -226,7 +226,10 @@ async fn attempt_anywhere(
 fn outcome(raft: &Handle, committed: Committed) -> Result<std::result::Result<Accepted, Reason>> {
     let published = applied(raft, committed.log_index)?;
     Ok(match committed.reply {
-        Reply::Done(done) => Ok(Accepted { done, duplicate: false, published }),
+        Reply::Done(done) => {
+            crate::audit::notes::write(&published.state, &done);
+            Ok(Accepted { done, duplicate: false, published })
+        }
         Reply::Rejected(reason) => Err(reason),
         Reply::Duplicate(before) => Ok(Accepted { done: repeated(*before)?, duplicate: true, published }),
     })

@@ -63,6 +63,7 @@ pub fn start(
             pci: config.pci.clone(),
         },
         firmware: config.hypervisor.firmware.clone(),
+        binary: config.hypervisor.binary.clone(),
         cpu: Cpu::read(),
         reboot: config.reboot.clone(),
         places: places(config, data_dir, &app.images),

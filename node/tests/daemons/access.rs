@@ -220,6 +220,53 @@ async fn writes_and_refusals_are_in_the_audit_log_without_secrets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn image_of_a_vm_is_downloaded_only_by_operators_and_that_is_audited() {
+    let daemon = Daemon::first().await;
+    let disk = json!({"total": 100, "reserved": 0, "allocation_ratio": 1});
+    daemon.patch("/v1/nodes/n1", json!({"inventory": {"DISK_GB": disk}})).await.expect(200);
+    daemon.make_guest().await;
+    daemon
+        .post(
+            "/v1/vms",
+            json!({"name": "web", "image": "guest", "vcpus": 1, "memory_mib": 64, "disk_gib": 1}),
+        )
+        .await
+        .expect(202);
+    daemon.until_status("web", "ACTIVE").await;
+    crate::snapshots::assert_succeeded(
+        &crate::snapshots::perform(&daemon, "/v1/vms/web/image", json!({"name": "golden"})).await,
+    );
+    let eve = Person::new(&daemon, json!({"name": "eve", "role": "reader"})).await;
+    let otto = Person::new(&daemon, json!({"name": "otto", "role": "operator"})).await;
+    let download = async |person: &Person, image: &str| {
+        let headers = [
+            ("authorization", person.0.as_str()),
+            ("range", "bytes=0-9"),
+            ("accept", holm_vmm::image_store::SPARSE),
+        ];
+        daemon
+            .send(
+                Method::GET,
+                &format!("/v1/images/{image}/data"),
+                &headers[..if *person.0 == eve.0 { 3 } else { 2 }],
+                "".into(),
+            )
+            .await
+    };
+    download(&eve, "golden").await.expect(403);
+    eve.get(&daemon, "/v1/images/guest/data").await.expect(200);
+    download(&otto, "golden").await.expect(206);
+    let recorded = async |daemon: &Daemon| {
+        Some(daemon.get("/v1/audit?actor=otto").await.json["items"][0].clone()).filter(Value::is_object)
+    };
+    let record = daemon.until("the download is recorded", recorded).await;
+    assert_eq!(
+        (&record["what"], &record["names"]),
+        (&json!("GET /v1/images/golden/data"), &json!(["image golden"]))
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn audit_log_of_each_node_has_the_records_of_all_and_names_a_node_that_is_down() {
     let mut nodes = Daemon::three().await;
     for (name, node) in ["a", "b", "c"].into_iter().zip(&nodes) {

@@ -68,6 +68,7 @@ mod usage;
 mod vm_backup;
 mod vm_metadata;
 mod vm_pause;
+mod vm_storage;
 mod volumes;
 mod watchdog;
 mod web_certificates;

@@ -235,3 +235,27 @@ async fn top_attaches_only_the_volumes_of_the_cell() {
         until_data_is(&cells[0], status).await;
     }
 }
+
+#[tokio::test]
+async fn shared_volume_cannot_be_in_the_data_directory() {
+    let (daemon, outside) = (Daemon::first().await, tempfile::tempdir().unwrap());
+    let link = outside.path().join("link");
+    std::os::unix::fs::symlink(daemon.data_dir(), &link).unwrap();
+    for path in [
+        daemon.data_dir().join("node.json"),
+        link.join("node.json"),
+        link.join("vms/new/root.img"),
+        "/var/lib/holm/a".into(),
+    ] {
+        let refused = daemon.post("/v1/volumes", json!({"name": "data", "path": path})).await;
+        assert!(
+            refused.json["detail"].as_str().unwrap().contains("where Holm keeps its own data"),
+            "{}",
+            refused.json
+        );
+    }
+    daemon
+        .post("/v1/volumes", json!({"name": "data", "path": outside.path().join("disk")}))
+        .await
+        .expect(201);
+}

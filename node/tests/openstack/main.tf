@@ -10,6 +10,7 @@ provider "openstack" {
 
 variable "disk" {}
 variable "flavor" { default = "tiny" }
+variable "size" { default = 1 }
 
 resource "openstack_images_image_v2" "till" {
   name             = "till"
@@ -41,13 +42,21 @@ resource "openstack_networking_secgroup_rule_v2" "ssh" {
   port_range_max    = 22
 }
 
+resource "openstack_networking_secgroup_rule_v2" "vrrp" {
+  security_group_id = openstack_networking_secgroup_v2.ssh.id
+  direction         = "ingress"
+  ethertype         = "IPv4"
+  protocol          = "112"
+  remote_ip_prefix  = "10.61.0.7"
+}
+
 resource "openstack_compute_keypair_v2" "anna" {
   name = "anna"
 }
 
 resource "openstack_compute_instance_v2" "till" {
   name            = "till"
-  image_id        = openstack_images_image_v2.till.id
+  image_name      = openstack_images_image_v2.till.name
   flavor_name     = var.flavor
   key_pair        = openstack_compute_keypair_v2.anna.name
   security_groups = [openstack_networking_secgroup_v2.ssh.name]
@@ -60,7 +69,9 @@ resource "openstack_compute_instance_v2" "till" {
 
 resource "openstack_blockstorage_volume_v3" "data" {
   name = "data"
-  size = 1
+  size = var.size
+
+  enable_online_resize = true
 }
 
 resource "openstack_compute_volume_attach_v2" "data" {

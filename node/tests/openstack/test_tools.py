@@ -43,10 +43,15 @@ def test_terraform_applies_changes_and_destroys_a_plan(site, operator, tmp_path)
 
     plugins = os.environ.get("TERRAFORM_PLUGINS")
     terraform("init", *([f"-plugin-dir={plugins}"] if plugins else []))
-    assert "9 added" in terraform("apply", "-auto-approve")
+    assert "10 added" in terraform("apply", "-auto-approve")
     terraform("plan", "-detailed-exitcode")
     assert "1 changed" in terraform("apply", "-auto-approve", "-var=flavor=small")
-    assert "9 destroyed" in terraform("destroy", "-auto-approve", "-var=flavor=small")
+    grown = ["-var=flavor=small", "-var=size=2"]
+    assert "0 added, 1 changed" in terraform("apply", "-auto-approve", *grown)
+    terraform("plan", "-detailed-exitcode", *grown)
+    site.holm("--project", operator.project, "vm", "resize", "till", "--memory", "192M", "--restart")
+    assert "0 to add, 1 to change" in terraform("plan", *grown)
+    assert "10 destroyed" in terraform("destroy", "-auto-approve", *grown)
 
 
 def test_tempest(site, tmp_path):

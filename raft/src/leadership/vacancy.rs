@@ -50,7 +50,13 @@ async fn campaign(core: &Core, heard_ms: u64, patience: Duration) {
     for _ in 0..ATTEMPTS {
         let is_unchanged =
             || core.leader() == Some(leader) && core.leader_heard_ms.load(Ordering::Relaxed) == heard_ms;
-        if !is_unchanged() || !has_ended(core, leader, patience).await || !is_unchanged() {
+        if !is_unchanged() || !has_ended(core, leader, patience).await {
+            return;
+        }
+        // The status lags while a slow disk stores a vote. Another attempt would then interrupt the election that has begun.
+        if !core.raft.with_raft_state(|raft| raft.vote_ref().is_committed()).await.unwrap_or(false)
+            || !is_unchanged()
+        {
             return;
         }
         // An error means that Raft has ended, which the Raft monitor reports.

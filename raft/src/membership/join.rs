@@ -19,8 +19,8 @@ use crate::identity::{Error as IdentityError, Generation, Identity};
 use crate::log_clock::wall;
 use crate::membership::credentials::Credentials;
 pub use crate::membership::join_request::Error;
-use crate::membership::join_request::{JoinMethod, ask};
-use crate::peers::rpc::{JoinAccepted, JoinOptions, JoinRequest};
+use crate::membership::join_request::{JoinMethod, ask, ask_for_hypervisor};
+use crate::peers::rpc::{ClusterHypervisor, JoinAccepted, JoinOptions, JoinRequest};
 use crate::planted;
 use crate::{snapshot, store};
 
@@ -131,6 +131,22 @@ pub enum Members<'a> {
     Seeds(&'a [String]),
     /// The members of a closed cluster that a join token names.
     Invitation(&'a Invitation),
+}
+
+impl Members<'_> {
+    /// The Cloud Hypervisor of the members, if they have one and report it.
+    ///
+    /// # Errors
+    /// If no member can be reached.
+    pub async fn hypervisor(&self) -> Result<Option<ClusterHypervisor>, Error> {
+        match self {
+            Self::Seeds(seeds) => ask_for_hypervisor(seeds, &JoinMethod::Open).await,
+            Self::Invitation(invitation) => {
+                let way = JoinMethod::Token { invitation, key: &holm_trust::NodeKey::generate() };
+                ask_for_hypervisor(&invitation.addresses, &way).await
+            }
+        }
+    }
 }
 
 /// Joins a cluster as a witness, in the place of another node, or as any other node.

@@ -19,8 +19,8 @@ use crate::host::wire::Stream;
 use crate::identity::{self, GENERATIONS_SINCE, Generation};
 use crate::membership::credentials;
 use crate::peers::rpc::{
-    CallRefusal, Caller, InvitedRequest, JoinAccepted, JoinOptions, JoinRefused, JoinRequest, JoinedCluster,
-    PeerClient,
+    CallRefusal, Caller, ClusterHypervisor, InvitedRequest, JoinAccepted, JoinOptions, JoinRefused,
+    JoinRequest, JoinedCluster, PeerClient,
 };
 use crate::peers::{context, open, within};
 
@@ -111,6 +111,28 @@ pub(super) async fn ask(
         }
         sleep(PAUSE).await;
     }
+}
+
+/// Asks the members for the Cloud Hypervisor of their cluster. None if no member reports one.
+///
+/// # Errors
+/// If no member can be reached.
+pub(super) async fn ask_for_hypervisor(
+    seeds: &[String],
+    way: &JoinMethod<'_>,
+) -> Result<Option<ClusterHypervisor>, Error> {
+    let (mut why, mut is_reached) = ("no member address was given".to_owned(), false);
+    for seed in seeds {
+        match way.connect(seed, CONNECT).await {
+            Ok(client) => match within(TRY, client.hypervisor(context(TRY))).await {
+                Ok(Some(found)) => return Ok(Some(found)),
+                // Members of earlier releases do not know the call.
+                _ => is_reached = true,
+            },
+            Err(error) => why = format!("cannot connect to {seed}: {error}"),
+        }
+    }
+    if is_reached { Ok(None) } else { Err(Error::Unavailable(CONNECT, why)) }
 }
 
 impl JoinMethod<'_> {

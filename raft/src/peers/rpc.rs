@@ -215,6 +215,32 @@ impl JoinOptions {
     }
 }
 
+/// The oldest Cloud Hypervisor in a cluster. Guests cannot migrate to an older release.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterHypervisor {
+    pub version: String,
+    /// The SHA-256 of the program on each node that has this version and reports one.
+    pub checksums: Vec<String>,
+}
+
+impl ClusterHypervisor {
+    pub(crate) fn of(state: &holm_model::State) -> Option<Self> {
+        use holm_model::node::{HYPERVISOR_SHA256, HypervisorKind, version_number};
+        let reports =
+            state.nodes.values().filter(|node| !node.witness).filter_map(|node| node.report.as_ref());
+        let real: Vec<_> = reports
+            .filter(|it| {
+                it.hypervisor.kind == HypervisorKind::CloudHypervisor && !it.hypervisor.version.is_empty()
+            })
+            .collect();
+        let version =
+            real.iter().map(|it| &it.hypervisor.version).min_by_key(|version| version_number(version))?;
+        let same = real.iter().filter(|it| it.hypervisor.version == *version);
+        let checksums = same.filter_map(|it| it.capabilities.get(HYPERVISOR_SHA256).cloned()).collect();
+        Some(Self { version: version.clone(), checksums })
+    }
+}
+
 /// Why a node was not admitted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum JoinRefused {
@@ -286,6 +312,8 @@ pub(crate) trait Peer {
     async fn report_progress(caller: Caller, report: Bytes) -> CallResult<()>;
     /// The latest progress report of each node, in MessagePack with named fields. Known since cluster version 6.
     async fn progress(caller: Caller) -> CallResult<Bytes>;
+    /// The Cloud Hypervisor that a new node should install. Known since release 0.4.0.
+    async fn hypervisor() -> Option<ClusterHypervisor>;
 }
 
 /// A connection to a peer, as tarpc's client uses it.

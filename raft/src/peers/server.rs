@@ -402,6 +402,10 @@ impl rpc::Peer for Server {
         answer
     }
 
+    async fn hypervisor(self, _: Context) -> Option<rpc::ClusterHypervisor> {
+        rpc::ClusterHypervisor::of(&self.core.state().state)
+    }
+
     async fn survey(self, _: Context, _: Caller) -> CallResult<Bytes> {
         let survey = self.core.survey();
         let survey = if self.who() == PeerRelation::NonMember { survey.for_stranger() } else { survey };

@@ -13,6 +13,11 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("obstacle_simulated_destination", "the node only simulates VMs, but this VM has a real guest"),
     ("obstacle_simulated_source", "the node runs real guests, but this VM is simulated"),
     ("obstacle_architecture", "the node's architecture is {found}, but the guest runs on {needed}"),
+    (
+        "obstacle_address_width",
+        "the node's CPU has {found} physical address bits, but the guest was booted with {needed}",
+    ),
+    ("obstacle_nested_state", "the KVM of node `{node}` cannot save the state of a running guest"),
     ("obstacle_cpu_vendor", "the node's CPU vendor is {found}, but the guest runs on {needed}"),
     ("obstacle_cpu_features", "the node's CPU lacks features that the running guest has: {features}"),
     (

@@ -143,6 +143,31 @@ fn obstacle_to_a_live_migration_leaves_the_cold_one() {
 }
 
 #[test]
+fn narrower_cpu_prevents_a_live_migration() {
+    let with_bits = |source, target| {
+        let (mut cluster, vm) = differing(capability("guest_address_bits", target));
+        cluster.report_with(1, capability("guest_address_bits", source));
+        let outlook = cluster.outlook(vm, any());
+        assert_eq!(destination(&cluster, vm, cold()), Some(2));
+        outlook.obstacles.first().map(|obstacle| obstacle.message.worded())
+    };
+    assert_eq!(with_bits("39", "46"), None);
+    assert_eq!(
+        with_bits("46", "39").unwrap(),
+        "the node's CPU has 39 physical address bits, but the guest was booted with 46"
+    );
+}
+
+#[test]
+fn source_without_nested_state_migrates_only_cold() {
+    let (mut cluster, vm) = differing(|_| ());
+    cluster.report_with(1, capability("kvm_nested_state", "no"));
+    let outlook = cluster.outlook(vm, any());
+    assert!(outlook.obstacles[0].message.worded().ends_with("cannot save the state of a running guest"));
+    assert_eq!((outlook.destination, outlook.cold_destination), (None, Some(NodeId(2))));
+}
+
+#[test]
 fn newer_node_or_unknown_facts_are_no_obstacle() {
     let unreported: Change = Box::new(|report| report.migration = None);
     for change in [version("v50.0"), version("v52.3"), features([u32::MAX; 3]), unreported] {

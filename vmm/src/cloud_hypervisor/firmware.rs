@@ -27,12 +27,8 @@ fn find_in(configured: Option<&Path>, places: &[&Path]) -> Result<PathBuf, Strin
         };
     }
     places.iter().find(|path| path.is_file()).map(|path| (*path).to_owned()).ok_or_else(|| {
-        format!(
-            "this node has no UEFI firmware for disk images. Install the Debian package \
-             cloudhv-efi-x86-64, or save \
-             https://github.com/cloud-hypervisor/edk2/releases/latest/download/CLOUDHV.fd as {}",
-            PLACES[0]
-        )
+        "this node has no UEFI firmware for disk images (CLOUDHV.fd). Run `holmd install-hypervisor` on it, or install the Debian package \
+         cloudhv-efi-x86-64".to_owned()
     })
 }
 

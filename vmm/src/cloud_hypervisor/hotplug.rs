@@ -8,9 +8,11 @@ use holm_model::vm::Obstacle;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::reminder::{Reminders, is_reminder};
 use crate::hypervisor::Error;
 use crate::shim::client::{self, Connection};
 use crate::shim::protocol::{Endpoint, ErrorKind, Op, Reply};
+use crate::vm_dir::VmDir;
 use crate::vm_files::io_error;
 use crate::vmm_process::config::Net;
 use crate::vmm_process::disks::Disk;
@@ -20,6 +22,8 @@ use crate::vmm_process::info::Info;
 const CALL_PATIENCE: Duration = Duration::from_secs(20);
 /// How long a guest has to release a device. Linux needs about a second.
 const RELEASE_PATIENCE: Duration = Duration::from_secs(10);
+/// How long a guest has to react to a reminder.
+const REMINDER_PATIENCE: Duration = Duration::from_secs(3);
 
 /// Why a change was not made.
 pub enum Setback {
@@ -44,11 +48,12 @@ impl From<Error> for Setback {
 /// A running guest.
 pub struct Guest {
     shim_socket: PathBuf,
+    reminders: Reminders,
 }
 
 impl Guest {
-    pub fn new(shim_socket: PathBuf) -> Self {
-        Self { shim_socket }
+    pub fn new(shim_socket: PathBuf, dir: &VmDir) -> Self {
+        Self { shim_socket, reminders: Reminders::of(dir) }
     }
 
     pub async fn info(&self) -> Result<Info, Setback> {
@@ -90,28 +95,64 @@ impl Guest {
     }
 
     /// Asks the guest to release the devices `ids`, and returns its devices when it has done so or its time is over. A guest
-    /// that was still booting has missed an earlier request, so the request is repeated, but not awaited again.
+    /// that was still booting has missed an earlier request, so the request is repeated.
     pub async fn remove_devices(&self, ids: &[String]) -> Result<Info, Setback> {
         // The shim sends a status for each removed device.
         let mut events = Connection::open(&self.shim_socket, Op::Watch).await.map_err(no_response)?;
         let before = self.info().await?;
-        let mut deadline = Instant::now();
+        let (mut deadline, mut refused) = (Instant::now(), Vec::new());
         for id in ids.iter().filter(|id| before.devices.contains(id)) {
-            let asked = self.change(Endpoint::RemoveDevice, json!({"id": id})).await;
-            // The call is refused if the guest has just complied with an earlier request.
+            let asked = self.remove_device(id).await;
             if !before.leaving_devices().contains(id) {
                 asked?;
+                self.reminders.set_kept(&[]);
                 deadline = Instant::now() + RELEASE_PATIENCE;
+            } else if asked.is_err() {
+                refused.push(id);
             }
+        }
+        let has_reminded = self.remind(&before, &refused).await?;
+        if has_reminded {
+            deadline = deadline.max(Instant::now() + REMINDER_PATIENCE);
         }
         loop {
             let info = self.info().await?;
-            if !ids.iter().any(|id| info.devices.contains(id))
+            if !info.devices.iter().any(|id| ids.contains(id) || is_reminder(id))
                 || !matches!(tokio::time::timeout_at(deadline, events.next()).await, Ok(Ok(Some(_))))
             {
+                if has_reminded && !info.devices.iter().any(|id| is_reminder(id)) {
+                    refused.retain(|id| info.devices.contains(id));
+                    self.reminders.set_kept(&refused);
+                }
                 return Ok(info);
             }
         }
+    }
+
+    /// Sends a reminder for the devices whose repeated removal was refused, if one is due.
+    async fn remind(&self, info: &Info, refused: &[&String]) -> Result<bool, Setback> {
+        let next = self.reminders.next(&info.devices, refused);
+        let next = next.map_err(|error| {
+            Error::Unknown(format!("cannot create a file in the VM's directory: {error}"))
+        })?;
+        let Some((id, disk)) = next else { return Ok(false) };
+        // This fails if the guest has no free PCI slot, and the device then stays pending.
+        if self.add_disk(&disk).await.is_err() {
+            return Ok(false);
+        }
+        self.remove_device(&id).await.map(|()| true)
+    }
+
+    /// Removes a reminder that a killed daemon has left in the configuration.
+    pub async fn withdraw_reminders(&self, info: &Info) {
+        for id in info.devices.iter().filter(|id| is_reminder(id)) {
+            // The call is refused for a reminder that was already removed.
+            let _ = self.remove_device(id).await;
+        }
+    }
+
+    async fn remove_device(&self, id: &str) -> Result<(), Setback> {
+        self.change(Endpoint::RemoveDevice, json!({"id": id})).await
     }
 
     async fn change(&self, endpoint: Endpoint, body: Value) -> Result<(), Setback> {

@@ -40,7 +40,7 @@ impl CloudHypervisor {
             .map_err(|_| Error::NotYet("the VM is migrating".to_owned()))?;
         let mut change = Change {
             storage: self.storage(),
-            guest: Guest::new(record.control_socket),
+            guest: Guest::new(record.control_socket, &dir),
             dir: &dir,
             has: run.hardware(),
             interfaces: Interfaces::new(&run.start.nics),
@@ -114,6 +114,7 @@ impl Change<'_> {
             return Err(Obstacle::StartedByEarlierRelease.into());
         }
         self.adopt(&info);
+        self.guest.withdraw_reminders(&info).await;
         // Disks are added after the vCPUs, so that they get a queue for each.
         let outcome = self.resize_vcpus(wanted.vcpus).await;
         self.note(outcome)?;

@@ -26,6 +26,7 @@ use crate::storage::Progress;
 use crate::vm_dir::ShimRecord;
 use crate::vm_files::{io_error, lock_ends};
 use crate::vm_state::Phase;
+use crate::vmm_process::address_width;
 use crate::vmm_process::client::{CallError, call_directly};
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::handle::Handle;
@@ -175,7 +176,9 @@ impl Sender {
         self.destination.call(&Message::Start, &start.options).await?;
         stream.confirm().await?;
         let config = expect(stream.request().await?, &[Command::Config])?;
-        self.destination.call(&Message::Config, &stream.payload(config).await?).await?;
+        self.destination
+            .call(&Message::Config, &address_width::pinned(stream.payload(config).await?))
+            .await?;
         self.stage = Some((stream, Stage::Config));
         Ok(())
     }

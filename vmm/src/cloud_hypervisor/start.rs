@@ -176,6 +176,7 @@ impl CloudHypervisor {
         let (kernel, firmware) = (payload.kernel.as_deref(), payload.firmware.as_deref());
         let mut vm_config = config::vm_config(&spec, dir.path(), kernel, firmware, landlock::check().is_ok());
         vm_config.allow_taps();
+        vm_config.fix_address_width(crate::host::guest_address_bits());
         RunSpec::new(spec, vm_config, binary.path, self.settings.vmm_user)
     }
 

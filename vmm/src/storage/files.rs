@@ -6,6 +6,8 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
+use nix::sys::statfs::{BTRFS_SUPER_MAGIC, FsType, XFS_SUPER_MAGIC, statfs};
+
 use nix::fcntl::{AT_FDCWD, AtFlags};
 
 use super::{Error, Progress};
@@ -67,6 +69,14 @@ pub fn allocated_bytes(file: &File) -> io::Result<u64> {
 /// Whether files in `dir` can share their blocks.
 pub fn can_reflink(dir: &Path) -> bool {
     matches!((nameless(dir), nameless(dir)), (Ok(source), Ok(target)) if reflink(&source, &target).is_ok())
+}
+
+/// The file systems that report a new address for each block that was written since a reflink. ZFS has reflinks too, but reports
+/// no addresses.
+pub const COMPARABLE: [FsType; 2] = [XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC];
+
+pub fn has_comparable_extents(dir: &Path) -> bool {
+    statfs(dir).is_ok_and(|found| COMPARABLE.contains(&found.filesystem_type()))
 }
 
 /// Makes `target` share all blocks of `source`. Linux holds back the writes to `source` meanwhile.

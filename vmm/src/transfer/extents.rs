@@ -8,9 +8,10 @@ use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 
-use nix::sys::statfs::{BTRFS_SUPER_MAGIC, XFS_SUPER_MAGIC, fstatfs};
+use nix::sys::statfs::fstatfs;
 
 use super::pieces::append;
+use crate::storage::files::COMPARABLE;
 
 /// Writes cached data first. Without it, most recent writes are missed.
 const FLAG_SYNC: u32 = 0x1;
@@ -73,7 +74,7 @@ pub struct Changes {
 
 /// Whether the file system of `file` is known to behave as this module requires.
 pub fn are_comparable(file: &File) -> bool {
-    fstatfs(file).is_ok_and(|found| [XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC].contains(&found.filesystem_type()))
+    fstatfs(file).is_ok_and(|found| COMPARABLE.contains(&found.filesystem_type()))
 }
 
 impl Map {

@@ -109,6 +109,8 @@ struct Cpus {
     affinity: Vec<VcpuAffinity>,
     #[serde(skip_serializing_if = "std::ops::Not::not", default)]
     kvm_hyperv: bool,
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    max_phys_bits: Option<u8>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -235,6 +237,7 @@ pub fn vm_config(
             max_vcpus: headroom.max_vcpus,
             affinity,
             kvm_hyperv: spec.hyperv,
+            max_phys_bits: None,
         },
         memory: Memory {
             size: spec.memory_mib << 20,
@@ -286,6 +289,11 @@ fn tap_rules() -> [LandlockRule; 2] {
 }
 
 impl VmConfig {
+    /// Fixes the width of the guest's physical addresses, so that it stays the same on a host with a wider CPU.
+    pub fn fix_address_width(&mut self, bits: u8) {
+        self.cpus.max_phys_bits = Some(bits);
+    }
+
     /// Lets a guest without interfaces get one later, if the host supports taps. A rule for a missing file fails the start.
     pub fn allow_taps(&mut self) {
         let rules = tap_rules();

@@ -46,6 +46,10 @@ impl Disk {
         Self { path, image_type, id, readonly: false, direct: false, serial: None, num_queues: None }
     }
 
+    pub fn read_only(path: PathBuf, id: String) -> Self {
+        Self { readonly: true, ..Self::raw(path, id) }
+    }
+
     /// The disk in `dir` that was made from `boot`.
     fn made_from(boot: &Boot, dir: &VmDir, id: &str) -> Self {
         let disk = Self::raw(dir.plain_root_disk(), id.to_owned());

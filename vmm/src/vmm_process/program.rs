@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sha2::{Digest, Sha256};
 
 /// The oldest version whose behaviour is known.
 pub const MIN_VERSION: (u32, u32) = (53, 0);
@@ -89,6 +90,11 @@ pub async fn find(configured: Option<&Path>) -> Result<Binary, String> {
         ));
     }
     Ok(Binary { path, version })
+}
+
+/// The SHA-256 of a program or a firmware, in hexadecimal.
+pub fn file_sha256(path: &Path) -> std::io::Result<String> {
+    Ok(Sha256::digest(std::fs::read(path)?).iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 fn on_path() -> Option<PathBuf> {

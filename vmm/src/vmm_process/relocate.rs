@@ -6,8 +6,10 @@ use std::path::PathBuf;
 use holm_model::VolumeId;
 use serde_json::{Value, json};
 
+use super::address_width;
 use super::config::RunSpec;
 use super::disks::{self, Disk};
+use crate::host;
 use crate::hypervisor::StartSpec;
 use crate::vm_dir::VmDir;
 
@@ -41,6 +43,7 @@ pub struct Relocated {
 pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated, String> {
     let malformed = |error: serde_json::Error| format!("the guest's configuration is malformed: {error}");
     let mut whole: Value = serde_json::from_slice(payload).map_err(malformed)?;
+    address_width::admit(&mut whole, host::guest_address_bits())?;
     let local = serde_json::to_value(&run.vm_config).map_err(malformed)?;
     let is_whole =
         |config: &&mut Value| ["cpus", "payload", "rng"].iter().all(|part| config[part].is_object());

@@ -262,6 +262,7 @@ async fn volume_stays_attached_until_the_guest_releases_it() {
         assert_eq!(rig.driver.reconfigure(spec.vm, wanted).await.expect("reconfigured"), kept);
     }
     assert_eq!(size_and_links(&rig, &data), (GIB, 2));
+    assert!(!of_disks(&rig, spec.vm, "id").await.to_string().contains("reminder"), "a reboot would keep it");
 
     let mut changes = rig.driver.changes();
     reset_guest(&rig, spec.vm).await;

@@ -4,14 +4,10 @@ use std::collections::BTreeMap;
 
 use holm_api::{HypervisorKind, Node};
 
-const FIRMWARE: &str = "  curl -fL --create-dirs -o /usr/local/share/cloud-hypervisor/CLOUDHV.fd \
-                        https://github.com/cloud-hypervisor/edk2/releases/latest/download/CLOUDHV.fd\n";
+const FIRMWARE: &str = "  holmd install-hypervisor\n";
 
-/// `install` replaces a program that is running, which `curl -o` cannot. The daemon chooses its hypervisor when it starts.
-const HYPERVISOR: &str = "  curl -fLO https://github.com/cloud-hypervisor/cloud-hypervisor/releases/latest/download/\
-                          cloud-hypervisor-static\n  \
-                          install -m 755 cloud-hypervisor-static /usr/local/bin/cloud-hypervisor\n  \
-                          systemctl restart holmd\n";
+/// The daemon chooses its hypervisor when it starts.
+const HYPERVISOR: &str = "  systemctl restart holmd\n";
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Missing {
@@ -64,13 +60,12 @@ mod tests {
         without_firmware.capabilities.insert("firmware".into(), "none".into());
         let text = instructions(&[named("n1"), without_firmware]);
         assert!(
-            text.starts_with("\nTo install the firmware, run as root on n2:\n  curl -fL --create-dirs"),
+            text.starts_with("\nTo install the firmware, run as root on n2:\n  holmd install-hypervisor"),
             "{text}"
         );
-        assert!(!text.contains("cloud-hypervisor-static"), "{text}");
+        assert!(!text.contains("systemctl"), "{text}");
 
         let text = instructions(&[Node { hypervisor: Some(simulated()), ..named("n3") }]);
-        assert!(text.contains("on n3:\n") && text.contains("CLOUDHV.fd\n"), "{text}");
-        assert!(text.ends_with("/usr/local/bin/cloud-hypervisor\n  systemctl restart holmd\n"), "{text}");
+        assert!(text.ends_with("on n3:\n  holmd install-hypervisor\n  systemctl restart holmd\n"), "{text}");
     }
 }

@@ -20,8 +20,7 @@ pub async fn run(cx: &Context, typed: &Create) -> Result<(), Error> {
     let body = CreateSnapshot { name: typed.name.clone(), max_pause_s: typed.max_pause };
     let (path, look) =
         (path::of("vms", &typed.vm, "/snapshots")?, format!("holm snapshot list {}", typed.vm));
-    let cost: SnapshotCost =
-        cx.client.write(Method::POST, &format!("{path}?dry_run=true"), &body, &look).await?;
+    let cost: SnapshotCost = cx.client.dry_run(&path, &body, &look, !typed.dry_run).await?;
     let max_pause_s = typed.max_pause.unwrap_or(DEFAULT_MAX_PAUSE_S);
     if cost.expected_pause_ms > u64::from(max_pause_s) * 1_000 {
         warn(&[format!(

@@ -33,8 +33,7 @@ pub async fn run(cx: &Context, typed: &Migrate) -> Result<(), Error> {
     };
     let (target, look) =
         (path::of("vms", &typed.vm, "/migrate")?, format!("holm operation list --vm {}", typed.vm));
-    let plan: MigrationPlan =
-        cx.client.write(Method::POST, &format!("{target}?dry_run=true"), &body, &look).await?;
+    let plan: MigrationPlan = cx.client.dry_run(&target, &body, &look, !typed.dry_run).await?;
     if typed.dry_run {
         cx.output.one(&plan)?;
         return plan

@@ -101,7 +101,8 @@ impl Record for JoinToken {
 }
 
 impl Record for AuditRecord {
-    const COLUMNS: &'static [&'static str] = &["AT", "NODE", "ACTOR", "FROM", "REQUEST", "PROJECT", "RESULT"];
+    const COLUMNS: &'static [&'static str] =
+        &["AT", "NODE", "ACTOR", "FROM", "REQUEST", "PROJECT", "RESULT", "NAMES"];
     const SPARE: &'static [&'static str] = &["PROJECT", "NODE"];
 
     fn name(&self) -> String {
@@ -118,9 +119,10 @@ impl Record for AuditRecord {
             self.node.clone(),
             self.actor.clone().unwrap_or_else(|| "-".into()),
             self.from.clone(),
-            self.what.clone(),
+            if self.dry_run { format!("{} (dry run)", self.what) } else { self.what.clone() },
             self.project.clone().unwrap_or_default(),
             [status].into_iter().chain(reason).chain(left_out).collect(),
+            self.names.join(", "),
         ]
     }
 
@@ -206,6 +208,8 @@ mod tests {
             status: Some(202),
             reason: None,
             left_out: 0,
+            names: vec!["VM web".into()],
+            dry_run: false,
         };
         let reason = Some("this cluster requires an access token".into());
         let refused = AuditRecord {
@@ -215,6 +219,7 @@ mod tests {
             status: Some(401),
             reason,
             left_out: 812,
+            names: Vec::new(),
             ..write.clone()
         };
         insta::assert_snapshot!(all_formats(&[write, refused]));

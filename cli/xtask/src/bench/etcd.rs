@@ -5,14 +5,15 @@ use std::net::TcpListener;
 use std::ops::Range;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use serde_json::json;
 
 use super::load::{self, Request, Script, Server, grpc};
 use crate::client::Client;
-use crate::interrupt;
 use crate::process::{self, Running};
+use crate::{interrupt, probe};
 
 const PUT: &str = "/etcdserverpb.KV/Put";
 const DELETE_RANGE: &str = "/etcdserverpb.KV/DeleteRange";
@@ -26,7 +27,7 @@ pub struct Etcd {
     pub version: String,
     /// Base URLs for clients.
     pub endpoints: Vec<String>,
-    members: Vec<Running>,
+    members: Vec<(Running, Command)>,
 }
 
 impl Etcd {
@@ -52,19 +53,57 @@ impl Etcd {
                 .arg(folder.join(format!("etcd{n}")))
                 .stdout(Stdio::null())
                 .stderr(Stdio::null());
-            members.push(Running::start(&mut etcd)?);
+            members.push((Running::start(&mut etcd)?, etcd));
         }
         let endpoints: Vec<String> = ports[3..].iter().map(|port| url(*port)).collect();
-        for endpoint in &endpoints {
+        let etcd = Self { version, endpoints, members };
+        etcd.wait_until_healthy()?;
+        Ok(Some(etcd))
+    }
+
+    fn wait_until_healthy(&self) -> anyhow::Result<()> {
+        for endpoint in &self.endpoints {
             let client = Client::new(endpoint, Duration::from_secs(1));
             let healthy = || Ok(client.get("/health").ok().filter(|answer| answer["health"] == "true"));
             interrupt::wait_for("etcd to be healthy", Duration::from_secs(30), healthy)?;
         }
-        Ok(Some(Self { version, endpoints, members }))
+        Ok(())
+    }
+
+    /// Kills the leader, measures the time until writes are acknowledged again, and starts that member again.
+    ///
+    /// # Errors
+    /// When there is no leader, or writes do not resume.
+    pub fn kill_leader(&mut self) -> anyhow::Result<Duration> {
+        let is_leader = |endpoint: &String| {
+            let status =
+                Client::new(endpoint, Duration::from_secs(1)).post("/v3/maintenance/status", &json!({}));
+            status.is_ok_and(|status| status["leader"] == status["header"]["member_id"])
+        };
+        let find = || Ok(self.endpoints.iter().position(is_leader));
+        let leader = interrupt::wait_for("a leader of etcd", Duration::from_secs(30), find)?;
+        let mut others = self.endpoints.clone();
+        others.remove(leader);
+        let write = |through: &Client, _: &str| {
+            through.post("/v3/kv/put", &json!({ "key": "aw==", "value": "dg==" })).map(|_| Instant::now())
+        };
+        // etcd loses a write that it has sent to the dead leader, and reports that after 7 seconds. Patient clients would all hang.
+        let writes = probe::Writes {
+            name: "",
+            endpoints: &others,
+            patience: Duration::from_millis(300),
+            write: &write,
+        };
+        let (member, command) = &mut self.members[leader];
+        let unavailable = probe::unavailability_of(&writes, || Ok(member.0.kill()?))?;
+        member.0.wait()?;
+        *member = Running::start(command)?;
+        self.wait_until_healthy()?;
+        Ok(unavailable)
     }
 
     pub fn pids(&self) -> Vec<i32> {
-        self.members.iter().map(Running::pid).collect()
+        self.members.iter().map(|(member, _)| member.pid()).collect()
     }
 
     /// A client for each of `numbers`, which spread them over the members.

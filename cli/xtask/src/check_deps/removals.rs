@@ -48,6 +48,7 @@ const EXEMPT: &[(&str, &str)] = &[
         "node/src/commands/reset.rs",
         "erases a node that is in no cluster, and its disks only with --delete-disks",
     ),
+    ("node/src/commands/vm_storage.rs", "sizes a file that contains only zeros"),
     ("node/src/guest_hold.rs", "its marker"),
     ("node/src/ops/images/inspect.rs", "images"),
     ("node/src/usage/store.rs", "the usage history"),

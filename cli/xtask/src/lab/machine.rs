@@ -77,7 +77,14 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
     process::show(cc.arg(shared.join("disk-writer.elf")).arg(scripts().join("disk-writer.S")))?;
 
     let (name, _hosts, mut command) = if job.needs.two_hosts {
-        let hosts = site::start_hosts(scratch, |name| qemu(name, hardware, scratch))?;
+        let hosts = site::start_hosts(scratch, |name| {
+            let mut host = qemu(name, hardware, scratch);
+            if job.needs.unequal_cpus {
+                let bits = if name == site::HOSTS[0] { 39 } else { 46 };
+                host.args(["-global", &format!("max-x86_64-cpu.phys-bits={bits}")]);
+            }
+            host
+        })?;
         let mut witness =
             qemu(site::WITNESS, &Hardware { memory_mib: site::WITNESS_MEMORY_MIB, ..*hardware }, scratch);
         witness.args(site::witness_options());

@@ -1,6 +1,6 @@
 //! Turns the responses of all nodes into findings, without I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::observations::Observations;
 use super::{Finding, Level, failover, recovery};
@@ -309,7 +309,7 @@ fn clocks(observed: &Observations) -> Finding {
 fn hypervisors(observed: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut simulated: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    let mut working = BTreeSet::new();
+    let mut working: BTreeMap<&str, Vec<&crate::Node>> = BTreeMap::new();
     for node in observed.nodes.iter().filter(|node| !node.witness) {
         match &node.hypervisor {
             None => {
@@ -324,7 +324,7 @@ fn hypervisors(observed: &Observations) -> Vec<Finding> {
                 findings.push(Finding::new("hypervisors", Level::Wrong, message));
             }
             Some(found) => {
-                working.insert(found.version.as_str());
+                working.entry(&found.version).or_default().push(node);
             }
         }
     }
@@ -332,7 +332,9 @@ fn hypervisors(observed: &Observations) -> Vec<Finding> {
         let message = format!("VMs on {} are simulated and run no guests: {reason}", nodes.join(", "));
         findings.push(Finding::new("hypervisors", Level::Note, message));
     }
-    let versions = working.into_iter().collect::<Vec<_>>().join(", ");
+    let differences = super::hypervisor_builds::differences(&working);
+    findings.extend(differences.into_iter().map(|message| Finding::new("hypervisors", Level::Note, message)));
+    let versions = working.into_keys().collect::<Vec<_>>().join(", ");
     each_or_ok("hypervisors", findings, format!("cloud-hypervisor {versions}"))
 }
 

@@ -136,8 +136,8 @@ impl Attempt<'_> {
             Verdict::Repeat => return Ok(false),
             Verdict::Refuse(pause) => pause,
         };
-        let Source { app, names, migration, vm, .. } = self.source;
-        let can_reflink = app.hypervisor.storage().cost(vm.id, &[]).is_ok_and(|cost| cost.can_reflink);
+        let Source { app, names, migration, .. } = self.source;
+        let can_reflink = app.hypervisor.storage().can_compare_extents();
         let refusal =
             if can_reflink { codes::transfer_writes_too_fast } else { codes::transfer_without_reflinks };
         let suggested_s = suggested_pause_s(millis(pause));

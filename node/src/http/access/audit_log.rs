@@ -138,5 +138,7 @@ fn shown(record: Record, node: &str) -> AuditRecord {
         status: record.status,
         reason: record.reason,
         left_out: record.left_out,
+        names: record.names,
+        dry_run: record.dry_run,
     }
 }

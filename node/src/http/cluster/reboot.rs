@@ -45,6 +45,7 @@ async fn begin_reboot(
 ) -> Result<Answer<RollingReboot>> {
     let Change { body, intent } = change;
     if query.dry_run {
+        crate::audit::notes::dry_run();
         let (snapshot, after) = reboot::simulate(&app, &intent, &body).await?;
         let message = "no obstacle is known".to_owned();
         return Ok(Answer::read(&snapshot, RollingReboot { dry_run: true, message, ..shown(&after)? }));

@@ -50,6 +50,7 @@ async fn create(
     let Outcome::Image(id) = accepted.done.outcome else { return Err(Failure::unexpected(&accepted)) };
     let state = &accepted.published.state;
     let image = state.images.get(&id).ok_or_else(|| Failure::gone(Kind::Image, &accepted))?;
+    crate::audit::notes::name(Kind::Image, &image.name);
     let image = Image { warnings, ..convert::image(state, image) };
     let (location, revision) = (format!("/v1/images/{}", image.id), image.revision);
     Ok(Answer::accepted(StatusCode::CREATED, &accepted, image).location(location).etag(revision))

@@ -7,17 +7,20 @@ use holm_api::{Code, Deleted, Image, List, PatchImage, ProjectListQuery, ReadQue
 use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{ImageId, State as Model, image};
+use holm_vmm::image_store::SPARSE;
 
 use super::convert;
 use super::range::serve;
 use crate::app::Shared;
+use crate::http::server::gate::may_be_open_node;
 use crate::http::server::proxy::{forward, was_forwarded};
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Query,
     Record, Route, ShowRequest, View, WriteHeaders, changed, route,
 };
+use crate::listen::Origin;
 use crate::ops::images::changes::Stage;
-use crate::ops::{self, Failure, Project, Result, Snapshot};
+use crate::ops::{self, Caller, Failure, Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -71,7 +74,8 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
 
 /// Download an image's file.
 ///
-/// The file comes from this node or from another node that holds it. `Range` is supported.
+/// The file comes from this node or from another node that holds it. `Range` is supported. An image that was made from a VM
+/// requires the role operator.
 #[documented(get, path = "/v1/images/{image}/data", tag = "images",
     params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader,
         ("Range" = Option<String>, Header, description = "One range of bytes")),
@@ -87,6 +91,16 @@ async fn data(
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     let state = snapshot.state();
     let image = ops::images::find_readable(state, &project, &name)?;
+    // In an open cluster, a node that fetches the image is recognised by its address and by the format that it accepts.
+    let caller = Caller::of(request.extensions())?;
+    let is_fetched = request
+        .headers()
+        .get(axum::http::header::ACCEPT)
+        .is_some_and(|accept| accept.as_bytes().starts_with(SPARSE.as_bytes()));
+    let is_node = request.extensions().get::<Origin>().is_some_and(|origin| may_be_open_node(&app, origin));
+    if !(is_fetched && is_node && caller == Caller::root()) {
+        ops::images::download::admit(&caller, image)?;
+    }
     if let Some(path) = app.images.path(&image.sha256) {
         return serve(&path, &image.sha256, request.headers()).await;
     }

@@ -50,6 +50,7 @@ async fn drain(
 ) -> Result<Response> {
     let Change { body, intent } = change;
     if query.dry_run {
+        crate::audit::notes::dry_run();
         let (snapshot, after) = ops::nodes::drain::simulate(&app, &intent, &name, &body).await?;
         let forecast = run_blocking(move || progress(&after, find(&after, &name.0)?)).await??;
         let forecast = DrainProgress { since: None, dry_run: true, ..forecast };

@@ -30,6 +30,7 @@ pub fn routes() -> Vec<Route> {
         flavors::routes(),
         history::routes(),
         hosts::routes(),
+        super::image::compute_routes(),
         keypairs::routes(),
         metadata::routes(),
         quotas::routes(),

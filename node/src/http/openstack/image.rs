@@ -1,6 +1,7 @@
 //! Glance. The images of the project `default` are public, and all others are private.
 
 mod attributes;
+mod compute;
 mod files;
 mod record;
 
@@ -9,6 +10,7 @@ use holm_model::project::DEFAULT;
 use serde_json::{Value, json};
 
 use self::attributes::Patch;
+pub use self::compute::routes as compute_routes;
 use self::record::Entry;
 use super::call::{Call, Reply, created, no_content, ok, with_header};
 use super::fields::{Fields, unsupported};
@@ -35,10 +37,8 @@ pub fn routes() -> Vec<Route> {
 }
 
 async fn list(call: &Call) -> Reply {
-    let (state, is_listed) = (&call.read().await?.state, call.listed_projects()?);
-    let mut entries: Vec<_> =
-        record::all(state).filter(|it| it.project == DEFAULT || is_listed(it.project)).collect();
-    entries.sort_by_key(|entry| std::cmp::Reverse((entry.created_at, entry.id)));
+    let state = &call.read().await?.state;
+    let mut entries = record::listed(call, state)?;
     let tags = || call.query.iter().filter(|(key, _)| key == "tag").map(|(_, tag)| tag);
     entries.retain(|entry| tags().all(|tag| entry.tags().contains(tag)));
     let mut records: Vec<_> = entries.iter().map(|entry| entry.record(state)).collect();

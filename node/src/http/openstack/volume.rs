@@ -26,6 +26,7 @@ pub fn routes() -> Vec<Route> {
         endpoint!(GET, "/volumes/detail", list, Reader, Project),
         endpoint!(POST, "/volumes", create, Operator, Project),
         endpoint!(GET, "/volumes/{id}", show, Reader, Project),
+        endpoint!(PUT, "/volumes/{id}", update, Operator, Project),
         endpoint!(DELETE, "/volumes/{id}", delete, Operator, Project),
         endpoint!(POST, "/volumes/{id}/action", act, Operator, Project),
         endpoint!(GET, "/limits", show_limits, Reader, Project),
@@ -116,6 +117,22 @@ async fn create(call: &Call) -> Reply {
         StatusCode::ACCEPTED,
         &json!({"volume": record(call, state, find(call, state, &changed_id(&accepted)?)?)}),
     )
+}
+
+/// Terraform sends the unchanged attributes whenever it extends a volume. None of them can change.
+async fn update(call: &Call) -> Reply {
+    let (mut fields, state) = (call.fields("volume").await?, &call.read().await?.state);
+    let shown = record(call, state, find(call, state, call.id())?);
+    if fields.text("name")?.is_some_and(|name| shown["name"] != name) {
+        return Err(unsupported("Holm cannot rename a volume"));
+    }
+    if fields.value("metadata").is_some_and(|metadata| metadata != json!({}) && metadata != shown["metadata"])
+    {
+        return Err(unsupported("Holm stores only the name of a volume, and no metadata"));
+    }
+    fields.refuse("description", "Holm stores only the name of a volume")?;
+    fields.finish()?;
+    ok(json!({"volume": shown}))
 }
 
 /// Deletes a local volume with its data. The data of a shared volume is not Holm's, and stays.

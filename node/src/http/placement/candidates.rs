@@ -235,5 +235,6 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         mirror: None,
         unconfirmed: None,
         has_failed_rebuild: false,
+        kept_width: None,
     }
 }

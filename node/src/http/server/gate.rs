@@ -1,19 +1,21 @@
 //! The gate that every request passes: identifies the caller, checks its rights, and puts the [`Caller`] into the request.
 //! It records writes and refusals in the audit log, even if the client disconnects before the answer.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::extract::{MatchedPath, Request};
-use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
+use axum::http::{HeaderMap, Method, header};
 use axum::response::{IntoResponse, Response};
 use holm_api::{Code, header as holm};
-use holm_model::access::AccessRole;
-use holm_model::{State, Timestamp, limits};
+use holm_model::access::{AccessMode, AccessRole};
+use holm_model::{State, Timestamp};
 use holm_raft::Published;
+use parking_lot::Mutex;
 
+use super::audit_entry::{Entry, exchange_notes};
 use super::caller::Credential;
-use super::edge::RequestId;
 use super::extract::drain;
 use super::problem::{method_not_allowed, no_such_route};
 use super::rights::{Rights, Scope};
@@ -21,9 +23,9 @@ use super::route::RightsTable;
 use super::session::Session;
 use super::{browser, cross_site, openstack};
 use crate::app::{App, REQUESTS_A_SECOND};
-use crate::audit::{Audit, Record};
+use crate::audit::notes::{self, Notes};
 use crate::listen::Origin;
-use crate::ops::{Caller, Failure, READ_TIMEOUT, Result, timestamp};
+use crate::ops::{Caller, Failure, READ_TIMEOUT, Result};
 
 /// Time after the start of the daemon within which a leader normally sets the cluster's clock.
 const STARTING: Duration = Duration::from_secs(60);
@@ -91,15 +93,22 @@ pub async fn gate<F: Future<Output = Response>>(
         Err(failure) => (None, Err(failure)),
     };
     // A forwarded request is recorded by the node that received it first.
-    let was_forwarded =
-        matches!(credential, Credential::Node(_)) && request.headers().contains_key(holm::CALLER);
-    let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write));
-    let response = match allowed {
+    let was_forwarded = is_from_node(app, credential, &origin, request.headers())
+        && request.headers().contains_key(holm::CALLER);
+    let notes = if is_write {
+        Notes::of_path(&app.raft.state().state, request.uri().path())
+    } else {
+        Notes::default()
+    };
+    let notes = Arc::new(Mutex::new(notes));
+    let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write, notes.clone()));
+    let passes_notes_on = allowed.is_ok() && (was_forwarded || matches!(origin, Origin::Top));
+    let mut response = match allowed {
         Ok(caller) => {
             let session = Session::new(app, credential, &origin, signed_out);
             request.extensions_mut().insert(caller);
             request.extensions_mut().insert(session.clone());
-            session.bind(next(request).await)
+            session.bind(notes::collect(notes.clone(), next(request)).await)
         }
         Err(failure) => {
             // Reading the body lets the sender get the answer instead of a connection reset.
@@ -109,10 +118,37 @@ pub async fn gate<F: Future<Output = Response>>(
             failure.into_response()
         }
     };
+    exchange_notes(&notes, &mut response, passes_notes_on);
     if let Some(entry) = entry {
         entry.end(&response);
     }
     response
+}
+
+fn is_from_node(app: &App, credential: Credential, origin: &Origin, headers: &HeaderMap) -> bool {
+    match credential {
+        Credential::Node(_) => true,
+        Credential::None => headers.contains_key(holm::FORWARDED_BY) && may_be_open_node(app, origin),
+        _ => false,
+    }
+}
+
+/// An open cluster cannot authenticate its nodes, so it recognises them by their addresses.
+pub fn may_be_open_node(app: &App, origin: &Origin) -> bool {
+    let Origin::Remote { address, .. } = origin else { return false };
+    let client = address.ip().to_canonical();
+    let is_client = |addr: &str| {
+        addr.parse::<SocketAddr>()
+            .is_ok_and(|node| node.ip() == client || node.ip().is_loopback() && client.is_loopback())
+    };
+    app.raft.trust().mode() == AccessMode::Open
+        && app
+            .raft
+            .state()
+            .state
+            .nodes
+            .values()
+            .any(|node| is_client(&node.peer_addr) || is_client(&node.api_addr))
 }
 
 /// Whether the client's address sends more than people and their programs do, so that others would wait. Programs on this host and
@@ -157,110 +193,4 @@ async fn state_and_time(app: &App, credential: Credential) -> (Arc<Published>, T
 fn changes_something(method: &Method, rights: Option<Rights>) -> bool {
     !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS)
         || rights.is_some_and(|rights| rights.role == AccessRole::Operator)
-}
-
-/// An extension of a response that adds to the audit record what only the body of the request has shown.
-#[derive(Clone, Default)]
-pub struct Audited {
-    /// The caller who has logged in.
-    pub caller: Option<Caller>,
-    /// The action, if one path serves several.
-    pub action: Option<&'static str>,
-}
-
-/// A request that may have to be recorded. Its record is written when it is dropped, however the request ends.
-struct Entry {
-    audit: Audit,
-    at: Timestamp,
-    origin: Origin,
-    method: Method,
-    uri: Uri,
-    /// None without a valid credential.
-    caller: Option<Caller>,
-    /// The project that the request names.
-    project: Option<String>,
-    request_id: String,
-    is_write: bool,
-    status: Option<StatusCode>,
-    reason: Option<String>,
-    action: Option<&'static str>,
-}
-
-impl Entry {
-    fn new(app: &App, origin: &Origin, request: &Request, caller: Option<Caller>, is_write: bool) -> Self {
-        let named = request.headers().get(holm::PROJECT).and_then(|name| name.to_str().ok());
-        let named = named.filter(|name| limits::name("project", name).is_ok());
-        let request_id = request.extensions().get::<RequestId>();
-        Self {
-            audit: app.audit.clone(),
-            at: app.raft.now(),
-            origin: *origin,
-            method: request.method().clone(),
-            uri: request.uri().clone(),
-            caller,
-            project: named.map(str::to_owned),
-            request_id: request_id.map(|id| id.0.clone()).unwrap_or_default(),
-            is_write,
-            status: None,
-            reason: None,
-            action: None,
-        }
-    }
-
-    fn end(mut self, response: &Response) {
-        self.status = Some(response.status());
-        self.reason = response.extensions().get::<Failure>().map(reason);
-        if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
-            (self.caller, self.action) = (caller.or(self.caller.take()), action);
-        }
-    }
-
-    /// Whether the answer refuses the request. For a caller of one project, "not found" may mean another project's.
-    fn is_refused(&self) -> bool {
-        let sees_all = self.caller.as_ref().is_some_and(|caller| caller.project.is_none());
-        self.status
-            .is_some_and(|status| status.is_client_error() && (status != StatusCode::NOT_FOUND || !sees_all))
-    }
-}
-
-/// The reason of a refusal, without text that may quote the body of the request.
-fn reason(failure: &Failure) -> String {
-    match failure.code {
-        Code::Unauthenticated
-        | Code::Forbidden
-        | Code::NotFound
-        | Code::NoSuchRoute
-        | Code::UpgradeRequired
-        | Code::BodyTooLarge => failure.detail.clone(),
-        code => code.title().to_owned(),
-    }
-}
-
-impl Drop for Entry {
-    fn drop(&mut self) {
-        if !self.is_write && !self.is_refused() {
-            return;
-        }
-        let caller = self.caller.take();
-        let only = caller.as_ref().and_then(|caller| caller.project.clone());
-        self.audit.write(Record {
-            at: timestamp(self.at).0,
-            caller: caller.map(|caller| caller.name),
-            from: match self.origin {
-                Origin::Local => "local".to_owned(),
-                Origin::Top => "top".to_owned(),
-                Origin::Remote { address, .. } => address.to_string(),
-            },
-            method: self.method.to_string(),
-            path: match self.action {
-                Some(action) => format!("{}#{action}", self.uri.path()),
-                None => self.uri.path().to_owned(),
-            },
-            project: self.project.take().or(only),
-            status: self.status.map(|status| status.as_u16()),
-            request_id: std::mem::take(&mut self.request_id),
-            reason: self.reason.take(),
-            left_out: 0,
-        });
-    }
 }

@@ -28,6 +28,7 @@ async fn attach(
     change: Change<VolumeAttachment>,
 ) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
+    crate::audit::notes::name(holm_model::reply::Kind::Volume, &body.volume);
     render(&app, &intent, attachments::attach(&app, &intent, &name, &body).await?)
 }
 
@@ -44,6 +45,7 @@ async fn detach(
     change: Change<VolumeAttachment>,
 ) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
+    crate::audit::notes::name(holm_model::reply::Kind::Volume, &body.volume);
     render(&app, &intent, attachments::detach(&app, &intent, &name, &body).await?)
 }
 

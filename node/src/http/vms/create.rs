@@ -30,6 +30,8 @@ async fn create(
 ) -> Result<Response> {
     let Change { body, intent } = change;
     if query.dry_run {
+        crate::audit::notes::dry_run();
+        crate::audit::notes::name(holm_model::reply::Kind::Vm, &body.name);
         let (snapshot, explanation) = ops::vms::create::explain(&app, &intent, &body).await?;
         return Ok(Answer::read(&snapshot, explanation).into_response());
     }

@@ -43,6 +43,8 @@ async fn migrate_vm(
     }
     let Change { body, intent } = Change::<MigrateVm>::from_request(request, &app).await?;
     if query.dry_run {
+        crate::audit::notes::dry_run();
+        crate::audit::notes::name(holm_model::reply::Kind::Vm, &name);
         let (read, plan) = Box::pin(migrate::dry_run(&app, &intent, &name, &body)).await?;
         return Ok(Answer::read(&read, plan).into_response());
     }

@@ -54,6 +54,8 @@ async fn create(
     };
     let Change { body, intent } = Change::<CreateSnapshot>::from_request(request, &app).await?;
     if query.dry_run {
+        crate::audit::notes::dry_run();
+        crate::audit::notes::name(holm_model::reply::Kind::Vm, &name);
         let read = ops::Snapshot::take(&app.raft, Consistency::Linearizable).await?;
         let cost = snapshots::dry_run(&app, &intent, read.state(), vm, &body).await?;
         return Ok(Answer::read(&read, cost).into_response());

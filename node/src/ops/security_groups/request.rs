@@ -28,6 +28,7 @@ pub fn rule(wanted: &NewSecurityRule, group: &FindGroup<'_>) -> Result<Rule> {
         ports: wanted.ports.as_deref().map(read_ports).transpose()?,
         remote,
         description: wanted.description.clone(),
+        spelling: None,
     })
 }
 

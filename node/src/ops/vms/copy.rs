@@ -85,7 +85,11 @@ pub async fn create_image_with(
             name,
             vm: vm.id,
             snapshot,
-            properties: properties.clone(),
+            properties: properties
+                .clone()
+                .into_iter()
+                .chain([(holm_model::image::FROM_VM.to_owned(), "true".to_owned())])
+                .collect(),
             expected,
         }))
     })

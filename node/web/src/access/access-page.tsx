@@ -68,7 +68,15 @@ function AuditLog(): VNode {
                     </>
                   ),
                 },
-                { title: 'Request', cell: (record) => <span class="mono">{record.what}</span> },
+                {
+                  title: 'Request',
+                  cell: (record) => (
+                    <>
+                      <span class="mono">{record.what}</span> <span class="muted">{record.names?.join(', ')}</span>{' '}
+                      {record.dry_run && <Badge label="dry run" tone="neutral" />}
+                    </>
+                  ),
+                },
                 {
                   title: 'Result',
                   cell: ({ status, reason }) => (

@@ -3,6 +3,7 @@
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::apply::trash_intake::Leaving;
 use crate::command::{BeginMigration, FailMigration, FinishMigration, HandOver, ReserveMigration};
+use crate::records::migration_facts::KeptWidth;
 use crate::records::node::Node;
 use crate::records::operation::{
     Arrival, MAX_PAUSE_MS_MAX, Migration, MigrationRequest, Operation, OperationResult, RATE_BYTES_PER_S_MIN,
@@ -18,6 +19,9 @@ use crate::values::codes;
 use crate::values::id::{Epoch, NodeId, OperationId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+
+/// The first cluster version that records the address width of a migrated guest.
+const KEEPS_WIDTH_SINCE: u32 = 7;
 
 impl Cx<'_> {
     pub(super) fn begin_migration(&mut self, c: &BeginMigration) -> Result<Outcome, Reason> {
@@ -101,6 +105,12 @@ impl Cx<'_> {
         vm.spec.node = vm.spec.node.map(|_| to);
         (vm.observed, vm.decision) = (None, None);
         let id = vm.operation.expect("a reservation belongs to a running migration");
+        let is_live =
+            self.state.operations.get(&id).and_then(|it| it.migration()).is_some_and(|it| it.is_live);
+        let bits =
+            self.state.nodes.get(&from).filter(|_| is_live && self.state.version() >= KEEPS_WIDTH_SINCE);
+        vm.kept_width =
+            bits.and_then(|node| vm.address_bits(node)).map(|bits| KeptWidth { run: vm.power.run, bits });
         // The drain that stopped the VM does not concern its new node.
         let was_stopped_by_drain = vm.recovery.stopped_for.take().is_some();
         let operation = self.change_operation(id);

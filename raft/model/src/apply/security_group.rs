@@ -128,6 +128,11 @@ impl Cx<'_> {
 
 fn check_rule(rule: &Rule) -> Result<(), Reason> {
     limits::text("description", &rule.description, limits::DESCRIPTION_OF_RULE_MAX)?;
+    if let Some(spelling) = &rule.spelling {
+        for (field, text) in [("protocol", &spelling.protocol), ("remote_subnet", &spelling.subnet)] {
+            limits::text(field, text.as_deref().unwrap_or_default(), limits::DESCRIPTION_OF_RULE_MAX)?;
+        }
+    }
     if let Some(protocol) = rule.protocol.filter(|protocol| EXTENSION_HEADERS.contains(protocol)) {
         return Err(invalid("protocol", codes::protocol_is_extension_header(&protocol)));
     }

@@ -92,6 +92,7 @@ impl Cx<'_> {
             mirror: None,
             unconfirmed: None,
             has_failed_rebuild: false,
+            kept_width: None,
             root: Default::default(),
             created_at: self.at,
             updated_at: self.at,

@@ -17,6 +17,8 @@ pub const MIN_MEMORY_MIB: &str = "holm:min_memory_mib";
 pub const MIN_DISK_GIB: &str = "holm:min_disk_gib";
 /// The property that refuses the deletion of the image while it is `true`.
 pub const PROTECTED: &str = "holm:protected";
+/// The property that is `true` if the image contains the disk of a VM. Only operators may download such an image.
+pub const FROM_VM: &str = "holm:from_vm";
 
 /// An image whose file has not arrived. It reserves the id and the name, and no VM can use it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

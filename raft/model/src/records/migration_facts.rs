@@ -6,7 +6,13 @@ use std::net::Ipv6Addr;
 use serde::{Deserialize, Serialize};
 
 use crate::records::node::Node;
+use crate::records::vm::Vm;
 use crate::values::id::NetworkId;
+
+/// The capability with the width of the physical addresses that a node gives to a guest at its boot.
+pub const ADDRESS_BITS: &str = "guest_address_bits";
+/// The capability that is `no` if the node's KVM cannot save the nested state of a vCPU. Cloud Hypervisor then cannot send a guest.
+pub const NESTED_STATE: &str = "kvm_nested_state";
 
 /// A part of a node's report since cluster version 6.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,7 +20,7 @@ use crate::values::id::NetworkId;
 pub struct MigrationFacts {
     /// The CPU features that KVM offers to guests, with one value for each of [`CPUID_WORDS`]. Empty if they are unknown.
     pub cpu_features: Vec<u32>,
-    /// Whether the file system of the VMs' directory supports reflinks.
+    /// Whether the file system of the VMs' directory has reflinks by which a migration finds changed blocks.
     pub can_reflink: bool,
     /// The networks to which the node cannot connect a guest.
     pub missing_networks: BTreeSet<NetworkId>,
@@ -122,5 +128,32 @@ impl Node {
     /// None before cluster version 6, and until the node's next report after the upgrade.
     pub fn migration_facts(&self) -> Option<&MigrationFacts> {
         self.report.as_ref()?.migration.as_ref()
+    }
+
+    /// None for a simulated node, and for a node of a release before 0.4.0.
+    pub fn address_bits(&self) -> Option<u8> {
+        self.report.as_ref()?.capabilities.get(ADDRESS_BITS)?.parse().ok()
+    }
+
+    pub fn lacks_nested_state(&self) -> bool {
+        self.report
+            .as_ref()
+            .and_then(|report| report.capabilities.get(NESTED_STATE))
+            .is_some_and(|has| has == "no")
+    }
+}
+
+/// The address width that a guest has kept from the node where it booted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptWidth {
+    pub run: u64,
+    pub bits: u8,
+}
+
+impl Vm {
+    /// The address width of the guest that runs on `node`.
+    pub fn address_bits(&self, node: &Node) -> Option<u8> {
+        let kept = self.kept_width.filter(|kept| kept.run == self.power.run);
+        kept.map(|kept| kept.bits).or_else(|| node.address_bits())
     }
 }

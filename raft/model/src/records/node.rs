@@ -209,6 +209,9 @@ impl Node {
     }
 }
 
+/// The capability with the SHA-256 of the node's Cloud Hypervisor.
+pub const HYPERVISOR_SHA256: &str = "hypervisor_sha256";
+
 /// `v53.2.1` as 53,002,001: the first three numbers of a version, the second and third capped at 999; 0 for a text
 /// without a version.
 pub fn version_number(version: &str) -> i64 {

@@ -62,6 +62,19 @@ pub struct Rule {
     pub remote: Remote,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
+    /// Since cluster version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spelling: Option<Box<Spelling>>,
+}
+
+/// The first cluster version whose rules can have a [`Spelling`].
+pub const SPELLING_SINCE: u32 = 7;
+
+/// The texts that an OpenStack client has sent for a rule. Terraform replaces a rule that it reads back in other words.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Spelling {
+    pub protocol: Option<String>,
+    pub subnet: Option<String>,
 }
 
 /// The direction in which a connection is opened, seen from the guest.

@@ -33,6 +33,7 @@ use std::fmt;
 
 use crate::records::disk_snapshot::VmSnapshots;
 use crate::records::host_devices::HeldDevices;
+use crate::records::migration_facts::KeptWidth;
 use crate::records::mirror::Mirror;
 use crate::values::codes;
 use crate::values::defaults::is_default;
@@ -134,6 +135,9 @@ pub struct Vm {
     /// Always the default before cluster version 7.
     #[serde(default, skip_serializing_if = "is_default")]
     pub root: RootDisk,
+    /// Set by a live migration since cluster version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_width: Option<KeptWidth>,
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub revision: Revision,

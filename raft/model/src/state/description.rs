@@ -25,6 +25,7 @@ impl State {
             observed: _,
             rescue: _,
             has_failed_rebuild: _,
+            kept_width: _,
             // The placement and the disks.
             root: _,
             claim: _,

@@ -116,3 +116,12 @@ fn snapshot_with_migrations_is_read_and_written_unchanged() {
     }
     check("snapshot-migrations.mp", &state);
 }
+
+#[test]
+fn snapshot_with_a_kept_address_width_is_read_and_written_unchanged() {
+    let cluster = super::samples().into_iter().take(1);
+    let mut state = state_under(7, cluster.chain([networks::disk_image(), vm_actions::create()]));
+    let id = *state.vms.keys().next().unwrap();
+    state.vms.get_mut(&id).unwrap().kept_width = Some(migration_facts::KeptWidth { run: 1, bits: 39 });
+    check("snapshot-kept-width.mp", &state);
+}

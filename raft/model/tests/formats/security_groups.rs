@@ -7,7 +7,7 @@ use holm_model::migration_facts::MigrationFacts;
 use holm_model::network::{NetworkKind, NetworkSettings};
 use holm_model::node::NodeReport;
 use holm_model::port::{ExtraAddress, Mac, PortOptions};
-use holm_model::security_group::{Direction, Family, Remote, Rule, TCP};
+use holm_model::security_group::{Direction, Family, Remote, Rule, Spelling, TCP};
 use holm_model::vm::Hardware;
 use holm_model::*;
 
@@ -27,6 +27,7 @@ fn rules() -> Vec<Rule> {
             ports: Some((80, 90)),
             remote: Remote::Group(group()),
             description: "web".into(),
+            spelling: None,
         },
         Rule { remote: Remote::Subnet("192.0.2.0/24".parse().unwrap()), ..egress.clone() },
         egress,
@@ -158,4 +159,17 @@ fn a_snapshot_with_security_groups_is_read_and_written_unchanged() {
     let committed = committed("snapshot-security-groups.mp", &bytes);
     assert_eq!(snapshot::decode(&committed).unwrap(), state);
     assert_eq!(bytes, committed);
+}
+
+#[test]
+fn spelling_of_a_rule_is_read_and_written_unchanged() {
+    let spelling = Spelling { protocol: Some("112".into()), subnet: Some("192.0.2.7".into()) };
+    let entry = entry(Command::CreateSecurityGroup(CreateSecurityGroup {
+        id: group(),
+        name: "db".into(),
+        description: String::new(),
+        rules: vec![Rule { spelling: Some(Box::new(spelling)), ..Rule::default() }],
+    }));
+    let committed = committed("entry-CreateSecurityGroup-version-7.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }

@@ -97,3 +97,19 @@ fn a_new_cluster_has_the_version_of_the_binary_that_creates_it() {
     assert_eq!(accept(&mut state, init).0, RULES);
     assert_eq!(state.version(), CLUSTER_VERSION);
 }
+
+#[test]
+fn rule_with_a_spelling_needs_version_7() {
+    let adding = |spelling| {
+        let add = vec![holm_model::security_group::Rule { spelling, ..Default::default() }];
+        let (id, remove) = Default::default();
+        Command::UpdateSecurityGroup(command::UpdateSecurityGroup {
+            id,
+            description: None,
+            remove,
+            add,
+            expected: None,
+        })
+    };
+    assert_eq!([None, Some(Box::default())].map(|spelling| adding(spelling).needs_version()), [6, 7]);
+}

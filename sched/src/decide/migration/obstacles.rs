@@ -69,10 +69,14 @@ pub fn of_platform(from: &Node, to: &Node) -> Option<Obstacle> {
 
 /// The obstacles to a live migration of `vm` between two nodes of the same platform.
 pub fn between(state: &State, vm: &Vm, from: &Node, to: &Node) -> Vec<Obstacle> {
-    let cpu = cpu(from, to).map(|message| (ObstacleKind::Cpu, message));
+    let cpu =
+        cpu(from, to).or_else(|| address_width(vm, from, to)).map(|message| (ObstacleKind::Cpu, message));
     let vmm = vmm_version(from, to).map(|message| (ObstacleKind::VmmVersion, message));
     let networks = networks(state, vm, from, to).map(|message| (ObstacleKind::Network, message));
-    let all = [cpu, vmm, networks].into_iter().flatten();
+    let kvm = from
+        .lacks_nested_state()
+        .then(|| (ObstacleKind::Hypervisor, codes::obstacle_nested_state(&from.name)));
+    let all = [kvm, cpu, vmm, networks].into_iter().flatten();
     all.map(|(kind, message)| Obstacle { node: Some(to.id), kind, message }).collect()
 }
 
@@ -86,6 +90,12 @@ fn cpu(from: &Node, to: &Node) -> Option<Message> {
     let named: Vec<Message> =
         missing.into_iter().take(FEATURES_NAMED_MAX).map(Message::Text).chain(more).collect();
     (!named.is_empty()).then(|| codes::obstacle_cpu_features(&named))
+}
+
+/// Cloud Hypervisor places devices at the top of the guest's address space, so a narrower CPU cannot reach them.
+fn address_width(vm: &Vm, from: &Node, to: &Node) -> Option<Message> {
+    let (needed, found) = (i64::from(vm.address_bits(from)?), i64::from(to.address_bits()?));
+    (found < needed).then(|| codes::obstacle_address_width(&found, &needed))
 }
 
 /// Only the release counts, because a patch release does not change the format of a guest's state.

@@ -171,11 +171,7 @@ async fn first_refused(
         let length = accepted.midpoint(refused);
         let mut shorter = body.clone();
         (length..count).rev().for_each(|at| setting.remove(&mut shorter, at));
-        match cx
-            .client
-            .write::<IgnoredAny>(Method::POST, "/v1/vms?dry_run=true", &shorter, "holm vm list")
-            .await
-        {
+        match cx.client.dry_run::<IgnoredAny>("/v1/vms", &shorter, "holm vm list", true).await {
             Err(Error::Problem(problem)) if Setting::refused_in(&problem) == Some(setting) => {
                 (refused, reason) = (length, problem);
             }

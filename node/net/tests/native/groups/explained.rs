@@ -52,6 +52,7 @@ fn rule(random: &mut StdRng) -> Rule {
         ports: (protocol.is_some_and(has_ports) && random.random_bool(0.7)).then(|| pick(random, &RANGES)),
         remote: pick(random, &remotes),
         description: String::new(),
+        spelling: None,
     }
 }
 

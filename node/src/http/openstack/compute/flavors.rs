@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use holm_api::{CreateFlavor, PatchFlavor};
-use holm_model::flavor::Flavor;
+use holm_model::flavor::{Flavor, Size};
+use holm_model::vm::Vm;
 use holm_model::{FlavorId, Kind, State};
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -15,6 +16,9 @@ use crate::http::openstack::listing;
 use crate::http::server::Route;
 use crate::http::server::openstack::Service;
 use crate::ops::{Failure, Result, flavors};
+
+/// The beginning of the id of a size without a flavor.
+const CUSTOM: &str = "custom-";
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -32,8 +36,28 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// The id that clients see.
-pub fn shown_id(id: FlavorId) -> String {
+fn shown_id(id: FlavorId) -> String {
     number_of(id.0).map_or_else(|| id.to_string(), |number| number.to_string())
+}
+
+/// The flavor of a server. If it has none, as after `holm vm resize`, the id contains its size, so that clients can look it up.
+pub fn id_of_server(state: &State, vm: &Vm) -> String {
+    let Size { vcpus, memory_mib, disk_gib } = vm.spec.size;
+    match state.flavors.contains_key(&vm.spec.flavor) {
+        true => shown_id(vm.spec.flavor),
+        false => format!("{CUSTOM}{vcpus}-{memory_mib}-{disk_gib}"),
+    }
+}
+
+fn custom_size(id: &str) -> Option<Size> {
+    let [vcpus, memory_mib, disk_gib] = id.strip_prefix(CUSTOM)?.split('-').collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    Some(Size {
+        vcpus: vcpus.parse().ok()?,
+        memory_mib: memory_mib.parse().ok()?,
+        disk_gib: disk_gib.parse().ok()?,
+    })
 }
 
 /// The name or id under which Holm knows the flavor that a client names, by an id or a URL.
@@ -48,9 +72,11 @@ fn find<'a>(state: &'a State, id: &str) -> Result<&'a Flavor> {
 }
 
 fn summary(call: &Call, flavor: &Flavor) -> Value {
-    let id = shown_id(flavor.id);
-    let mut summary =
-        json!({"links": links(call, Service::Compute, "flavors", &id), "id": id, "name": flavor.name});
+    named(call, &shown_id(flavor.id), &flavor.name)
+}
+
+fn named(call: &Call, id: &str, name: &str) -> Value {
+    let mut summary = json!({"links": links(call, Service::Compute, "flavors", id), "id": id, "name": name});
     if call.version >= 55 {
         summary["description"] = Value::Null;
     }
@@ -58,11 +84,14 @@ fn summary(call: &Call, flavor: &Flavor) -> Value {
 }
 
 fn record(call: &Call, flavor: &Flavor) -> Value {
-    let mut record = summary(call, flavor);
+    with_size(summary(call, flavor), flavor.size)
+}
+
+fn with_size(mut record: Value, size: Size) -> Value {
     for (key, value) in [
-        ("vcpus", json!(flavor.size.vcpus)),
-        ("ram", json!(flavor.size.memory_mib)),
-        ("disk", json!(flavor.size.disk_gib)),
+        ("vcpus", json!(size.vcpus)),
+        ("ram", json!(size.memory_mib)),
+        ("disk", json!(size.disk_gib)),
         ("swap", json!("")),
         ("rxtx_factor", json!(1.0)),
         ("OS-FLV-EXT-DATA:ephemeral", json!(0)),
@@ -93,7 +122,9 @@ async fn list(call: &Call) -> Reply {
 }
 
 async fn show(call: &Call) -> Reply {
-    ok(json!({"flavor": record(call, find(&call.read().await?.state, call.id())?)}))
+    let (state, id) = (&call.read().await?.state, call.id());
+    let custom = |missing| custom_size(id).map(|size| with_size(named(call, id, id), size)).ok_or(missing);
+    ok(json!({"flavor": find(state, id).map(|flavor| record(call, flavor)).or_else(custom)?}))
 }
 
 async fn create(call: &Call) -> Reply {
@@ -127,7 +158,10 @@ async fn delete(call: &Call) -> Reply {
 }
 
 async fn show_specs(call: &Call) -> Reply {
-    ok(json!({"extra_specs": find(&call.read().await?.state, call.id())?.extra_specs}))
+    let found = find(&call.read().await?.state, call.id()).map(|flavor| json!(flavor.extra_specs));
+    ok(
+        json!({"extra_specs": found.or_else(|missing| custom_size(call.id()).map(|_| json!({})).ok_or(missing))?}),
+    )
 }
 
 async fn spec(call: &Call) -> Result<Value> {

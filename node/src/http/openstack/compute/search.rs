@@ -7,7 +7,7 @@ use holm_model::vm::Vm;
 use holm_model::{State, VmId};
 use regex_lite::RegexBuilder;
 
-use super::flavors::shown_id;
+use super::flavors::id_of_server;
 use super::server_record::{KEY_NAME, USER_ID, addresses, host, stored, zone};
 use super::status::{STATUSES, Status};
 use crate::http::openstack::call::Call;
@@ -78,7 +78,7 @@ fn test<'a>(call: &'a Call, state: &'a State, key: &'a str, value: &'a str) -> R
         "project_id" | "tenant_id" => Box::new(move |vm| value.parse() == Ok(project_id(state, &vm.project))),
         "uuid" => Box::new(move |vm| value.parse() == Ok(vm.id)),
         "image" => Box::new(move |vm| last.parse() == Ok(vm.spec.image)),
-        "flavor" => Box::new(move |vm| shown_id(vm.spec.flavor) == last),
+        "flavor" => Box::new(move |vm| id_of_server(state, vm) == last),
         "availability_zone" => Box::new(move |vm| zone(state, vm) == value),
         "key_name" => Box::new(move |vm| stored(vm, KEY_NAME) == Some(value)),
         "user_id" => Box::new(move |vm| stored(vm, USER_ID) == Some(value)),

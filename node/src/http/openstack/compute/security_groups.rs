@@ -110,7 +110,7 @@ async fn create_rule(call: &Call) -> Reply {
         description: String::new(),
     };
     fields.finish()?;
-    let mut record = rules::add(call, &group, rule, rule_record).await?;
+    let mut record = rules::add(call, &group, rule, None, rule_record).await?;
     // Nova repeats the subnet as it was written.
     if let Some(subnet) = remote_subnet {
         record["ip_range"]["cidr"] = subnet.into();

@@ -11,7 +11,7 @@ use holm_model::{ImageId, ProjectId, State, VmId, VolumeId};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::flavors::shown_id;
+use super::flavors::id_of_server;
 use super::status::{self, Status};
 use crate::http::openstack::call::Call;
 use crate::http::openstack::formats::{Link, links, project_id, seconds};
@@ -207,7 +207,7 @@ fn server<'a>(call: &Call, state: &'a State, vm: &'a Vm) -> Server<'a> {
         updated: seconds(vm.updated_at),
         metadata: metadata(vm),
         image: Reference { id: vm.spec.image, links: links(call, Service::Image, "images", vm.spec.image) },
-        flavor: flavor(call, vm),
+        flavor: flavor(call, state, vm),
         addresses: addresses(state, vm),
         host_id: host(state, vm).map(host_id).unwrap_or_default(),
         access_ipv4: stored(vm, ACCESS_IPV4).unwrap_or_default(),
@@ -222,10 +222,10 @@ fn server<'a>(call: &Call, state: &'a State, vm: &'a Vm) -> Server<'a> {
     }
 }
 
-fn flavor<'a>(call: &Call, vm: &'a Vm) -> Flavor<'a> {
+fn flavor<'a>(call: &Call, state: &State, vm: &'a Vm) -> Flavor<'a> {
     let (spec, size) = (&vm.spec, vm.spec.size);
     if call.version < 47 {
-        let id = shown_id(spec.flavor);
+        let id = id_of_server(state, vm);
         return Flavor::Reference(Reference { links: links(call, Service::Compute, "flavors", &id), id });
     }
     let (original_name, extra_specs) = (&*spec.flavor_name, &spec.extra_specs);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::Code;
-use holm_model::image::{MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED};
+use holm_model::image::{FROM_VM, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED};
 use holm_model::openstack::KEY_PREFIX;
 use serde_json::Value;
 
@@ -41,7 +41,7 @@ pub type Patch = BTreeMap<String, Option<String>>;
 
 /// Whether a property holds an attribute, and is hidden from the image's own properties.
 pub fn is_reserved(key: &str) -> bool {
-    key.starts_with(KEY_PREFIX) || [MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED].contains(&key)
+    key.starts_with(KEY_PREFIX) || [MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, FROM_VM].contains(&key)
 }
 
 /// Adds an attribute or a property to a patch. Null and default values remove it.

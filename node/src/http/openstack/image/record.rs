@@ -49,6 +49,15 @@ pub fn all(state: &State) -> impl Iterator<Item = Entry<'_>> {
     complete.chain(queued).chain(state.operations.values().filter_map(of_job))
 }
 
+/// The images that the caller's lists contain, newest first.
+pub fn listed<'a>(call: &Call, state: &'a State) -> Result<Vec<Entry<'a>>> {
+    let is_listed = call.listed_projects()?;
+    let mut entries: Vec<_> =
+        all(state).filter(|it| it.project == DEFAULT || is_listed(it.project)).collect();
+    entries.sort_by_key(|entry| std::cmp::Reverse((entry.created_at, entry.id)));
+    Ok(entries)
+}
+
 fn of_job(operation: &Operation) -> Option<Entry<'_>> {
     let Job::Image(job) = operation.job()? else { return None };
     let (project, created_at) = (&*operation.project, operation.started_at);

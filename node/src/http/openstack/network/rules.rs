@@ -1,7 +1,9 @@
 //! `/security-group-rules`. A rule of Neutron has one IP version, so a Holm rule for both appears as two.
 
 use holm_api::{NewSecurityRule, PatchSecurityGroup};
-use holm_model::security_group::{Direction, Family, ICMP, Remote, Rule, SecurityGroup, protocol_name};
+use holm_model::security_group::{
+    Direction, Family, ICMP, Remote, Rule, SecurityGroup, Spelling, protocol_name,
+};
 use holm_model::{Kind, State};
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -15,6 +17,17 @@ use crate::http::openstack::listing;
 use crate::http::server::Route;
 use crate::ops::security_groups::{self, request};
 use crate::ops::{Failure, Result};
+
+/// The names of protocols that Neutron accepts besides Holm's own, with their IANA numbers.
+const NEUTRON_PROTOCOLS: [(&str, &str); 7] = [
+    ("ipip", "4"),
+    ("egp", "8"),
+    ("dccp", "33"),
+    ("ipv6-encap", "41"),
+    ("rsvp", "46"),
+    ("pgm", "113"),
+    ("udplite", "136"),
+];
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -61,6 +74,8 @@ pub fn record(state: &State, it: &FamilyRule<'_>) -> Value {
         (ICMP, Family::Ipv6) => "ipv6-icmp".to_owned(),
         _ => protocol_name(number),
     });
+    let written = rule.spelling.as_deref().cloned().unwrap_or_default();
+    let (protocol, subnet) = (written.protocol.or(protocol), written.subnet.or(subnet));
     let record = json!({"id": it.id(), "security_group_id": it.group.id, "direction": rule.direction,
         "ethertype": it.family.to_string(), "protocol": protocol, "description": rule.description,
         "port_range_min": rule.ports.map(|it| it.0), "port_range_max": rule.ports.map(|it| it.1),
@@ -105,7 +120,13 @@ pub fn read_protocol(text: Option<String>) -> Option<String> {
     match text?.to_lowercase().as_str() {
         "any" => None,
         "ipv6-icmp" | "icmpv6" | "58" | "1" => Some("icmp".to_owned()),
-        other => Some(other.to_owned()),
+        other => Some(
+            NEUTRON_PROTOCOLS
+                .iter()
+                .find(|(name, _)| *name == other)
+                .map_or(other, |(_, number)| number)
+                .to_owned(),
+        ),
     }
 }
 
@@ -133,6 +154,7 @@ pub async fn add(
     call: &Call,
     group: &str,
     mut rule: NewSecurityRule,
+    spelling: Option<Spelling>,
     show: fn(&State, &FamilyRule<'_>) -> Value,
 ) -> Result<Value> {
     let (id, intent) =
@@ -142,7 +164,9 @@ pub async fn add(
         *subnet = request::read_subnet("remote_subnet", subnet)?.trunc().to_string();
     }
     let patch = PatchSecurityGroup { add_rules: vec![rule], ..PatchSecurityGroup::default() };
-    let accepted = call.retry(|| security_groups::update(&call.app, &intent, &id, &patch)).await?;
+    let accepted = call
+        .retry(|| security_groups::update_spelled(&call.app, &intent, &id, &patch, spelling.as_ref()))
+        .await?;
     let state = &accepted.published.state;
     let group = visible_groups::find(call, state, &id)?;
     // Other requests may have added rules since, so the new one is not always the last.
@@ -155,7 +179,8 @@ pub async fn add(
 
 async fn create(call: &Call) -> Reply {
     let mut fields = call.fields("security_group_rule").await?;
-    let (group, protocol) = (fields.need_text("security_group_id")?, read_protocol(fields.id("protocol")?));
+    let (group, written) = (fields.need_text("security_group_id")?, fields.id("protocol")?);
+    let protocol = read_protocol(written.clone());
     let family = match fields.text("ethertype")?.map(|text| text.to_lowercase()).as_deref() {
         None | Some("ipv4") => Family::Ipv4,
         Some("ipv6") => Family::Ipv6,
@@ -175,7 +200,9 @@ async fn create(call: &Call) -> Reply {
     // A rule belongs to the project of its group, so this only checks the caller's access.
     intent_for_owner(call, &mut fields).await?;
     fields.finish()?;
-    created(json!({"security_group_rule": add(call, &group, rule, record).await?}))
+    let spelling =
+        Spelling { protocol: written.map(|text| text.to_lowercase()), subnet: rule.remote_subnet.clone() };
+    created(json!({"security_group_rule": add(call, &group, rule, Some(spelling), record).await?}))
 }
 
 /// Removes the rule in the path. If it is one half of a Holm rule, the other half replaces that in the same step.

@@ -10,6 +10,8 @@ codes! {
     obstacle_simulated_source();
     obstacle_architecture(found, needed);
     obstacle_cpu_vendor(found, needed);
+    obstacle_address_width(found, needed);
+    obstacle_nested_state(node);
     obstacle_cpu_features(features);
     obstacle_vmm_older(found, source);
     obstacle_vmm_too_new(found, source, max);

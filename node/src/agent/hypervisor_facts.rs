@@ -1,0 +1,41 @@
+//! The capabilities that describe a node's Cloud Hypervisor and the guests that it can migrate.
+
+use std::path::PathBuf;
+
+use holm_model::migration_facts::{ADDRESS_BITS, NESTED_STATE};
+use holm_model::node::{HYPERVISOR_SHA256, HypervisorFacts, HypervisorKind};
+use holm_vmm::cloud_hypervisor::{ProgramFinder, file_sha256};
+use holm_vmm::host::{self, KvmFacts};
+
+/// Reads the program once for each version, because it has several megabytes.
+pub struct HypervisorProbe {
+    configured: Option<PathBuf>,
+    finder: ProgramFinder,
+    /// The version and its SHA-256.
+    known: Option<(String, String)>,
+}
+
+impl HypervisorProbe {
+    pub fn new(configured: Option<PathBuf>) -> Self {
+        Self { configured, finder: ProgramFinder::default(), known: None }
+    }
+
+    pub async fn capabilities(&mut self, facts: &HypervisorFacts) -> Vec<(String, String)> {
+        if facts.kind != HypervisorKind::CloudHypervisor {
+            return Vec::new();
+        }
+        let Ok(program) = self.finder.find(self.configured.as_deref()).await else { return Vec::new() };
+        let kvm = program.needs_kvm().then(host::kvm).and_then(Result::ok);
+        if self.known.as_ref().is_none_or(|(version, _)| *version != program.version) {
+            let sha256 = holm_vmm::task::spawn_blocking(move || file_sha256(&program.path)).await;
+            self.known = sha256.ok().and_then(Result::ok).map(|sha256| (program.version, sha256));
+        }
+        let nested = |kvm: KvmFacts| if kvm.nested_state { "yes" } else { "no" }.to_owned();
+        let found = [
+            (ADDRESS_BITS, Some(host::guest_address_bits().to_string())),
+            (NESTED_STATE, kvm.map(nested)),
+            (HYPERVISOR_SHA256, self.known.as_ref().map(|(_, sha256)| sha256.clone())),
+        ];
+        found.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    }
+}

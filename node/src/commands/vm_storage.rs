@@ -1,0 +1,231 @@
+//! `--storage-device` and `--storage-file`: puts the VM disks and images of a new node on XFS.
+//!
+//! Only a device or file that contains nothing but zeros is formatted. The UUID of the file system is recorded first, so that a
+//! repeated command recognises its own file system, and never formats it again.
+
+mod blank;
+mod mounts;
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{Seek, SeekFrom};
+use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, bail, ensure};
+use holm_api::text::bytes;
+use holm_vmm::durable::{self, Sync};
+use nix::fcntl::{FallocateFlags, OFlag, fallocate};
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use self::mounts::{FOLDERS, Source};
+use super::output::print;
+use crate::agent::node_report::DISK_RESERVE_GIB;
+use crate::cli::VmStorage;
+
+const RECORD: &str = "xfs.json";
+const FILE: &str = "xfs.img";
+const GIB: u64 = 1 << 30;
+/// `mkfs.xfs` refuses a smaller device.
+const DEVICE_MIN_BYTES: u64 = 300 << 20;
+/// The space that the file leaves for the cluster state and the operating system.
+const HOST_RESERVE_BYTES: u64 = 2 * GIB;
+
+#[derive(Serialize, Deserialize)]
+struct Record {
+    uuid: Uuid,
+}
+
+/// Creates and mounts the file system, if the options request one.
+pub fn create(data_dir: &Path, options: &VmStorage) -> Result<()> {
+    let path = match (&options.storage_device, options.storage_file) {
+        (Some(device), _) => block_device(device)?,
+        (None, Some(_)) => data_dir.join(FILE),
+        // An earlier node may have left its storage, which the next boot would mount over the new disks.
+        (None, None) => return root(data_dir).map(drop),
+    };
+    mounts::check_path(data_dir)?;
+    ensure!(nix::unistd::geteuid().is_root(), "only root can create and mount a file system");
+    let record = data_dir.join(RECORD);
+    let recorded =
+        durable::read_json::<Record>(&record).with_context(|| format!("cannot read {}", record.display()))?;
+    let own = superblock(&path).filter(|found| recorded.is_some_and(|it| it.uuid == found.uuid));
+    let is_ready = own.is_some_and(|found| found.is_complete);
+    check_folders(data_dir, is_ready)?;
+    let uuid = own.map_or_else(Uuid::new_v4, |found| found.uuid);
+    if is_ready {
+        let found = fs::metadata(&path)?.len();
+        ensure!(
+            options.storage_file.is_none_or(|size| size == found),
+            "{} already has a file system of {}. Give this size with --storage-file. The manual describes how to grow it",
+            path.display(),
+            bytes(found)
+        );
+        print(&format!("Using the file system that Holm has created in {}.", path.display()));
+    } else {
+        run(Command::new("mkfs.xfs").arg("-V")).context("install the package xfsprogs")?;
+        if own.is_none() && path.exists() {
+            let unused = open_unused(&path)?;
+            ensure!(
+                !superblock(&path).is_some_and(|found| found.is_of_holm),
+                "{0} contains the VM disks and images of a Holm node, and was not changed. To use them again, mount it as the manual \
+                 describes under \"Put VM disks on XFS\", and omit the --storage option. Otherwise choose other storage",
+                path.display()
+            );
+            blank::check(&unused, &path, options.storage_quick_check)?;
+        }
+        if let Some(size) = options.storage_file {
+            allocate(data_dir, &path, size)?;
+        }
+        durable::write_json(&record, &Record { uuid }, Sync::Yes)?;
+        format(&path, uuid, options.storage_file.is_some(), own.is_some())?;
+    }
+    let source =
+        if options.storage_file.is_some() { Source::File(&path) } else { Source::Device(&path, uuid) };
+    report(&mounts::mount(data_dir, source)?)
+}
+
+/// The root of the node's XFS storage, if it has such storage. Its folder `vms` has the guests' disks.
+///
+/// # Errors
+/// If the storage is not mounted.
+pub fn root(data_dir: &Path) -> Result<Option<PathBuf>> {
+    let (record, root) = (data_dir.join(RECORD), data_dir.join(mounts::ROOT));
+    if FOLDERS.iter().all(|name| mounts::is_mounted(data_dir, &data_dir.join(name))) {
+        return Ok(Some(root));
+    }
+    ensure!(
+        !record.exists(),
+        "the node's XFS storage is not mounted on {}, `vms` and `images`, so its disks cannot be found. No data was changed. Mount it, \
+         and try again. If the storage is lost or no longer wanted, remove its mount units or lines in /etc/fstab, and delete {}",
+        root.display(),
+        record.display()
+    );
+    Ok(None)
+}
+
+fn block_device(given: &Path) -> Result<PathBuf> {
+    let path =
+        given.canonicalize().with_context(|| format!("cannot use --storage-device {}", given.display()))?;
+    ensure!(
+        fs::metadata(&path)?.file_type().is_block_device(),
+        "--storage-device {} is not a disk or partition. Choose one that `lsblk` lists, or use --storage-file SIZE",
+        given.display()
+    );
+    let size = File::open(&path)?.seek(SeekFrom::End(0))?;
+    ensure!(
+        size >= DEVICE_MIN_BYTES,
+        "--storage-device {} has only {}. Choose a larger device",
+        given.display(),
+        bytes(size)
+    );
+    Ok(path)
+}
+
+/// A mount would hide the files in these folders. `is_ready` allows those of the file system that this command has created.
+fn check_folders(data_dir: &Path, is_ready: bool) -> Result<()> {
+    for folder in FOLDERS.into_iter().chain([mounts::ROOT]).map(|name| data_dir.join(name)) {
+        if is_ready && mounts::is_mounted(data_dir, &folder) || !folder.exists() {
+            continue;
+        }
+        ensure!(
+            !mounts::is_mount_point(&folder),
+            "a file system is already mounted on {}. To keep using it, omit the --storage option",
+            folder.display()
+        );
+        ensure!(
+            fs::read_dir(&folder)?.next().is_none(),
+            "{} contains files, which the new file system would hide. Move them to another place first",
+            folder.display()
+        );
+    }
+    Ok(())
+}
+
+#[derive(Clone, Copy)]
+struct Superblock {
+    uuid: Uuid,
+    /// False if `mkfs.xfs` was interrupted.
+    is_complete: bool,
+    /// Whether it has the label that Holm gives.
+    is_of_holm: bool,
+}
+
+/// The fields `sb_uuid`, `sb_fname` and `sb_inprogress` of an XFS file system.
+fn superblock(path: &Path) -> Option<Superblock> {
+    let mut sector = [0; 512];
+    File::open(path).ok()?.read_exact_at(&mut sector, 0).ok()?;
+    let uuid = Uuid::from_slice(&sector[32..48]).ok()?;
+    sector.starts_with(b"XFSB").then_some(Superblock {
+        uuid,
+        is_complete: sector[126] == 0,
+        is_of_holm: sector[108..].starts_with(b"holm\0"),
+    })
+}
+
+/// The kernel refuses an exclusive open of a device that is mounted or belongs to LVM, RAID or swap.
+fn open_unused(path: &Path) -> Result<File> {
+    match OpenOptions::new().read(true).custom_flags(OFlag::O_EXCL.bits()).open(path) {
+        Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
+            bail!(
+                "{0} is in use, and was not changed. `lsblk {0}` shows what uses it. Choose an empty device",
+                path.display()
+            )
+        }
+        opened => opened.with_context(|| format!("cannot open {}", path.display())),
+    }
+}
+
+/// Reserves all blocks now, because XFS shuts down if its device runs out of space.
+fn allocate(data_dir: &Path, path: &Path, size: u64) -> Result<()> {
+    let host = nix::sys::statvfs::statvfs(data_dir)?;
+    let allocated = fs::metadata(path).map_or(0, |file| file.blocks() * 512);
+    let available =
+        (host.blocks_available() * host.fragment_size() + allocated).saturating_sub(HOST_RESERVE_BYTES);
+    ensure!(
+        size <= available,
+        "--storage-file is {}, but {} has space for only {}, because {} stay free for the cluster state. Choose a smaller size",
+        bytes(size),
+        data_dir.display(),
+        bytes(available / GIB * GIB),
+        bytes(HOST_RESERVE_BYTES)
+    );
+    let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
+    file.set_len(size)?;
+    fallocate(&file, FallocateFlags::empty(), 0, size.try_into()?)
+        .with_context(|| format!("cannot preallocate {}. Use --storage-device instead", path.display()))?;
+    file.sync_all()?;
+    Ok(durable::sync_parent(path)?)
+}
+
+fn format(path: &Path, uuid: Uuid, is_file: bool, is_repeated: bool) -> Result<()> {
+    print(&format!("Creating an XFS file system in {}.", path.display()));
+    let mut mkfs = Command::new("mkfs.xfs");
+    mkfs.args(["-q", "-L", "holm", "-m", &format!("reflink=1,uuid={uuid}")]);
+    // A discard would free the blocks of the file again.
+    mkfs.args(is_file.then_some("-K")).args(is_repeated.then_some("-f"));
+    run(mkfs.arg(path)).map(drop)
+}
+
+fn report(root: &Path) -> Result<()> {
+    let storage = nix::sys::statvfs::statvfs(root)?;
+    let size = storage.blocks() * storage.fragment_size();
+    let for_vms = (size / GIB).saturating_sub(DISK_RESERVE_GIB);
+    print(&format!(
+        "VM disks and images are stored on XFS with {}. They can use {for_vms} GiB, because a node keeps {DISK_RESERVE_GIB} GiB in reserve.",
+        bytes(size)
+    ));
+    if for_vms == 0 {
+        print("Warning: no VM with a disk fits on this storage. The manual describes how to grow it.");
+    }
+    Ok(())
+}
+
+/// The output of a program that must succeed.
+fn run(command: &mut Command) -> Result<String> {
+    let program = command.get_program().to_string_lossy().into_owned();
+    let output = command.output().with_context(|| format!("cannot run {program}"))?;
+    ensure!(output.status.success(), "{program} failed: {}", String::from_utf8_lossy(&output.stderr).trim());
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

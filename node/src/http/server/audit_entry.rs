@@ -1,0 +1,156 @@
+//! The audit record of one request. An action has one record, although it may take several requests and nodes.
+
+use std::sync::Arc;
+
+use axum::extract::Request;
+use axum::http::{HeaderValue, Method, StatusCode, Uri};
+use axum::response::Response;
+use holm_api::{Code, header as holm};
+use holm_model::{Timestamp, limits};
+use parking_lot::Mutex;
+
+use super::edge::RequestId;
+use crate::app::App;
+use crate::audit::notes::Notes;
+use crate::audit::{Audit, Record};
+use crate::listen::Origin;
+use crate::ops::{Caller, Failure, timestamp};
+
+/// The requests below these paths are steps of an action that another request has begun or will complete.
+const STEPS: [&str; 2] = ["/v1/uploads/", "/v1/from-nodes/"];
+
+/// Takes over the notes of the node that has served the request. With `is_forwarded`, passes all notes on to the node that sent it.
+pub fn exchange_notes(notes: &Mutex<Notes>, response: &mut Response, is_forwarded: bool) {
+    let theirs = response.headers_mut().remove(holm::AUDIT_NOTES);
+    let mut notes = notes.lock();
+    notes.merge(theirs.and_then(|json| serde_json::from_slice(json.as_bytes()).ok()).unwrap_or_default());
+    if is_forwarded && *notes != Notes::default() {
+        let json = serde_json::to_vec(&*notes).ok().and_then(|json| HeaderValue::from_bytes(&json).ok());
+        response
+            .headers_mut()
+            .extend(json.map(|json| (axum::http::HeaderName::from_static(holm::AUDIT_NOTES), json)));
+    }
+}
+
+/// An extension of a response that adds to the audit record what only the body of the request has shown.
+#[derive(Clone, Default)]
+pub struct Audited {
+    /// The caller who has logged in.
+    pub caller: Option<Caller>,
+    /// The action, if one path serves several.
+    pub action: Option<&'static str>,
+}
+
+/// A request that may have to be recorded. Its record is written when it is dropped, however the request ends.
+pub struct Entry {
+    audit: Audit,
+    at: Timestamp,
+    origin: Origin,
+    method: Method,
+    uri: Uri,
+    /// None without a valid credential.
+    caller: Option<Caller>,
+    /// The project that the request names.
+    project: Option<String>,
+    request_id: String,
+    is_write: bool,
+    is_preview: bool,
+    notes: Arc<Mutex<Notes>>,
+    status: Option<StatusCode>,
+    reason: Option<String>,
+    action: Option<&'static str>,
+}
+
+impl Entry {
+    pub fn new(
+        app: &App,
+        origin: &Origin,
+        request: &Request,
+        caller: Option<Caller>,
+        is_write: bool,
+        notes: Arc<Mutex<Notes>>,
+    ) -> Self {
+        let named = request.headers().get(holm::PROJECT).and_then(|name| name.to_str().ok());
+        let named = named.filter(|name| limits::name("project", name).is_ok());
+        let request_id = request.extensions().get::<RequestId>();
+        Self {
+            audit: app.audit.clone(),
+            at: app.raft.now(),
+            origin: *origin,
+            method: request.method().clone(),
+            uri: request.uri().clone(),
+            caller,
+            project: named.map(str::to_owned),
+            request_id: request_id.map(|id| id.0.clone()).unwrap_or_default(),
+            is_write,
+            is_preview: request.headers().contains_key(holm::PREVIEW),
+            notes,
+            status: None,
+            reason: None,
+            action: None,
+        }
+    }
+
+    pub fn end(mut self, response: &Response) {
+        self.status = Some(response.status());
+        self.reason = response.extensions().get::<Failure>().map(reason);
+        if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
+            (self.caller, self.action) = (caller.or(self.caller.take()), action);
+        }
+    }
+
+    /// Whether the answer refuses the request. For a caller of one project, "not found" may mean another project's.
+    fn is_refused(&self) -> bool {
+        let sees_all = self.caller.as_ref().is_some_and(|caller| caller.project.is_none());
+        self.status
+            .is_some_and(|status| status.is_client_error() && (status != StatusCode::NOT_FOUND || !sees_all))
+    }
+}
+
+/// The reason of a refusal, without text that may quote the body of the request.
+fn reason(failure: &Failure) -> String {
+    match failure.code {
+        Code::Unauthenticated
+        | Code::Forbidden
+        | Code::NotFound
+        | Code::NoSuchRoute
+        | Code::UpgradeRequired
+        | Code::BodyTooLarge => failure.detail.clone(),
+        code => code.title().to_owned(),
+    }
+}
+
+impl Drop for Entry {
+    fn drop(&mut self) {
+        let Notes { names, is_dry_run, is_download } = std::mem::take(&mut *self.notes.lock());
+        let is_step =
+            self.is_preview && is_dry_run || STEPS.iter().any(|step| self.uri.path().starts_with(step));
+        let is_action = (self.is_write || is_download) && !is_step;
+        if !is_action && !self.is_refused() {
+            return;
+        }
+        let caller = self.caller.take();
+        let only = caller.as_ref().and_then(|caller| caller.project.clone());
+        self.audit.write(Record {
+            at: timestamp(self.at).0,
+            caller: caller.map(|caller| caller.name),
+            from: match self.origin {
+                Origin::Local => "local".to_owned(),
+                Origin::Top => "top".to_owned(),
+                Origin::Remote { address, .. } => address.to_string(),
+            },
+            method: self.method.to_string(),
+            path: match self.action {
+                Some(action) => format!("{}#{action}", self.uri.path()),
+                None => self.uri.path().to_owned(),
+            },
+            project: self.project.take().or(only),
+            status: self.status.map(|status| status.as_u16()),
+            request_id: std::mem::take(&mut self.request_id),
+            reason: self.reason.take(),
+            names,
+            dry_run: is_dry_run && !self.is_preview,
+            left_out: 0,
+        });
+    }
+}
