@@ -11,7 +11,8 @@ use holm_api::text::count as counted;
 use holm_raft::Identity;
 use holm_vmm::storage::Storage;
 
-use super::{guests, vm_storage};
+use super::guests;
+use super::vm_storage::{self, is_mount_point};
 use crate::cli::Reset;
 use crate::config::{Config, FILE};
 use crate::hypervisor::{self, vm_dir};
@@ -177,11 +178,4 @@ fn remove(dir: &Path) -> std::io::Result<()> {
         Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy && is_mount_point(dir) => Ok(()),
         done => done,
     }
-}
-
-/// Whether a file system is mounted there; a subvolume is none.
-pub fn is_mount_point(dir: &Path) -> bool {
-    let Ok(dir) = dir.canonicalize() else { return false };
-    let mounts = procfs::process::Process::myself().and_then(|process| process.mountinfo());
-    mounts.is_ok_and(|mounts| mounts.into_iter().any(|mount| mount.mount_point == dir))
 }

@@ -5,6 +5,7 @@
 
 mod blank;
 mod mounts;
+mod program;
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Seek, SeekFrom};
@@ -19,7 +20,9 @@ use nix::fcntl::{FallocateFlags, OFlag, fallocate};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+pub use self::mounts::is_mount_point;
 use self::mounts::{FOLDERS, Source};
+use self::program::run;
 use super::output::print;
 use crate::agent::node_report::DISK_RESERVE_GIB;
 use crate::cli::VmStorage;
@@ -130,7 +133,7 @@ fn check_folders(data_dir: &Path, is_ready: bool) -> Result<()> {
             continue;
         }
         ensure!(
-            !mounts::is_mount_point(&folder),
+            !is_mount_point(&folder),
             "a file system is already mounted on {}. To keep using it, omit the --storage option",
             folder.display()
         );
@@ -220,12 +223,4 @@ fn report(root: &Path) -> Result<()> {
         print("Warning: no VM with a disk fits on this storage. The manual describes how to grow it.");
     }
     Ok(())
-}
-
-/// The output of a program that must succeed.
-fn run(command: &mut Command) -> Result<String> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    let output = command.output().with_context(|| format!("cannot run {program}"))?;
-    ensure!(output.status.success(), "{program} failed: {}", String::from_utf8_lossy(&output.stderr).trim());
-    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -9,14 +9,13 @@ use anyhow::{Context, Result, ensure};
 use holm_model::secret::Digest;
 use parking_lot::Mutex;
 use rustls::ServerConfig;
-use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use tokio_rustls::TlsAcceptor;
 
-use super::self_signed::SelfSigned;
+use super::self_signed::{SelfSigned, provider};
 
 /// The folder of the self-signed certificate in the data directory.
 pub const DIR: &str = "web";
@@ -128,12 +127,6 @@ impl ResolvesServerCert for Certificate {
         let own = self.loaded.lock().valid.clone();
         Some(own.unwrap_or_else(|| self.self_signed.lock().key.clone()))
     }
-}
-
-pub(super) fn provider() -> CryptoProvider {
-    // The provider with post-quantum key exchange needs a C++ toolchain for every build.
-    #[allow(deprecated)]
-    ring::default_provider()
 }
 
 fn read(PemFiles { certificate, key }: &PemFiles) -> Result<CertifiedKey> {

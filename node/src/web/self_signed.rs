@@ -9,11 +9,10 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Result, ensure};
 use holm_model::secret::Digest;
 use holm_vmm::durable::{self, Sync};
+use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::sign::CertifiedKey;
 use serde::{Deserialize, Serialize};
-
-use super::certificate::provider;
 
 const DAY: Duration = Duration::from_hours(24);
 const VALID_DAYS: u32 = 820;
@@ -93,6 +92,12 @@ impl SelfSigned {
         tracing::info!(sha256 = record.sha256, "created a self-signed certificate for browsers");
         Self::read(folder, host)
     }
+}
+
+pub(super) fn provider() -> CryptoProvider {
+    // The provider with post-quantum key exchange needs a C++ toolchain for every build.
+    #[allow(deprecated)]
+    ring::default_provider()
 }
 
 #[cfg(test)]

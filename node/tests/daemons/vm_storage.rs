@@ -20,7 +20,7 @@ fn shell(test: &str, script: &str) -> Option<String> {
     if let Some(why) =
         FileSystem::Xfs.missing().or((free < 4 << 30).then(|| "less than 4 GiB are free".to_owned()))
     {
-        writeln!(std::io::stderr(), "SKIPPED: {test}: {why}").unwrap();
+        let _ = writeln!(std::io::stderr(), "SKIPPED: {test}: {why}");
         return None;
     }
     let mut command = Command::new("unshare");

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use holm_api::text::bytes;
 
-use super::run;
+use super::program::run;
 use crate::commands::output::print;
 
 const CHUNK_BYTES: usize = 4 << 20;

@@ -8,9 +8,8 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use uuid::Uuid;
 
-use super::run;
+use super::program::run;
 use crate::commands::output::print;
-pub use crate::commands::reset::is_mount_point;
 use crate::commands::units;
 
 /// The mount point of the whole file system in the data directory.
@@ -42,6 +41,13 @@ pub fn check_path(data_dir: &Path) -> Result<()> {
         "with a --storage option, --data-dir may contain only letters, digits and the characters / . _ -"
     );
     Ok(())
+}
+
+/// Whether a file system is mounted there. A subvolume does not count.
+pub fn is_mount_point(dir: &Path) -> bool {
+    let Ok(dir) = dir.canonicalize() else { return false };
+    let mounts = procfs::process::Process::myself().and_then(|process| process.mountinfo());
+    mounts.is_ok_and(|mounts| mounts.into_iter().any(|mount| mount.mount_point == dir))
 }
 
 /// Whether `folder` is on the mounted storage.

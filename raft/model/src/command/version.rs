@@ -22,10 +22,10 @@ impl Command {
             Self::FinishJob(job) if matches!(job.result, JobResult::NoSpace { .. }) => 7,
             Self::ChangeAlerts(changes) if changes.has_kind_of_version_7() => 7,
             Self::CreateSecurityGroup(group) if group.rules.iter().any(|rule| rule.spelling.is_some()) => {
-                crate::security_group::SPELLING_SINCE
+                crate::records::security_group::SPELLING_SINCE
             }
             Self::UpdateSecurityGroup(change) if change.add.iter().any(|rule| rule.spelling.is_some()) => {
-                crate::security_group::SPELLING_SINCE
+                crate::records::security_group::SPELLING_SINCE
             }
             Self::CreateNetwork(network) if matches!(&network.kind, NetworkKind::Bridge(bridge) if bridge.unmanaged_only) => {
                 6
