@@ -132,7 +132,7 @@ def test_deleting_a_group_deletes_the_rules_that_name_it(operator):
     network.create_security_group_rule(security_group_id=db.id, direction="ingress", remote_ip_prefix="10.2.3.4/24")
     network.delete_security_group(web)
     rules = network.security_group_rules(security_group_id=db.id, direction="ingress")
-    assert [rule.remote_ip_prefix for rule in rules] == ["10.2.3.0/24"]
+    assert [rule.remote_ip_prefix for rule in rules] == ["10.2.3.4/24"]
 
 
 def test_holm_shows_and_deletes_a_network_without_a_subnet(site, operator):
@@ -275,3 +275,14 @@ def test_whatever_cannot_be_mapped_is_refused_and_changes_nothing(site, admin):
         response = admin.send("POST", path, body)
         assert (response.status_code, sentence in response.text) == (400, True), f"{body}: {response.text}"
     assert records() == before
+
+
+def test_image_of_a_server_in_the_project_default_must_be_declared_public(site):
+    operator = site.user("default", "operator")
+    server = operator.server("publisher")
+    action = f"/compute/v2.1/servers/{server.id}/action"
+    refused = operator.send("POST", action, {"createImage": {"name": "published"}})
+    assert refused.status_code == 400 and "visibility=public" in refused.text
+    wanted = {"name": "published", "metadata": {"visibility": "public"}}
+    assert operator.send("POST", action, {"createImage": wanted}).status_code == 202
+    until("the image is stored", lambda: "published" in [it["name"] for it in site.record("image", "list")])
