@@ -36,12 +36,14 @@ if [ ! -e /root/rebooted ]; then
     until_so 300 "web runs" is_active web
     run holm snapshot create web
     no_differences
+    # Otherwise the lab loads KVM only after holmd has started.
+    mkdir -p /etc/modules-load.d && printf 'kvm_amd\ntun\n' >/etc/modules-load.d/lab.conf
     touch /root/rebooted
     systemctl start --no-block reboot.target
     sleep infinity
 fi
 
-until_so 600 "web runs after the reboot" is_active web
+until_so 300 "web runs after the reboot" is_active web
 check_storage
 run holm vm delete web
 systemctl disable --quiet --now holmd holm-guests
