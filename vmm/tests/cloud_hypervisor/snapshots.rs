@@ -164,6 +164,8 @@ async fn several_disks_are_captured_in_one_pause_and_a_paused_guest_stays_paused
 
         rig.driver.stop(spec.vm, holm_model::vm::StopMode::Force).await.expect("stopped");
         std::fs::remove_file(storage.root_path(spec.vm)).expect("lost");
-        assert!(matches!(capture(2).await, Err(storage::Error::MissingDisk(disk)) if disk == disks[0]));
+        // Only the cluster state can tell a lost disk from one that was never created.
+        let captured = capture(2).await.expect("captured");
+        assert_eq!(captured.disks.iter().map(|disk| disk.file.is_some()).collect::<Vec<_>>(), [false, true]);
     }
 }
