@@ -46,7 +46,8 @@ fi
 until_so 300 "web runs after the reboot" is_active web
 check_storage
 run holm vm delete web
-systemctl disable --quiet --now holmd holm-guests
+systemctl disable --quiet holmd holm-guests
+systemctl stop holmd
 rm -r /usr/local/bin/holm /usr/local/bin/holmd /usr/local/lib/systemd
 
 install -m 755 holm holmd /usr/local/bin/
