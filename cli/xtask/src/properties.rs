@@ -6,8 +6,8 @@ use anyhow::{Context, bail};
 use crate::rounds::{self, Arguments};
 use crate::workspace;
 
-/// Includes unit tests, since some properties are beside the code. Builds the whole workspace, so that nothing is
-/// compiled anew. `--lib` would also run the tests of `holm-raft-shipped`, which work only as those of `holm-raft`.
+/// Includes unit tests, because some properties are defined next to the code. Selects the whole workspace, so that Cargo reuses
+/// the existing build. Excludes `holm-raft-shipped`, because its unit tests find their files only in the folder of `holm-raft`.
 const TESTS: &[&str] = &[
     "test",
     "--workspace",
