@@ -69,6 +69,29 @@ struct Report<'a> {
     exit_code: u8,
 }
 
+impl From<holm_store::Error> for Error {
+    fn from(error: holm_store::Error) -> Self {
+        let must_exist = "the backup directory must already exist. Give its path, such as /mnt/backup to save a VM or \
+                          /mnt/backup/web to restore VM `web`, and check that its disk is mounted";
+        let shown = |path| Invocation::current().show_path(path);
+        match &error {
+            holm_store::Error::Settings { detail, hint } => Self::usage(detail, *hint),
+            holm_store::Error::NotDirectory(path) => {
+                Self::usage(format!("{} is not a directory", shown(path)), must_exist)
+            }
+            holm_store::Error::Unusable { path, cause } => {
+                Self::usage(format!("cannot use {}: {cause}", shown(path)), must_exist)
+            }
+            holm_store::Error::Unmounted { command, .. } => Self::Failed {
+                detail: error.to_string(),
+                hint: Some(format!(
+                    "mount it with `{command}`, or add --allow-unmounted to write there anyway"
+                )),
+            },
+        }
+    }
+}
+
 impl Error {
     /// A failure without a hint.
     pub fn failed(detail: impl Into<String>) -> Self {

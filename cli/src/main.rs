@@ -11,7 +11,6 @@ mod error;
 mod login;
 mod output;
 mod progress;
-mod proxy;
 mod secrets;
 mod store;
 mod text_file;

@@ -19,7 +19,7 @@ use serde::Deserialize;
 
 use crate::workspace;
 
-/// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup` only; `trust ← raft ← raft/sim`.
+/// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup, restic, store` only; `trust ← raft ← raft/sim`.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("base2histogram", &[]),
     ("holm-model", &[]),
@@ -27,6 +27,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-api", &["holm-model", "holm-wording"]),
     ("holm-trust", &["holm-model"]),
     ("holm-backup", &["holm-model"]),
+    ("holm-store", &[]),
+    ("holm-restic", &["holm-store"]),
     ("holm-raft", &["holm-model", "holm-trust", "holm-wording"]),
     ("holm-raft-shipped", &["holm-model", "holm-trust", "holm-wording"]),
     ("holm-raft-sim", &["holm-model", "holm-raft"]),
@@ -40,7 +42,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-jepsen", &["holm-api", "holm-harness"]),
     ("holm-harness", &["holm-api"]),
     ("holm-manual", &[]),
-    ("holm", &["holm-api", "holm-backup"]),
+    ("holm", &["holm-api", "holm-backup", "holm-restic", "holm-store"]),
     ("xtask", &[HARNESS]),
     ("xtask-launcher", &[]),
 ];
@@ -49,6 +51,8 @@ const BELOW_NODE: &[&str] = &[
     "holm-model",
     "holm-api",
     "holm-backup",
+    "holm-restic",
+    "holm-store",
     "holm-net",
     "holm-trust",
     "holm-raft-shipped",
@@ -60,6 +64,8 @@ const FROM_NODE: &[&str] = &[
     "holm-model",
     "holm-api",
     "holm-backup",
+    "holm-restic",
+    "holm-store",
     "holm-net",
     "holm-trust",
     "holm-raft-shipped",

@@ -12,7 +12,7 @@ use ureq::{Agent, Body};
 use url::Url;
 
 use crate::error::Error;
-use crate::{proxy, secrets};
+use crate::secrets;
 
 /// Time limit for connecting, and for each wait for the server.
 const WAIT_LIMIT: Duration = Duration::from_secs(30);
@@ -52,7 +52,7 @@ impl Address {
             .timeout_per_read(Some(WAIT_LIMIT))
             .max_redirects(0)
             .user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")));
-        Ok(Self { agent: proxy::agent(config), url, shown })
+        Ok(Self { agent: holm_store::proxy::agent(config), url, shown })
     }
 
     /// The name of the file in the typed address.

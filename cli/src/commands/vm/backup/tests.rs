@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::record::{DISK, DiskFile, RECORD, new_folder};
 use super::*;
-use crate::store::{ABANDONED_AFTER, Directory};
+use holm_store::{ABANDONED_AFTER, Directory};
 
 struct Share {
     dir: tempfile::TempDir,

@@ -3,16 +3,20 @@
 use std::io::{self, Read};
 use std::sync::Arc;
 
+use rusty_s3::S3Action;
+use rusty_s3::actions::GetObject;
 use ureq::BodyReader;
 use ureq::http::StatusCode;
 use ureq::http::header::{CONTENT_RANGE, ETAG};
 
 use super::client::Client;
 use super::failure::Failure;
+use crate::link::Paced;
 
 pub struct Download {
     client: Arc<Client>,
     key: String,
+    version: Option<String>,
     /// The ETag and the size in the first response.
     tag: Option<String>,
     size_bytes: Option<u64>,
@@ -21,9 +25,16 @@ pub struct Download {
 }
 
 impl Download {
-    pub fn begin(client: Arc<Client>, key: String) -> io::Result<Self> {
-        let mut download =
-            Self { client: Arc::clone(&client), key, tag: None, size_bytes: None, read_bytes: 0, body: None };
+    pub fn begin(client: Arc<Client>, key: String, version: Option<String>) -> io::Result<Self> {
+        let mut download = Self {
+            client: Arc::clone(&client),
+            key,
+            version,
+            tag: None,
+            size_bytes: None,
+            read_bytes: 0,
+            body: None,
+        };
         download.body = Some(client.retry(client.retry_for, || download.request())?);
         Ok(download)
     }
@@ -33,8 +44,7 @@ impl Download {
         let (client, from) = (&*self.client, self.read_bytes);
         let range = format!("bytes={from}-");
         let headers: &[_] = if from == 0 { &[] } else { &[("range", range.as_str())] };
-        let response =
-            client.send(&client.bucket.get_object(Some(&client.credentials), &self.key), headers, ())?;
+        let response = client.send(&get(client, &self.key, self.version.as_deref()), headers, ())?;
         let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
         let tag = header(ETAG).map(str::to_owned);
         if from == 0 {
@@ -61,7 +71,7 @@ impl Download {
             Some(body) => body,
             None => self.request()?,
         };
-        let length = body.read(buffer)?;
+        let length = Paced(&*self.client.link, &mut body).read(buffer)?;
         if length == 0 && self.size_bytes.is_some_and(|size_bytes| self.read_bytes < size_bytes) {
             return Err(Failure::temporary("the download ended early"));
         }
@@ -80,4 +90,41 @@ impl Read for Download {
         let client = Arc::clone(&self.client);
         client.retry(client.retry_for, || self.read_once(buffer))
     }
+}
+
+fn get<'a>(client: &'a Client, key: &'a str, version: Option<&'a str>) -> GetObject<'a> {
+    let mut action = client.bucket.get_object(Some(&client.credentials), key);
+    if let Some(version) = version {
+        action.query_mut().insert("versionId", version);
+    }
+    action
+}
+
+/// Reads a part of an object that never changes.
+pub fn range(
+    client: &Client,
+    key: &str,
+    version: Option<&str>,
+    offset: u64,
+    length: usize,
+) -> io::Result<Vec<u8>> {
+    if length == 0 {
+        return Ok(Vec::new());
+    }
+    let (action, range) =
+        (get(client, key, version), format!("bytes={offset}-{}", offset + length as u64 - 1));
+    let bytes = client.retry(client.retry_for, || {
+        let response = client.send(&action, &[("range", &range)], ())?;
+        let is_partial = response.status() == StatusCode::PARTIAL_CONTENT;
+        let mut body = Paced(&*client.link, response.into_body().into_reader());
+        if !is_partial {
+            io::copy(&mut body.by_ref().take(offset), &mut io::sink())?;
+        }
+        let mut bytes = Vec::with_capacity(length);
+        body.by_ref().take(length as u64).read_to_end(&mut bytes)?;
+        // The connection is reused only after its body has ended.
+        let _ = body.read(&mut [0]);
+        Ok(bytes)
+    })?;
+    if bytes.len() == length { Ok(bytes) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
 }

@@ -61,13 +61,17 @@ impl Failure {
         }
         let is_temporary = match status.as_u16() {
             200..300 => !PERMANENT_CODES.contains(&code.as_str()),
-            501 => false,
+            501 | 507 => false,
             408 | 429 | 500.. => true,
             _ => TEMPORARY_CODES.contains(&code.as_str()),
         };
         let kind = match status.as_u16() {
+            _ if status == StatusCode::INSUFFICIENT_STORAGE || code.ends_with("QuotaExceeded") => {
+                ErrorKind::StorageFull
+            }
             404 => ErrorKind::NotFound,
             401 | 403 => ErrorKind::PermissionDenied,
+            416 => ErrorKind::UnexpectedEof,
             _ if code == "NoSuchUpload" => ErrorKind::NotFound,
             _ => ErrorKind::Other,
         };
@@ -82,6 +86,7 @@ impl Failure {
                 "The request was signed for the region {region}. Check AWS_REGION and AWS_ENDPOINT_URL"
             )),
             None if code == "NoSuchBucket" => Some("Check the name of the bucket".to_owned()),
+            None if kind == ErrorKind::StorageFull => Some("The store is full".to_owned()),
             None if kind == ErrorKind::PermissionDenied => Some(
                 "Check AWS_ACCESS_KEY_ID, its secret and permissions, AWS_REGION, and this machine's clock"
                     .to_owned(),

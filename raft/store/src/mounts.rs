@@ -26,17 +26,8 @@ pub fn require_mounted(target: &Path) -> Result<(), Error> {
     if is_mounted(&mountinfo, &point.path, &resolved) {
         return Ok(());
     }
-    let (path, source) = (point.path.display(), point.source.display());
-    Err(Error::Failed {
-        detail: format!(
-            "{path} is a mount point in {source} but is not mounted, so a backup to {} would go to the disk underneath",
-            target.display()
-        ),
-        hint: Some(format!(
-            "mount it with `{}`, or add --allow-unmounted to write there anyway",
-            point.command
-        )),
-    })
+    let MountPoint { path, source, command } = point;
+    Err(Error::Unmounted { point: path, configuration: source, target: target.to_owned(), command })
 }
 
 fn closest(points: Vec<MountPoint>, target: &Path) -> Option<MountPoint> {

@@ -4,11 +4,13 @@ mod client;
 mod download;
 mod failure;
 mod part;
+mod protection;
 mod settings;
 #[cfg(test)]
 mod tests;
 mod unfinished;
 mod upload;
+mod versions;
 mod xml;
 
 use std::io::{self, Read};
@@ -19,9 +21,13 @@ use rusty_s3::actions::ListObjectsV2;
 
 use self::client::Client;
 use self::download::Download;
+pub use self::protection::Protection;
+pub use self::settings::BucketSettings;
 use self::upload::Object;
-use super::{File, Store, Upload};
+pub use self::versions::EarlierVersions;
 use crate::error::Error;
+use crate::link::Link;
+use crate::store::{File, S3, Store, Upload};
 
 pub struct Bucket {
     client: Arc<Client>,
@@ -30,20 +36,26 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// Opens `BUCKET/PREFIX` with the variables that other S3 clients read too.
-    pub fn open(place: &str) -> Result<Self, Error> {
-        Self::with_variables(place, &|name| std::env::var(name).ok())
-    }
-
-    fn with_variables(place: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, Error> {
+    /// Opens `BUCKET/PREFIX`.
+    pub fn open(place: &str, settings: &BucketSettings, link: Arc<Link>) -> Result<Self, Error> {
         let (name, prefix) = place.split_once('/').unwrap_or((place, ""));
         let prefix = prefix.trim_matches('/');
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
-        Ok(Self { client: Arc::new(settings::client(name, variable)?), prefix })
+        Ok(Self { client: Arc::new(settings.client(name, link)?), prefix })
     }
 
     fn key(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
+    }
+
+    /// A view that also shows deleted and overwritten objects.
+    pub fn earlier_versions(self) -> EarlierVersions {
+        EarlierVersions::new(self.client, self.prefix)
+    }
+
+    /// Tests with the object `name` whether these credentials can destroy data permanently.
+    pub fn test_protection(&self, name: &str) -> io::Result<Protection> {
+        protection::test(&self.client, &self.key(name))
     }
 
     fn folder_key(&self, folder: &str) -> String {
@@ -79,7 +91,15 @@ impl Store for Bucket {
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Read + Send>> {
-        Ok(Box::new(Download::begin(Arc::clone(&self.client), self.key(name))?))
+        Ok(Box::new(Download::begin(Arc::clone(&self.client), self.key(name), None)?))
+    }
+
+    fn read_range(&self, name: &str, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+        download::range(&self.client, &self.key(name), None, offset, length)
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        self.client.delete(&self.key(name), self.client.retry_for)
     }
 
     fn list(&self, folder: &str) -> io::Result<Vec<File>> {
@@ -104,6 +124,6 @@ impl Store for Bucket {
     }
 
     fn show(&self, name: &str) -> String {
-        format!("{}{}/{}", super::S3, self.client.bucket.name(), self.key(name))
+        format!("{}{}/{}", S3, self.client.bucket.name(), self.key(name))
     }
 }

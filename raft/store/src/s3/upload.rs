@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::client::Client;
 use super::part::{self, Part};
 use super::unfinished::Multipart;
-use crate::output::{self, text};
 use crate::store::Upload;
 
 pub struct Object {
@@ -38,9 +37,9 @@ impl Object {
         let Some(number) =
             u16::try_from(self.tags.len() + 1).ok().filter(|number| *number <= part::COUNT_MAX)
         else {
-            let limit = text::bytes(self.part_bytes * u64::from(part::COUNT_MAX));
+            let limit_gib = (self.part_bytes * u64::from(part::COUNT_MAX)) >> 30;
             return Err(io::Error::other(format!(
-                "the object exceeds {limit}. Save it to a directory instead"
+                "the object exceeds {limit_gib} GiB. Save it to a directory instead"
             )));
         };
         let multipart = match &mut self.multipart {
@@ -110,7 +109,7 @@ impl Upload for Object {
 impl Drop for Object {
     fn drop(&mut self) {
         if let Some(Err(error)) = self.multipart.as_ref().map(|multipart| multipart.abort(&self.client)) {
-            output::note(&format!("warning: {error}"));
+            self.client.link.warn(&error.to_string());
         }
     }
 }

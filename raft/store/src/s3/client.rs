@@ -1,6 +1,7 @@
 //! Signed requests to the store, retried while a failure may be temporary.
 
 use std::io::{self, ErrorKind, Read};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ use ureq::{Agent, AsSendBody, Body, SendBody};
 use super::failure::Failure;
 use super::part::Part;
 use super::unfinished::OpenUploads;
-use crate::output::{self, text};
+use crate::link::{Link, Paced};
 
 /// How long a signature is valid.
 const VALID: Duration = Duration::from_secs(3600);
@@ -34,23 +35,20 @@ pub struct Client {
     pub credentials: Credentials,
     /// How long one request is retried.
     pub retry_for: Duration,
+    pub link: Arc<Link>,
     pub open_uploads: Mutex<OpenUploads>,
     /// Whether the store is known to exist, so that requests get the full retry time.
     pub(super) has_responded: AtomicBool,
 }
 
 impl Client {
-    pub fn new(
-        agent: Agent,
-        bucket: rusty_s3::Bucket,
-        credentials: Credentials,
-        retry_for: Duration,
-    ) -> Self {
+    pub fn new(agent: Agent, bucket: rusty_s3::Bucket, credentials: Credentials, link: Arc<Link>) -> Self {
         Self {
             agent,
             bucket,
             credentials,
-            retry_for,
+            retry_for: link.retry_for,
+            link,
             open_uploads: Mutex::default(),
             has_responded: false.into(),
         }
@@ -72,6 +70,7 @@ impl Client {
                 Err(failure) if failure.is_temporary => failure,
                 Err(failure) => return Err(failure.into_error(&endpoint)),
             };
+            self.link.check()?;
             // On a slow link, sending one part can take longer than the whole retry time.
             if begun.elapsed() > LONG_ATTEMPT && long_attempts < LONG_ATTEMPTS_MAX {
                 (first_failure, long_attempts) = (None, long_attempts + 1);
@@ -86,17 +85,17 @@ impl Client {
                 if !is_cleanup {
                     self.has_responded.store(false, Ordering::Relaxed);
                 }
-                failure.text += &format!(" (retried for {})", text::short(failing));
+                failure.text += &format!(" (retried for {})", rounded(failing));
                 return Err(failure.into_error(&endpoint));
             }
             if pause == FIRST_PAUSE {
-                output::note(&format!(
-                    "warning: {endpoint}: {}. Retrying for up to {}",
+                self.link.warn(&format!(
+                    "{endpoint}: {}. Retrying for up to {}",
                     failure.text,
-                    text::short(limit)
+                    rounded(limit)
                 ));
             }
-            std::thread::sleep(pause.min(left));
+            self.link.sleep(pause.min(left))?;
             pause = LONGEST_PAUSE.min(pause * 2);
         }
     }
@@ -153,16 +152,23 @@ impl Client {
     }
 
     /// Uploads a part or a whole object with its checksum, and returns its ETag.
-    pub fn put<'a>(&self, mut action: impl S3Action<'a>, part: &Part) -> io::Result<String> {
+    pub fn put<'a>(&self, action: impl S3Action<'a>, part: &Part) -> io::Result<String> {
+        let headers = self.put_for_headers(action, part)?;
+        Ok(headers.get(ETAG).and_then(|tag| tag.to_str().ok()).unwrap_or_default().to_owned())
+    }
+
+    /// As [`put`](Self::put), and returns the headers of the response.
+    pub fn put_for_headers<'a>(&self, mut action: impl S3Action<'a>, part: &Part) -> io::Result<HeaderMap> {
         let (checksum, length) = (part.content_md5(), part.bytes().to_string());
         action.headers_mut().insert("content-md5", checksum.clone());
         let headers = [("content-md5", checksum.as_str()), ("content-length", length.as_str())];
         self.retry(self.retry_for, || {
-            let mut content = part.reader().map_err(|error| Failure::permanent(error.to_string()))?;
+            let content = part.reader().map_err(|error| Failure::permanent(error.to_string()))?;
+            let mut content = Paced(&*self.link, content);
             let (headers, _) =
                 self.accept(self.send(&action, &headers, SendBody::from_reader(&mut content))?)?;
-            let tag = headers.get(ETAG).and_then(|tag| tag.to_str().ok());
-            tag.map(str::to_owned)
+            Some(headers)
+                .filter(|headers| headers.get(ETAG).is_some_and(|tag| tag.to_str().is_ok()))
                 .ok_or_else(|| Failure::temporary("the store did not confirm the upload with an ETag"))
         })
     }
@@ -179,6 +185,15 @@ impl Client {
             _ => Ok(()),
         }
     }
+}
+
+fn rounded(time: Duration) -> humantime::FormattedDuration {
+    let millis = time.as_millis() as u64;
+    humantime::format_duration(Duration::from_millis(if millis < 1000 {
+        millis
+    } else {
+        millis / 1000 * 1000
+    }))
 }
 
 fn read(response: &mut Response<Body>) -> io::Result<String> {

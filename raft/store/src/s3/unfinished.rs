@@ -144,7 +144,7 @@ pub fn abort_abandoned(client: &Arc<Client>, prefix: &str, now: SystemTime) -> i
             continue;
         };
         let mut text = Vec::new();
-        match Download::begin(Arc::clone(client), object.name.clone()) {
+        match Download::begin(Arc::clone(client), object.name.clone(), None) {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             download => download?.take(MARKER_MAX).read_to_end(&mut text)?,
         };

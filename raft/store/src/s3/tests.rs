@@ -107,7 +107,10 @@ impl Server {
         let variable = |name: &str| {
             basic.iter().chain(more).find(|(key, _)| *key == name).map(|(_, value)| (*value).to_owned())
         };
-        Bucket::with_variables("b", &variable)
+        let mut link = Link::default();
+        link.retry_for = variable("HOLM_S3_RETRY_FOR")
+            .map_or(link.retry_for, |time| humantime::parse_duration(&time).unwrap());
+        Bucket::open("b", &BucketSettings::from_variables(&variable)?, Arc::new(link))
     }
 
     /// The requests so far, without those for markers.

@@ -2,35 +2,41 @@
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::mounts::require_mounted;
-use super::{Store, UNFINISHED, Upload, is_abandoned};
-use crate::args::invocation::Invocation;
 use crate::error::Error;
+use crate::link::{Link, Paced};
+use crate::store::{self, Store, UNFINISHED, Upload, is_abandoned};
 
 pub struct Directory {
     root: PathBuf,
     requires_mount: bool,
+    link: Arc<Link>,
     /// The temporary names of the files that this process has begun.
     begun: Mutex<Vec<PathBuf>>,
 }
 
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let shown = Invocation::current().show_path(path);
-        let hint = "the backup directory must already exist. Give its path, such as /mnt/backup to save a VM or /mnt/backup/web \
-             to restore VM `web`, and check that its disk is mounted";
         match fs::canonicalize(path).and_then(|path| Ok((fs::metadata(&path)?.is_dir(), path))) {
-            Ok((true, path)) => Ok(Self { root: path, requires_mount: false, begun: Mutex::default() }),
-            Ok((false, _)) => Err(Error::usage(format!("{shown} is not a directory"), hint)),
-            Err(error) => Err(Error::usage(format!("cannot use {shown}: {error}"), hint)),
+            Ok((true, root)) => {
+                Ok(Self { root, requires_mount: false, link: Arc::default(), begun: Mutex::default() })
+            }
+            Ok((false, _)) => Err(Error::NotDirectory(path.to_owned())),
+            Err(cause) => Err(Error::Unusable { path: path.to_owned(), cause }),
         }
+    }
+
+    /// Uses the bandwidth limit and the cancellation of `link`.
+    pub fn with_link(self, link: Arc<Link>) -> Self {
+        Self { link, ..self }
     }
 
     /// Checks the mount now and before each new file, because a share can be unmounted during a long command.
@@ -39,7 +45,7 @@ impl Directory {
         Ok(Self { requires_mount: true, ..Self::open(path)? })
     }
 
-    fn collect(&self, folder: &Path, found: &mut Vec<super::File>) -> io::Result<()> {
+    fn collect(&self, folder: &Path, found: &mut Vec<store::File>) -> io::Result<()> {
         let entries = match fs::read_dir(folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             entries => entries?,
@@ -56,7 +62,7 @@ impl Directory {
             } else if let Some(name) = path.strip_prefix(&self.root).ok().and_then(Path::to_str) {
                 // The size of a link must be that of the file which `open` reads.
                 let meta = if meta.is_symlink() { fs::metadata(&path).unwrap_or(meta) } else { meta };
-                found.push(super::File {
+                found.push(store::File {
                     name: name.to_owned(),
                     bytes: meta.len(),
                     modified: meta.modified().ok(),
@@ -85,14 +91,36 @@ impl Store for Directory {
         if let Ok(now) = file.metadata().and_then(|meta| meta.modified()) {
             remove_cut_off(&folder, &path, now);
         }
-        Ok(Box::new(Unfinished { file, unfinished, path, root: self.root.clone() }))
+        Ok(Box::new(Unfinished {
+            file,
+            unfinished,
+            path,
+            root: self.root.clone(),
+            link: Arc::clone(&self.link),
+        }))
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Read + Send>> {
-        Ok(Box::new(File::open(self.root.join(name))?))
+        Ok(Box::new(Paced(Arc::clone(&self.link), File::open(self.root.join(name))?)))
     }
 
-    fn list(&self, folder: &str) -> io::Result<Vec<super::File>> {
+    fn read_range(&self, name: &str, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+        self.link.pass(length)?;
+        let mut bytes = vec![0; length];
+        File::open(self.root.join(name))?.read_exact_at(&mut bytes, offset)?;
+        Ok(bytes)
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        let path = self.root.join(name);
+        match fs::remove_file(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            // The order of deletions must survive a power cut.
+            removed => removed.and_then(|()| File::open(path.parent().unwrap_or(&self.root))?.sync_all()),
+        }
+    }
+
+    fn list(&self, folder: &str) -> io::Result<Vec<store::File>> {
         let mut found = Vec::new();
         self.collect(&self.root.join(folder), &mut found)?;
         Ok(found)
@@ -142,11 +170,14 @@ struct Unfinished {
     unfinished: PathBuf,
     path: PathBuf,
     root: PathBuf,
+    link: Arc<Link>,
 }
 
 impl Write for Unfinished {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.file.write(bytes)
+        let length = self.file.write(&bytes[..self.link.step(bytes.len())])?;
+        self.link.pass(length)?;
+        Ok(length)
     }
 
     fn flush(&mut self) -> io::Result<()> {

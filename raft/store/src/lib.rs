@@ -1,0 +1,16 @@
+//! A place where files are kept: a directory (a USB disk, NFS), or a bucket of an S3-compatible store. A file appears under
+//! its name only when it is whole.
+
+mod directory;
+mod error;
+mod link;
+pub mod mounts;
+pub mod proxy;
+mod s3;
+mod store;
+
+pub use self::directory::Directory;
+pub use self::error::Error;
+pub use self::link::Link;
+pub use self::s3::{Bucket, BucketSettings, EarlierVersions, Protection};
+pub use self::store::{ABANDONED_AFTER, File, S3, Store, UNFINISHED, Upload, is_abandoned};
