@@ -1,1 +1,35 @@
-//! Repositories in restic's format.
+//! Repositories in restic's format, version 2. All calls block. See README.md for the protocol.
+
+mod cache;
+mod check;
+mod chunks;
+mod crypto;
+mod error;
+mod file_reader;
+mod id;
+mod index;
+mod key_file;
+mod lock;
+mod log;
+mod pack;
+mod prune;
+mod reader;
+mod repository;
+mod snapshot;
+mod tree;
+mod uploader;
+mod writer;
+
+pub use self::check::{Checked, Sample, check};
+pub use self::chunks::{ChunkList, chunk_bytes_for};
+pub use self::crypto::MasterKey;
+pub use self::error::{Error, Result};
+pub use self::file_reader::{FileReader, Piece};
+pub use self::id::Id;
+pub use self::key_file::new_passphrase;
+pub use self::log::{Log, Records, Step};
+pub use self::prune::{Pruned, prune};
+pub use self::reader::Reader;
+pub use self::repository::{Folder, Repository};
+pub use self::snapshot::{Origin, STATE_FILE, STATE_TAG, Snapshot};
+pub use self::writer::{Earlier, Totals, Writer};

@@ -1,0 +1,169 @@
+//! Compares the store with the log's records, and rereads a rotating sample of its files. It changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use crate::error::{Error, Result};
+use crate::id::Id;
+use crate::index::{Index, Location};
+use crate::log::{Log, Records, Step};
+use crate::pack::Kind;
+use crate::reader::Reader;
+use crate::repository::{Folder, Repository};
+
+/// The files to reread.
+#[derive(Clone, Copy, Debug)]
+pub struct Sample {
+    /// The sample begins after this file.
+    pub cursor: Option<Id>,
+    pub bytes: u64,
+    /// It is read in any case.
+    pub suspect: Option<Id>,
+    /// The key file of the recovery sheet.
+    pub key_file: Id,
+}
+
+#[derive(Debug, Default)]
+pub struct Checked {
+    pub cursor: Option<Id>,
+    pub read_bytes: u64,
+    pub stored_bytes: u64,
+    /// The files whose bytes are wrong.
+    pub damaged_files: BTreeSet<Id>,
+    /// One error for each damaged or missing file.
+    pub findings: Vec<Error>,
+    /// The backups that cannot be restored.
+    pub damaged_backups: BTreeMap<Id, Error>,
+    pub has_lost_key: bool,
+}
+
+/// Trees are read only after a finding, or if `rechecks_backups`, because a backup was complete when it was recorded.
+pub fn check(
+    repository: &Repository,
+    records: &Records,
+    sample: Sample,
+    rechecks_backups: bool,
+    log: &dyn Log,
+) -> Result<Checked> {
+    let mut checked = Checked { cursor: sample.cursor, ..Checked::default() };
+    checked.has_lost_key = download(repository, Folder::Keys, sample.key_file)?
+        .is_none_or(|file| Id::of(&file) != sample.key_file);
+    let (snapshots, indexes) = (repository.list(Folder::Snapshots)?, repository.list(Folder::Index)?);
+    let mut index =
+        Index::load(repository, indexes.keys().copied(), || log.progress(Step::ReadingIndex, 0, 0))?;
+    checked.stored_bytes = index.stored.values().sum();
+
+    let mut files = BTreeMap::new();
+    let mut suspects: BTreeSet<Id> =
+        records.damaged.iter().chain(&index.unreadable).copied().chain(sample.suspect).collect();
+    for (folder, recorded, listed) in
+        [(Folder::Snapshots, &records.backups, &snapshots), (Folder::Index, &records.indexes, &indexes)]
+    {
+        for id in recorded {
+            match listed.get(id) {
+                Some(file) => _ = files.insert(*id, (folder, file.bytes)),
+                None => checked.findings.push(repository.missing(folder, *id)),
+            }
+        }
+    }
+    let accepted = index.files.iter().filter(|(id, _)| records.indexes.contains(id));
+    let accepted: HashSet<u32> = accepted.flat_map(|(_, packs)| packs.iter().copied()).collect();
+    for (position, pack) in (0..).zip(&index.packs) {
+        match index.stored.get(&pack.id) {
+            Some(bytes) => {
+                files.insert(pack.id, (Folder::Data, *bytes));
+                suspects.extend((*bytes != pack.bytes).then_some(pack.id));
+            }
+            None if accepted.contains(&position) => {
+                checked.findings.push(repository.missing(Folder::Data, pack.id))
+            }
+            None => {}
+        }
+    }
+
+    let mut wanted = choose(&files, &sample, &mut checked.cursor);
+    wanted.extend(suspects.into_iter().filter(|id| files.contains_key(id)));
+    let total_bytes = wanted.iter().map(|id| files[id].1).sum();
+    let mut bad_blobs = HashSet::new();
+    for id in wanted {
+        log.progress(Step::Checking, checked.read_bytes, total_bytes)?;
+        let (folder, bytes) = (files[&id].0, download(repository, files[&id].0, id)?.unwrap_or_default());
+        checked.read_bytes += files[&id].1;
+        if Id::of(&bytes) != id {
+            checked.damaged_files.insert(id);
+            checked.findings.push(repository.damaged(folder, id));
+            let in_pack = index.locations.iter().filter(|at| index.pack(at).id == id);
+            bad_blobs
+                .extend(in_pack.filter(|at| !is_readable(repository, at, &bytes)).map(|at| (id, at.blob.id)));
+        }
+    }
+    if !checked.findings.is_empty() || rechecks_backups {
+        index.add_unlisted_packs(repository, || log.progress(Step::ReadingIndex, 0, 0))?;
+        let (mut reader, mut seen) = (Reader::with_index(repository, index), HashSet::new());
+        for id in &records.backups {
+            log.progress(Step::Checking, total_bytes, total_bytes)?;
+            let walked = match (snapshots.contains_key(id), checked.damaged_files.contains(id)) {
+                (false, _) => Err(repository.missing(Folder::Snapshots, *id)),
+                (true, true) => Err(repository.damaged(Folder::Snapshots, *id)),
+                (true, false) => repository.snapshot(*id).and_then(|snapshot| {
+                    reader.walk(snapshot.tree, &mut seen, &mut |index, kind, id| {
+                        find_copy(repository, index, &bad_blobs, kind, id)
+                    })
+                }),
+            };
+            match walked {
+                Err(error) if error.is_damage() => _ = checked.damaged_backups.insert(*id, error),
+                walked => walked?,
+            }
+        }
+    }
+    // A share that was unmounted meanwhile would make everything seem lost.
+    repository.check_present()?;
+    Ok(checked)
+}
+
+/// The files after the cursor that fill the sample.
+fn choose(files: &BTreeMap<Id, (Folder, u64)>, sample: &Sample, cursor: &mut Option<Id>) -> BTreeSet<Id> {
+    let is_later = |id: &Id| Some(*id) > sample.cursor;
+    let rotation =
+        files.iter().filter(|(id, _)| is_later(id)).chain(files.iter().filter(|(id, _)| !is_later(id)));
+    let (mut chosen, mut left_bytes) = (BTreeSet::new(), sample.bytes);
+    for (id, (_, bytes)) in rotation {
+        if left_bytes == 0 {
+            break;
+        }
+        chosen.insert(*id);
+        (*cursor, left_bytes) = (Some(*id), left_bytes.saturating_sub(*bytes));
+    }
+    chosen
+}
+
+fn download(repository: &Repository, folder: Folder, id: Id) -> Result<Option<Vec<u8>>> {
+    match repository.download(folder, id) {
+        Err(error) if error.is_damage() => Ok(None),
+        downloaded => downloaded.map(Some),
+    }
+}
+
+fn is_readable(repository: &Repository, at: &Location, pack: &[u8]) -> bool {
+    let sealed = pack.get(at.blob.offset as usize..at.blob.end() as usize);
+    sealed.is_some_and(|sealed| at.blob.open(&repository.key, sealed).is_some())
+}
+
+/// Succeeds if the store has a copy of the blob that is not among the `bad` ones.
+fn find_copy(
+    repository: &Repository,
+    index: &Index,
+    bad: &HashSet<(Id, Id)>,
+    kind: Kind,
+    id: Id,
+) -> Result<()> {
+    let mut error = Error::NoChunk(id);
+    for pack in index.find(kind, id).iter().map(|at| index.pack(at)) {
+        error = match (index.is_stored(pack), bad.contains(&(pack.id, id))) {
+            (true, false) => return Ok(()),
+            (true, true) => repository.damaged(Folder::Data, pack.id),
+            (false, _) => repository.missing(Folder::Data, pack.id),
+        };
+    }
+    Err(error)
+}

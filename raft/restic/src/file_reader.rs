@@ -1,0 +1,125 @@
+//! Reads one file of a snapshot, from its beginning or at any offset.
+
+use std::collections::VecDeque;
+
+use crate::chunks::zeros_length;
+use crate::error::{Error, Result};
+use crate::id::Id;
+use crate::pack::Kind;
+use crate::reader::Reader;
+
+/// How many further chunks one request may fetch, when reading in order and when not.
+const AHEAD: usize = 512;
+const AHEAD_AT_RANDOM: usize = 16;
+/// A file system is read in blocks, many of which are in the same few chunks.
+const RECENT_CHUNKS: usize = 16;
+
+pub enum Piece {
+    Data(Vec<u8>),
+    Zeros(u64),
+}
+
+pub struct FileReader {
+    reader: Reader,
+    chunks: Vec<Id>,
+    /// The offset of each chunk, and the end.
+    offsets: Vec<u64>,
+    next: usize,
+    recent: VecDeque<(usize, Piece)>,
+}
+
+impl Reader {
+    /// Opens the file at `path` in a snapshot.
+    pub fn open(self, snapshot: Id, path: &str) -> Result<FileReader> {
+        let mut file = FileReader {
+            reader: self,
+            chunks: Vec::new(),
+            offsets: vec![0],
+            next: 0,
+            recent: VecDeque::new(),
+        };
+        file.switch_to(snapshot, path).map(|()| file)
+    }
+}
+
+impl FileReader {
+    /// Continues with another file, without reading the index again.
+    pub fn switch_to(&mut self, snapshot: Id, path: &str) -> Result<()> {
+        let node = self.reader.node(snapshot, path)?;
+        let chunks = node.content.ok_or_else(|| Error::NoFile(path.to_owned()))?;
+        let (mut offsets, mut end) = (vec![0], 0);
+        for id in &chunks {
+            end += zeros_length(*id).map_or_else(|| self.reader.length(*id), Ok)?;
+            offsets.push(end);
+        }
+        if end != node.size {
+            return Err(Error::Damaged {
+                place: format!("the list of the chunks of {path}"),
+                file: snapshot,
+            });
+        }
+        (self.chunks, self.offsets, self.next) = (chunks, offsets, 0);
+        self.recent.clear();
+        Ok(())
+    }
+
+    pub fn file_bytes(&self) -> u64 {
+        self.offsets.last().copied().unwrap_or(0)
+    }
+
+    /// The next part of the file. None at its end.
+    pub fn next_piece(&mut self) -> Result<Option<Piece>> {
+        let piece = (self.next < self.chunks.len()).then(|| self.piece(self.next, AHEAD)).transpose()?;
+        self.next += usize::from(piece.is_some());
+        Ok(piece)
+    }
+
+    /// Reads the rest of a file that fits into memory.
+    pub fn read_to_end(&mut self) -> Result<Vec<u8>> {
+        let mut all = Vec::new();
+        while let Some(piece) = self.next_piece()? {
+            match piece {
+                Piece::Data(bytes) => all.extend(bytes),
+                Piece::Zeros(length) => all.resize(all.len() + length as usize, 0),
+            }
+        }
+        Ok(all)
+    }
+
+    /// Fills `buffer` from `offset` on. Bytes beyond the end of the file are zeros.
+    pub fn read_at(&mut self, mut offset: u64, mut buffer: &mut [u8]) -> Result<()> {
+        while !buffer.is_empty() && offset < self.file_bytes() {
+            let at = self.offsets.partition_point(|start| *start <= offset) - 1;
+            let piece = match self
+                .recent
+                .iter()
+                .position(|(of, _)| *of == at)
+                .and_then(|found| self.recent.remove(found))
+            {
+                Some((_, piece)) => piece,
+                None => self.piece(at, AHEAD_AT_RANDOM)?,
+            };
+            let length = (self.offsets[at + 1] - offset).min(buffer.len() as u64) as usize;
+            let (part, rest) = buffer.split_at_mut(length);
+            match &piece {
+                Piece::Data(bytes) => {
+                    part.copy_from_slice(&bytes[(offset - self.offsets[at]) as usize..][..length])
+                }
+                Piece::Zeros(_) => part.fill(0),
+            }
+            self.recent.truncate(RECENT_CHUNKS);
+            self.recent.push_front((at, piece));
+            (offset, buffer) = (offset + length as u64, rest);
+        }
+        buffer.fill(0);
+        Ok(())
+    }
+
+    fn piece(&mut self, at: usize, ahead: usize) -> Result<Piece> {
+        let (id, next) = (self.chunks[at], &self.chunks[at + 1..self.chunks.len().min(at + 1 + ahead)]);
+        match zeros_length(id) {
+            Some(length) => Ok(Piece::Zeros(length)),
+            None => self.reader.blob(Kind::Data, id, next).map(Piece::Data),
+        }
+    }
+}

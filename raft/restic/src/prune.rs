@@ -1,0 +1,223 @@
+//! Deletes the data that no snapshot needs.
+//!
+//! ```text
+//! list and read ─► write new packs and index files ─► the log accepts them ─► delete snapshots, index files, packs
+//! ```
+//!
+//! It deletes only files that it listed before the log's acceptance, and that no accepted index file names afterwards. Its
+//! deletions are therefore harmless however late they arrive.
+
+mod plan;
+
+use std::collections::{BTreeSet, HashSet};
+
+use self::plan::{Fate, Needs};
+use crate::error::{Error, Result};
+use crate::id::Id;
+use crate::index::Index;
+use crate::lock::Lock;
+use crate::log::{Log, Records, Step};
+use crate::pack::{Kind, Pack};
+use crate::reader::{Reader, TREES};
+use crate::repository::{Folder, Repository};
+use crate::uploader::Uploader;
+
+/// Index files with fewer blobs are merged.
+const SMALL_INDEX_BLOBS: usize = 10_000;
+
+#[derive(Debug, Default)]
+pub struct Pruned {
+    pub removed_snapshots: usize,
+    /// The snapshots that the log does not know. They and their data stay.
+    pub foreign_snapshots: usize,
+    pub removed_files: BTreeSet<Id>,
+    pub freed_bytes: u64,
+    pub stored_bytes: u64,
+}
+
+/// Prunes, and rewrites at most `repack_bytes` of data from partly used packs.
+pub fn prune(repository: &Repository, records: &Records, repack_bytes: u64, log: &dyn Log) -> Result<Pruned> {
+    let mut lock = Lock::take(repository, &records.writer, true)?;
+    let mut tick =
+        |done, total| lock.refresh_if_due().and_then(|()| log.progress(Step::Pruning, done, total));
+    let unfinished_files = repository.list_unfinished()?;
+    let (roots, doomed_snapshots) = sort_snapshots(repository, records, &mut || tick(0, 0))?;
+    let listed: BTreeSet<Id> = repository.list(Folder::Index)?.into_keys().collect();
+    // The accepted files come first, so their packs are preferred.
+    let ordered = listed.intersection(&records.indexes).chain(listed.difference(&records.indexes));
+    let index =
+        Index::load(repository, ordered.copied().filter(|id| !records.damaged.contains(id)), || tick(0, 0))?;
+    let mut reader = Reader::with_index(repository, index);
+    let (needs, unreadable_packs) = find_needs(&mut reader, records, &roots, &mut || tick(0, 0))?;
+    let mut fates = plan::fates(&reader.index, records, &needs, repack_bytes);
+
+    let mut uploader = Uploader::new(repository);
+    repack(&mut reader, &needs, &mut fates, &mut uploader, &mut tick)?;
+    let (index, repacked_bytes) = (reader.index, uploader.uploaded_bytes);
+    let (kept_files, added) = rewrite_index(&index, records, &fates, &mut uploader)?;
+    let removed: Vec<Id> =
+        listed.union(&records.indexes).copied().filter(|id| !kept_files.contains(id)).collect();
+    repository.check_owner(&records.writer)?;
+    log.accept(&added, &removed)?;
+
+    let dropped =
+        index.packs.iter().zip(&fates).filter(|(_, fate)| **fate != Fate::Keep).map(|(pack, _)| pack.id);
+    let unlisted = index.unlisted_packs().map(|(id, _)| id).filter(|id| !unreadable_packs.contains(id));
+    let packs: Vec<Id> = dropped.chain(unlisted).filter(|id| index.stored.contains_key(id)).collect();
+    let in_order =
+        [(Folder::Snapshots, &doomed_snapshots), (Folder::Index, &removed), (Folder::Data, &packs)];
+    for name in in_order
+        .into_iter()
+        .flat_map(|(folder, ids)| ids.iter().map(move |id| folder.path(*id)))
+        .chain(unfinished_files)
+    {
+        tick(0, 0)?;
+        repository.remove(&name)?;
+    }
+    repository.cache.retain(Folder::Index.name(), |id| kept_files.contains(&id) || added.contains(&id));
+    repository.cache.retain(Folder::Snapshots.name(), |id| roots.iter().any(|(snapshot, _)| *snapshot == id));
+    repository.cache.retain(TREES, |id| index.positions_of(Kind::Tree, id).any(|at| needs.is_needed[at]));
+    let (before_bytes, removed_bytes) =
+        (index.stored.values().sum::<u64>(), packs.iter().map(|id| index.stored[id]).sum::<u64>());
+    let stored_bytes = before_bytes - removed_bytes + repacked_bytes;
+    Ok(Pruned {
+        removed_snapshots: doomed_snapshots.len(),
+        foreign_snapshots: roots.iter().filter(|(id, _)| !records.backups.contains(id)).count(),
+        removed_files: packs.into_iter().chain(removed).collect(),
+        freed_bytes: before_bytes.saturating_sub(stored_bytes),
+        stored_bytes,
+    })
+}
+
+/// The snapshots that stay, each with its tree, and those to delete.
+fn sort_snapshots(
+    repository: &Repository,
+    records: &Records,
+    tick: &mut dyn FnMut() -> Result<()>,
+) -> Result<(Vec<(Id, Id)>, Vec<Id>)> {
+    let listed = repository.list(Folder::Snapshots)?;
+    if let Some(&lost) = records.backups.iter().find(|id| !listed.contains_key(id)) {
+        return Err(unknown_needs(lost, repository.missing(Folder::Snapshots, lost)));
+    }
+    let (mut roots, mut doomed) = (Vec::new(), Vec::new());
+    for id in listed.into_keys() {
+        tick()?;
+        if records.forgotten.contains(&id) {
+            doomed.push(id);
+            continue;
+        }
+        let snapshot = repository.snapshot(id).map_err(|cause| unknown_needs(id, cause))?;
+        // The log is complete for this writer, so the turn that wrote this snapshot has ended without a backup.
+        let is_abandoned = snapshot.holm.is_some_and(|origin| origin.writer == records.writer)
+            && !records.backups.contains(&id);
+        if is_abandoned { doomed.push(id) } else { roots.push((id, snapshot.tree)) }
+    }
+    Ok((roots, doomed))
+}
+
+/// Also returns the unlisted packs that may hold needed blobs, but cannot be read.
+fn find_needs(
+    reader: &mut Reader,
+    records: &Records,
+    roots: &[(Id, Id)],
+    tick: &mut dyn FnMut() -> Result<()>,
+) -> Result<(Needs, BTreeSet<Id>)> {
+    let walk_all = |reader: &mut Reader, tick: &mut dyn FnMut() -> Result<()>| {
+        let (mut needs, mut seen) = (Needs::new(&reader.index, records), HashSet::new());
+        for &(snapshot, tree) in roots {
+            tick()?;
+            let mut mark = |index: &Index, kind, id| {
+                needs.mark(index, kind, id);
+                Ok(())
+            };
+            reader.walk(tree, &mut seen, &mut mark).map_err(|cause| unknown_needs(snapshot, cause))?;
+        }
+        Ok(needs)
+    };
+    match walk_all(reader, tick) {
+        Ok(needs) if needs.is_complete => return Ok((needs, BTreeSet::new())),
+        Ok(_) | Err(Error::UnknownNeeds { .. }) => {}
+        Err(error) => return Err(error),
+    }
+    // An index file may be lost, so a pack that none lists is not yet known to be unused.
+    let unreadable = reader.index.add_unlisted_packs(&reader.repository, &mut *tick)?;
+    Ok((walk_all(reader, tick)?, unreadable))
+}
+
+/// Copies the needed blobs out of the packs to repack. A pack stays if one of them cannot be read.
+fn repack(
+    reader: &mut Reader,
+    needs: &Needs,
+    fates: &mut [Fate],
+    uploader: &mut Uploader<'_>,
+    tick: &mut dyn FnMut(u64, u64) -> Result<()>,
+) -> Result<()> {
+    let needed = reader
+        .index
+        .locations
+        .iter()
+        .zip(&needs.is_needed)
+        .filter(|(_, is_needed)| **is_needed)
+        .map(|(at, _)| *at);
+    let mut moving: Vec<_> = needed.filter(|at| fates[at.pack as usize] == Fate::Repack).collect();
+    moving.sort_unstable_by_key(|at| (at.pack, at.blob.offset));
+    let (mut done_bytes, total_bytes) = (0, moving.iter().map(|at| u64::from(at.blob.length)).sum());
+    for group in moving.chunk_by(|a, b| a.pack == b.pack) {
+        tick(done_bytes, total_bytes)?;
+        let ids: Vec<Id> = group.iter().map(|at| at.blob.id).collect();
+        // The second pass finds the download in memory.
+        for is_copying in [false, true] {
+            let mut blobs = group.iter().enumerate();
+            let read = blobs.try_for_each(|(n, at)| {
+                let plain = reader.blob(at.blob.kind, at.blob.id, &ids[n + 1..])?;
+                if is_copying { uploader.put(at.blob.kind, at.blob.id, &plain) } else { Ok(()) }
+            });
+            match read {
+                Err(error) if error.is_damage() => {
+                    fates[group[0].pack as usize] = Fate::Keep;
+                    break;
+                }
+                read => read?,
+            }
+        }
+        done_bytes += group.iter().map(|at| u64::from(at.blob.length)).sum::<u64>();
+    }
+    uploader.flush()?;
+    uploader.verify()
+}
+
+/// Lists the packs that stay. Returns the index files that stay unchanged, and the new ones.
+fn rewrite_index(
+    index: &Index,
+    records: &Records,
+    fates: &[Fate],
+    uploader: &mut Uploader<'_>,
+) -> Result<(BTreeSet<Id>, Vec<Id>)> {
+    let (mut kept_files, mut is_unlisted) =
+        (BTreeSet::new(), fates.iter().map(|fate| *fate == Fate::Keep).collect::<Vec<_>>());
+    for (id, packs) in index.files.iter().filter(|(id, _)| records.indexes.contains(id)) {
+        let is_large =
+            packs.iter().map(|at| index.packs[*at as usize].blobs).sum::<usize>() >= SMALL_INDEX_BLOBS;
+        if (is_large || records.unfinished.contains(id))
+            && packs.iter().all(|at| fates[*at as usize] == Fate::Keep)
+        {
+            kept_files.insert(*id);
+            packs.iter().for_each(|at| is_unlisted[*at as usize] = false);
+        }
+    }
+    let mut unlisted: Vec<_> = index.locations.iter().filter(|at| is_unlisted[at.pack as usize]).collect();
+    unlisted.sort_unstable_by_key(|at| (at.pack, at.blob.offset));
+    let mut added = Vec::new();
+    for group in unlisted.chunk_by(|a, b| a.pack == b.pack) {
+        uploader.list(Pack { id: index.pack(group[0]).id, blobs: group.iter().map(|at| at.blob).collect() });
+        if uploader.is_index_full() {
+            added.extend(uploader.write_index()?);
+        }
+    }
+    added.extend(uploader.write_index()?);
+    Ok((kept_files, added))
+}
+
+fn unknown_needs(snapshot: Id, cause: Error) -> Error {
+    if cause.is_damage() { Error::UnknownNeeds { snapshot, cause: Box::new(cause) } } else { cause }
+}

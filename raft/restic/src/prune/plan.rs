@@ -1,0 +1,87 @@
+//! Decides which copy of each blob stays, and what becomes of each pack.
+
+use std::cmp::Reverse;
+
+use crate::id::Id;
+use crate::index::Index;
+use crate::log::Records;
+use crate::pack::Kind;
+
+/// A pack is worth rewriting when this share of it is unused.
+const UNUSED_PERCENT: u64 = 30;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fate {
+    Keep,
+    /// Its needed blobs move to new packs.
+    Repack,
+    Drop,
+}
+
+pub struct Needs {
+    /// For each of [`Index::locations`].
+    pub is_needed: Vec<bool>,
+    /// Whether the store has every needed blob.
+    pub is_complete: bool,
+    /// For each pack, lower for the one to prefer. None if the store lacks it.
+    ranks: Vec<Option<(bool, bool)>>,
+}
+
+impl Needs {
+    pub fn new(index: &Index, records: &Records) -> Self {
+        // An earlier prune may still be deleting packs that no accepted index file lists.
+        let is_accepted = listed_by(index, |file| records.indexes.contains(&file));
+        let rank = |(pack, is_accepted): (_, bool)| {
+            index.is_stored(pack).then(|| (!is_accepted, !index.is_intact(pack, &records.damaged)))
+        };
+        Self {
+            is_needed: vec![false; index.locations.len()],
+            is_complete: true,
+            ranks: index.packs.iter().zip(is_accepted).map(rank).collect(),
+        }
+    }
+
+    pub fn mark(&mut self, index: &Index, kind: Kind, id: Id) {
+        let ranked = index
+            .positions_of(kind, id)
+            .filter_map(|at| Some((self.ranks[index.locations[at].pack as usize]?, at)));
+        match ranked.min() {
+            Some((_, at)) => self.is_needed[at] = true,
+            None => self.is_complete = false,
+        }
+    }
+}
+
+/// The fate of each of [`Index::packs`].
+pub fn fates(index: &Index, records: &Records, needs: &Needs, mut repack_bytes: u64) -> Vec<Fate> {
+    let (mut used, mut unused) = (vec![0; index.packs.len()], vec![0; index.packs.len()]);
+    for (at, is_needed) in index.locations.iter().zip(&needs.is_needed) {
+        (if *is_needed { &mut used } else { &mut unused })[at.pack as usize] += u64::from(at.blob.length);
+    }
+    let is_unfinished = listed_by(index, |file| records.unfinished.contains(&file));
+    let fate = |(at, pack)| match (index.is_intact(pack, &records.damaged), used[at] > 0) {
+        (true, is_used) if is_used || is_unfinished[at] => Fate::Keep,
+        (false, true) => Fate::Repack,
+        _ => Fate::Drop,
+    };
+    let mut fates: Vec<Fate> = index.packs.iter().enumerate().map(fate).collect();
+    let unused_percent = |at: usize| unused[at] * 100 / (used[at] + unused[at]).max(1);
+    let is_wasteful =
+        |at: &usize| fates[*at] == Fate::Keep && !is_unfinished[*at] && unused_percent(*at) >= UNUSED_PERCENT;
+    let mut wasteful: Vec<usize> = (0..fates.len()).filter(is_wasteful).collect();
+    wasteful.sort_by_key(|at| Reverse(unused_percent(*at)));
+    for at in wasteful {
+        if let Some(left) = repack_bytes.checked_sub(used[at]) {
+            (fates[at], repack_bytes) = (Fate::Repack, left);
+        }
+    }
+    fates
+}
+
+/// For each pack, whether one of the chosen index files lists it.
+fn listed_by(index: &Index, is_chosen: impl Fn(Id) -> bool) -> Vec<bool> {
+    let mut is_listed = vec![false; index.packs.len()];
+    let packs = index.files.iter().filter(|(id, _)| is_chosen(*id)).flat_map(|(_, packs)| packs);
+    packs.for_each(|at| is_listed[*at as usize] = true);
+    is_listed
+}

@@ -1,0 +1,8 @@
+//! The protocol as a model, and the real code on a store that fails on request.
+
+mod damage;
+mod interruptions;
+mod model;
+mod site;
+mod stock_restic;
+mod writing;
