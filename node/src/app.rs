@@ -1,5 +1,6 @@
 //! State that the parts of the daemon share, such as the Raft handle, the hypervisor and the image store.
 
+pub mod backup_fetches;
 pub mod checks;
 pub mod imports;
 pub mod mirrored_files;
@@ -20,6 +21,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use self::backup_fetches::BackupFetches;
 use self::imports::Imports;
 use self::mirrors::Mirrors;
 use self::networks::HostNetworks;
@@ -61,6 +63,8 @@ pub struct App {
     pub storage: OwnStorage,
     /// The transfers of migrating VMs to and from this node.
     pub transfers: Arc<Transfers>,
+    /// The restores whose disks this node is reading from a backup repository.
+    pub backup_fetches: BackupFetches,
     /// The resource use of this host and its VMs.
     pub usage: Usage,
     /// Connections that the cells of this cluster have opened to this node.
@@ -123,6 +127,7 @@ impl App {
             replication_links: ReplicationLinks::default(),
             storage: OwnStorage::default(),
             transfers: Arc::default(),
+            backup_fetches: BackupFetches::default(),
             usage: Usage::default(),
             links: Arc::default(),
             fetches: Mutex::default(),

@@ -60,6 +60,9 @@ fn log(event: &Event) {
         | Kind::SecurityGroup
         | Kind::Trash
         | Kind::Orphan
+        | Kind::Repository
+        | Kind::BackupSchedule
+        | Kind::Backup
         | Kind::Cell => true,
         Kind::Vm => what == "error" || what == "waiting" || what == "disk-missing",
         Kind::Flavor | Kind::Image | Kind::Group | Kind::Zone | Kind::Label => false,

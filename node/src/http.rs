@@ -6,6 +6,7 @@
 
 mod access;
 mod alerts;
+mod backups;
 mod cells;
 mod check;
 mod cluster;
@@ -100,6 +101,7 @@ fn routes() -> Vec<Route> {
         operations::routes(),
         usage::routes(),
         alerts::routes(),
+        backups::routes(),
         access::routes(),
         cells::routes(),
         openstack::routes(),

@@ -5,6 +5,7 @@ pub mod agent;
 pub mod alerts;
 pub mod app;
 pub mod audit;
+pub mod backups;
 pub mod cells;
 pub mod cli;
 pub mod clock;

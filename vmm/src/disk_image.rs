@@ -18,6 +18,7 @@ mod assemble;
 mod boot;
 mod budget;
 mod file_system;
+pub mod guest_files;
 mod guest_os;
 mod make;
 mod ova;

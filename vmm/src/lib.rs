@@ -1,6 +1,7 @@
 //! Drives VMs on one host: the [`Hypervisor`] trait, Cloud Hypervisor behind a shim process per VM, a
 //! simulated driver that needs no host support, and the store of images they boot from.
 
+pub mod baseline;
 pub mod bounded_log;
 pub mod cloud_hypervisor;
 mod device_nodes;

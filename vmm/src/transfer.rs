@@ -20,7 +20,7 @@ mod connection;
 mod departure;
 mod error;
 mod estimate;
-mod extents;
+pub(crate) mod extents;
 mod item;
 mod message;
 mod output;

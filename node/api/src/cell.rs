@@ -33,6 +33,12 @@ pub struct Cell {
     pub vms_coming: u64,
     /// Capacity for new VMs in each availability zone.
     pub zones: BTreeMap<String, ZoneCapacity>,
+    /// The oldest of the latest backups of the cell's VMs, as the cell last reported it.
+    #[serde(default)]
+    pub oldest_backup_at: Option<Timestamp>,
+    /// The VMs that need a backup and have none. Null if the cell has no VM that needs one, or cannot report them.
+    #[serde(default)]
+    pub vms_without_backup: Option<u32>,
     pub joined_at: Timestamp,
     pub revision: u64,
 }

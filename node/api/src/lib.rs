@@ -7,6 +7,7 @@ pub mod aggregate;
 pub mod alert;
 pub mod audit;
 pub mod backup;
+pub mod backups;
 pub mod candidates;
 pub mod catalog;
 pub mod cell;

@@ -25,7 +25,7 @@ pub struct Notes {
     /// The kinds and names of the records that the request concerns.
     pub names: Vec<String>,
     pub is_dry_run: bool,
-    /// The request has read an image's file, so it is recorded although it changes no record.
+    /// The request has read an image's file or a file in a backup, so it is recorded although it changes no record.
     pub is_download: bool,
 }
 
@@ -91,9 +91,9 @@ pub fn name(kind: Kind, name: &str) {
     }
 }
 
-pub fn download(image: &str) {
+pub fn download(kind: Kind, record: &str) {
     note(|notes| notes.is_download = true);
-    name(Kind::Image, image);
+    name(kind, record);
 }
 
 /// Names the records that a write has changed. `state` contains the write.
@@ -102,8 +102,10 @@ pub fn write(state: &State, done: &Done) {
         if let Since::Events(events) = state.events.since(Revision(done.revision.0.saturating_sub(1))) {
             let own = events.iter().take_while(|event| event.revision == done.revision).take(4 * NAMES_MAX);
             for event in own.filter(|event| !event.name.is_empty()) {
-                // The event of an operation has the name of its VM.
-                let kind = if event.kind == Kind::Operation { Kind::Vm } else { event.kind };
+                // The event of an operation has the name of its target.
+                let target = || Some(state.operations.get(&event.id.parse().ok()?)?.target.kind);
+                let kind =
+                    if event.kind == Kind::Operation { target().unwrap_or(Kind::Vm) } else { event.kind };
                 notes.name(format!("{kind} {}", event.name));
             }
         }

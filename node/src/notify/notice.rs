@@ -20,6 +20,7 @@ pub fn shown(alert: &model::Alert) -> Alert {
     let (subject_kind, subject_id) = match alert.subject {
         Subject::Node(node) => ("node", node.to_string()),
         Subject::Cell(cell) => ("cell", cell.to_string()),
+        Subject::Repository(id) => ("backup-repository", id.to_string()),
         Subject::Vm(vm) => ("vm", vm.to_string()),
     };
     let resolution = alert.resolution.as_ref();

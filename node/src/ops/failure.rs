@@ -71,6 +71,13 @@ impl Failure {
         self
     }
 
+    /// The detail followed by the hint, for a place that stores only one text.
+    pub fn with_hint(&self) -> String {
+        self.hint
+            .as_ref()
+            .map_or_else(|| self.detail.clone(), |hint| format!("{}. Next step: {hint}", self.detail))
+    }
+
     /// The failure of a request whose path names no record.
     pub fn not_found(kind: Kind, name_or_id: &str) -> Self {
         Reason::NotFound { kind, id: name_or_id.to_owned() }.into()
@@ -107,6 +114,9 @@ fn list_hint(kind: Kind) -> &'static str {
         Kind::Operation => "`holm operation list` lists the running and the latest finished operations",
         Kind::Trash => "`holm trash list` lists the items",
         Kind::Orphan => "`holm orphan list` lists the orphans",
+        Kind::Repository => "`holm backup repository list` lists the repositories",
+        Kind::BackupSchedule => "`holm backup schedule list` lists the schedules",
+        Kind::Backup => "`holm backup list` lists the backups",
         Kind::Zone => "`holm az list` lists the zones",
         Kind::Label => "`holm node list` lists the nodes",
         Kind::Project => {

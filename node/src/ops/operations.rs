@@ -1,5 +1,6 @@
 //! Long operations: finding, listing and cancelling them, and the calls with which a node does their work.
 
+mod backups;
 mod jobs;
 mod migrations;
 mod mirrors;
@@ -27,8 +28,8 @@ const MATCHES_SHOWN: usize = 5;
 pub fn find<'a>(state: &'a State, project: &Project, prefix: &str) -> Result<&'a Operation> {
     project.known(state)?;
     let lower_case = prefix.to_ascii_lowercase();
-    let visible =
-        state.operations.values().filter_map(|found| project.visible(Some(found), |found| &found.project));
+    let visible = state.operations.values().filter(|found| !is_hidden(found, project));
+    let visible = visible.filter_map(|found| project.visible(Some(found), |found| &found.project));
     let matches: Vec<_> = match prefix.parse::<OperationId>() {
         Ok(id) => visible.filter(|found| found.id == id).collect(),
         Err(_) => visible.filter(|found| found.id.to_string().starts_with(&lower_case)).collect(),
@@ -38,6 +39,11 @@ pub fn find<'a>(state: &'a State, project: &Project, prefix: &str) -> Result<&'a
         [found] => Ok(found),
         _ => Err(ambiguous(prefix, &matches.iter().map(|found| found.id.to_string()).collect::<Vec<_>>())),
     }
+}
+
+/// The result of a backup of several projects names the VMs of all.
+fn is_hidden(operation: &Operation, project: &Project) -> bool {
+    project.is_only() && operation.backup_run().is_some_and(|run| run.is_cluster_wide)
 }
 
 /// The refusal of a prefix that all `ids` begin with.
@@ -76,6 +82,7 @@ pub fn list<'a>(
     };
     let matches = state.operations.values().filter(|operation| {
         (operation.project == name || query.all_projects && !project.is_only())
+            && !is_hidden(operation, project)
             && query.state.is_none_or(|state| operation.state() == state)
             && query.kind.as_deref().is_none_or(|kind| operation.work.kind() == kind)
             && query.vm.as_deref().is_none_or(|vm| is_on(operation, vm))

@@ -1,7 +1,7 @@
 //! Creates, grows and deletes volumes. A shared volume is a path on the hosts, which can be any of their disks, so only
 //! administrators may create or delete one.
 
-mod shared_path;
+pub(super) mod shared_path;
 pub mod status;
 
 use holm_api::{CreateVolume, ResizeVolume, VolumeLock};

@@ -124,6 +124,7 @@ pub fn start(
     );
     essential(tasks, stop, "incoming VMs", migration::incoming::run(app.clone(), stop.clone()));
     essential(tasks, stop, "snapshot schedules", snapshot_schedule::run(app.clone(), stop.clone()));
+    essential(tasks, stop, "backups", crate::backups::run(app.clone(), images.clone(), stop.clone()));
     essential(tasks, stop, "copies of snapshots", mirror_snapshots::run(app.clone(), stop.clone()));
     essential(tasks, stop, "volumes", volumes::run(app.clone(), orphans.clone(), stop.clone()));
     essential(tasks, stop, "VMs", vms::run(app.clone(), images, orphans, boot_id, stop.clone()));

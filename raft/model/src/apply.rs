@@ -10,6 +10,7 @@ mod aggregate;
 mod alert;
 mod alert_target;
 mod attachment;
+mod backup;
 mod cell;
 mod cell_move;
 mod cell_vm;
@@ -327,6 +328,7 @@ impl Cx<'_> {
             Command::AdoptOrphan(c) => self.adopt_orphan(c),
             Command::DeleteOrphan(c) => self.delete_orphan(c),
             Command::AcceptStorage(c) => self.accept_storage(c),
+            Command::ChangeBackups(c) => self.change_backups(c),
         }
     }
 }

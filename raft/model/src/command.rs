@@ -5,6 +5,7 @@
 mod access;
 mod aggregate;
 mod alert;
+mod backup;
 mod cell;
 mod cluster;
 mod copy;
@@ -41,6 +42,9 @@ pub use self::aggregate::{CreateAggregate, DeleteAggregate, UpdateAggregate};
 pub use self::alert::{
     ChangeAlerts, CreateAlertTarget, DeleteAlertTarget, Delivered, RecordBackup, ReportDelivery,
     ReportQuorumLoss, SetAlertPolicy,
+};
+pub use self::backup::{
+    BackupChange, BackupReport, BackupRequest, Checked, NewRepository, ScheduleCause, TurnEnd,
 };
 pub use self::cell::{
     AddCell, CellVmReport, ChooseCells, ChosenCell, CopyCommon, CreateCellVms, DeleteCellVm, LendQuota,
@@ -329,6 +333,7 @@ pub enum Command {
     AdoptOrphan(AdoptOrphan),
     DeleteOrphan(DeleteOrphan),
     AcceptStorage(AcceptStorage),
+    ChangeBackups(Box<BackupChange>),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

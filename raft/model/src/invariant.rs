@@ -1,6 +1,7 @@
 //! Invariants of every reachable state. Tests and checkers check them at every index; a violation is corruption.
 
 mod alerts;
+mod backups;
 mod copies;
 mod disks;
 mod migrations;
@@ -44,6 +45,7 @@ pub fn check(state: &State) -> Result<(), String> {
         }
     }
     alerts::check(state)?;
+    backups::check(state)?;
     if state.flavor_names != state.index_flavor_names() {
         return Err(format!("{:?} are not the names of the flavors", state.flavor_names));
     }

@@ -25,8 +25,8 @@ pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{
     AggregateId, BootId, ClusterId, DiskId, Epoch, FlavorId, GroupId, ImageId, Incarnation, JoinTokenId,
-    NetworkId, NodeId, OperationId, ProjectId, Revision, SecurityGroupId, SnapshotId, Timestamp, TrashId,
-    VmId, VolumeId,
+    NetworkId, NodeId, OperationId, ProjectId, RepositoryId, Revision, SecurityGroupId, SnapshotId,
+    Timestamp, TrashId, VmId, VolumeId, WriterId,
 };
 pub use values::message::Message;
 pub use values::message_pack;
@@ -34,6 +34,7 @@ pub use values::reply::{Kind, Outcome, Reason, Reply};
 pub use values::resources::{Inventory, ResourceClass, Resources};
 pub use values::{codes, decimal, id, legacy, limits, message, reply, resources, secret, shared, version};
 pub use {records::alert, rules::alerts};
+pub use {records::backup, rules::backup_alerts, rules::backups, rules::retention};
 pub use {records::disk_snapshot, rules::snapshot_schedule};
 pub use {records::mirror, rules::replication};
 pub use {records::node_files, records::trash, rules::disk_faults, state::Disposal};

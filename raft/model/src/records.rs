@@ -3,6 +3,7 @@
 pub mod access;
 pub mod aggregate;
 pub mod alert;
+pub mod backup;
 pub mod cell;
 pub mod cell_vm;
 pub mod cluster_policy;

@@ -2,6 +2,8 @@
 
 pub mod actions;
 pub mod alerts;
+pub mod backup_alerts;
+pub mod backups;
 pub(crate) mod device_choice;
 pub mod disk_faults;
 pub mod extra_specs;
@@ -15,4 +17,5 @@ pub mod rebootable;
 pub mod replication;
 pub mod required_node;
 pub mod resize;
+pub mod retention;
 pub mod snapshot_schedule;

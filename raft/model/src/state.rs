@@ -2,6 +2,7 @@
 
 mod accept;
 mod alerts;
+pub mod backups;
 pub mod cells;
 mod clock;
 mod copies;

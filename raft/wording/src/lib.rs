@@ -5,6 +5,7 @@
 mod access;
 mod actions;
 mod alerts;
+mod backups;
 mod cells;
 mod cluster;
 mod copies;
@@ -48,6 +49,7 @@ const TEMPLATES: Templates = Templates {
         access::TEXTS,
         actions::TEXTS,
         alerts::TEXTS,
+        backups::TEXTS,
         cells::TEXTS,
         cluster::TEXTS,
         copies::TEXTS,

@@ -57,6 +57,8 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         // Earlier releases have no cells, and a token of one project may not read them.
         cells: client.list("/v1/cells", &stale).await.unwrap_or_default(),
         alert_targets: client.list("/v1/alert-targets", &stale).await.unwrap_or_default(),
+        // The node reports these in its own check, which needs a quorum as backups do.
+        backup_problems: Vec::new(),
     };
     // A node takes that long to report that it has no leader; repeating the question would not help.
     let once = Client::new(client.endpoints().to_vec()).with_retry_limit(LIMIT);

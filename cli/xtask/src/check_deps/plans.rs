@@ -93,6 +93,7 @@ pub const PLANS: &[Plan] = &[
             &["drbd"],
             &["shim"],
             &["cloud_hypervisor", "simulated", "transfer", "watchdog"],
+            &["baseline"],
         ],
     },
     Plan {
@@ -117,7 +118,7 @@ pub const PLANS: &[Plan] = &[
             &["app", "listen"],
             &["agent", "cells"],
             &["ops"],
-            &["alerts", "http"],
+            &["alerts", "backups", "http"],
             &["wiring"],
             &["commands"],
         ],
@@ -128,7 +129,7 @@ pub const PLANS: &[Plan] = &[
         layers: &[
             &["server"],
             &["alerts", "images", "incoming", "networks", "operations", "placement", "volumes", "web_page"],
-            &["nodes"],
+            &["backups", "nodes"],
             &["access", "cluster", "vms"],
             &["cells", "check", "openstack", "orphans", "trash", "usage"],
         ],

@@ -79,6 +79,7 @@ fn healthy() -> Observations {
         access: Some(access(AccessMode::Closed)),
         cells: Vec::new(),
         alert_targets: Vec::new(),
+        backup_problems: Vec::new(),
         vms: vec![active()],
         policy: Some(cluster_policy()),
         now: NOW,

@@ -36,6 +36,8 @@ pub struct Observations {
     /// Clusters that have joined this one.
     pub cells: Vec<Cell>,
     pub alert_targets: Vec<crate::AlertTarget>,
+    /// The problems of backup repositories, and of the backups and drills of VMs.
+    pub backup_problems: Vec<String>,
 }
 
 impl Observations {

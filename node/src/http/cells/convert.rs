@@ -30,6 +30,8 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
         vms: state.cells.tally(cell.id).vms,
         vms_coming: coming.count() as u64,
         zones: zones.collect(),
+        oldest_backup_at: summary.backups.and_then(|age| age.oldest_at).map(timestamp),
+        vms_without_backup: summary.backups.map(|age| age.vms_without_backup),
         joined_at: timestamp(cell.joined_at),
         revision: cell.revision.0,
     }

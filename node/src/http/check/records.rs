@@ -25,6 +25,7 @@ pub fn observe(app: &App, state: &State) -> Result<Observations> {
         nodes: all(&view, &ListQuery::default())?,
         cells: all(&view, &ListQuery::default())?,
         alert_targets: all(&view, &ListQuery::default())?,
+        backup_problems: crate::ops::backups::render::all_problems(state, view.raft.now()),
         vms,
         policy: Some(policy::shown(state)),
         access: Some(status::shown(state)),

@@ -183,6 +183,9 @@ fn shown(event: &holm_model::Event) -> Event {
             | Kind::SecurityGroup
             | Kind::Trash
             | Kind::Orphan
+            | Kind::Repository
+            | Kind::BackupSchedule
+            | Kind::Backup
             | Kind::Cell => EventKind::Cluster,
             Kind::Node | Kind::Label => EventKind::Node,
             Kind::Flavor => EventKind::Flavor,

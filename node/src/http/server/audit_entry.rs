@@ -18,6 +18,8 @@ use crate::ops::{Caller, Failure, timestamp};
 
 /// The requests below these paths are steps of an action that another request has begun or will complete.
 const STEPS: [&str; 2] = ["/v1/uploads/", "/v1/from-nodes/"];
+/// The end of the path of a step that a client repeats every second.
+const POLLED: &str = "/restore/fetch";
 
 /// Takes over the notes of the node that has served the request. With `is_forwarded`, passes all notes on to the node that sent it.
 pub fn exchange_notes(notes: &Mutex<Notes>, response: &mut Response, is_forwarded: bool) {
@@ -123,8 +125,10 @@ fn reason(failure: &Failure) -> String {
 impl Drop for Entry {
     fn drop(&mut self) {
         let Notes { names, is_dry_run, is_download } = std::mem::take(&mut *self.notes.lock());
-        let is_step =
-            self.is_preview && is_dry_run || STEPS.iter().any(|step| self.uri.path().starts_with(step));
+        let path = self.uri.path();
+        let is_step = self.is_preview && is_dry_run
+            || STEPS.iter().any(|step| path.starts_with(step))
+            || path.ends_with(POLLED);
         let is_action = (self.is_write || is_download) && !is_step;
         if !is_action && !self.is_refused() {
             return;

@@ -17,6 +17,6 @@ pub fn admit(caller: &Caller, image: &Image) -> Result<()> {
             &format!("image `{}` contains the disk of a VM, so downloading it", image.name),
         )?;
     }
-    notes::download(&image.name);
+    notes::download(holm_model::Kind::Image, &image.name);
     Ok(())
 }

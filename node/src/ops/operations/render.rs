@@ -9,7 +9,7 @@ use holm_model::operation::{Operation, OperationResult, Progress, Step, Work};
 use holm_raft::{Handle, ProgressView};
 use holm_wording::Worded;
 
-use super::{jobs, migrations, mirrors};
+use super::{backups, jobs, migrations, mirrors};
 use crate::ops::{node_name, timestamp};
 
 /// Renders the operations of one state.
@@ -36,7 +36,7 @@ impl<'a> Renderer<'a> {
             description: description(self.state, operation),
             project: project.clone(),
             target: api::OperationTarget {
-                kind: target.kind.to_string().to_lowercase(),
+                kind: target.kind.to_string().to_lowercase().replace(' ', "-"),
                 id: target.id,
                 name: target.name.clone(),
             },
@@ -55,11 +55,14 @@ impl<'a> Renderer<'a> {
             started_at: timestamp(operation.started_at),
             finished_at: operation.end.as_ref().map(|end| timestamp(end.at)),
             revision: operation.revision.0,
-            warnings: Vec::new(),
+            warnings: operation.backup_run().map(backups::omissions).unwrap_or_default(),
         }
     }
 
     fn progress(&self, operation: &Operation) -> Progress {
+        if operation.backup_run().is_some_and(|run| run.turn.is_none()) {
+            return Progress::at(Step::WaitingForRepository);
+        }
         let Some(node) = operation.node.filter(|_| self.down_node(operation).is_none()) else {
             return Progress::at(Step::WaitingForNode);
         };
@@ -71,7 +74,7 @@ impl<'a> Renderer<'a> {
         let idle = match operation.work {
             _ if !self.progress.covers(node) => Step::Unknown,
             Work::Restore(_) => Step::WaitingForClient,
-            Work::Job(_) | Work::Migration(_) | Work::Mirror(_) => Step::WaitingForNode,
+            Work::Job(_) | Work::Migration(_) | Work::Mirror(_) | Work::Backup(_) => Step::WaitingForNode,
         };
         self.progress.get(node, operation.id).unwrap_or(Progress::at(idle))
     }
@@ -90,7 +93,7 @@ impl<'a> Renderer<'a> {
 
     fn next_step_for_node(&self, operation: &Operation) -> Option<String> {
         let Operation { id, target, node, .. } =
-            Some(operation).filter(|operation| operation.is_running())?;
+            Some(operation).filter(|operation| operation.is_running() && operation.backup_run().is_none())?;
         let cancel = format!("or give up with `holm operation cancel {id}`");
         let down_destination = || migrations::down_destination(self.state, operation.migration()?);
         match self.down_node(operation).or_else(down_destination) {
@@ -137,6 +140,14 @@ fn render_progress(operation: &Operation, progress: Progress) -> api::OperationP
         Step::CopyingMemory => ("copying_memory", "copying the memory"),
         Step::HandingOver => ("handing_over", "handing the VM over"),
         Step::Reconnecting => ("reconnecting", "reconnecting to the destination"),
+        Step::WaitingForRepository => {
+            ("waiting_for_repository", "waiting for other work or for the repository's time window")
+        }
+        Step::ReadingIndex => ("reading_index", "reading the repository's index"),
+        Step::Uploading => ("uploading", "saving the data"),
+        Step::CheckingData => ("checking_data", "reading the stored data"),
+        Step::Pruning => ("pruning", "removing unused data"),
+        Step::BootingGuest => ("booting_guest", "waiting for the guest to boot"),
         Step::Unknown => ("unknown", "not reported yet"),
     };
     let Progress { done_bytes, total_bytes, .. } = progress;
@@ -151,6 +162,7 @@ fn description(state: &State, operation: &Operation) -> String {
         Work::Job(job) => jobs::description(job, name),
         Work::Migration(migration) => migrations::description(state, migration, name),
         Work::Mirror(work) => mirrors::description(state, *work, name),
+        Work::Backup(run) => backups::description(run, name),
     }
 }
 
@@ -165,6 +177,7 @@ fn details(state: &State, work: &Work) -> BTreeMap<String, String> {
         Work::Job(job) => jobs::details(job),
         Work::Migration(migration) => migrations::details(state, migration),
         Work::Mirror(work) => mirrors::details(state, *work),
+        Work::Backup(run) => backups::details(state, run),
     };
     details.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
 }
@@ -216,6 +229,7 @@ pub(super) fn result_message(state: &State, operation: &Operation, result: &Oper
         ),
         Work::Job(job) => jobs::outcomes(job, operation.is_committing),
         Work::Mirror(work) => mirrors::outcomes(*work),
+        Work::Backup(run) => return backups::result_message(run, result),
         Work::Migration(migration) => {
             of_migration = migrations::outcomes(state, migration);
             (of_migration.0.as_str(), of_migration.1.as_str())

@@ -1,25 +1,22 @@
 //! Streams a VM's record and its local disks, as of one moment, from the node that holds the VM. The client stores them,
 //! so no node needs the client's directories or the credentials of its store.
 
+mod source;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
-use holm_api::{BackupPart, BackupProgress, Code, VmBackup, backup};
+use holm_api::{BackupPart, BackupProgress, backup};
 use holm_model::access::AccessRole;
-use holm_model::actions::{self, VmAction};
-use holm_model::image::ImageKind;
-use holm_model::vm::Vm;
-use holm_model::{DiskId, Epoch, State as Model, VmId};
-use holm_vmm::hypervisor;
+use holm_model::{State as Model, VmId};
 use holm_vmm::packed_disk::{self, Packer};
 use holm_vmm::storage::{Captured, Error, Progress};
-use holm_wording::Worded;
 use tokio::sync::mpsc;
 
-use super::recipe::{has_interface_options, recipe};
-use crate::app::{Shared, chain};
+pub use self::source::{CaptureError, Source};
+use crate::app::Shared;
 use crate::ops::{ByteStream, Caller, Failure, Project, READ_TIMEOUT, Result};
 
 const MAX_PAUSE_S: u32 = 60;
@@ -28,7 +25,6 @@ const MAX_PAUSE_S_MOST: u32 = 3600;
 const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
 /// Parts that wait for the client: a few MiB.
 const PARTS: usize = 4;
-const MISSING_HINT: &str = "run `holm check` for the next step";
 
 /// Validates the longest time for which a backup may pause the guest.
 pub fn pause_limit(max_pause_s: Option<u32>) -> Result<Duration> {
@@ -50,45 +46,17 @@ pub async fn start(
     format: Option<u32>,
 ) -> Result<ByteStream> {
     caller.require(AccessRole::Operator, "a backup of a VM")?;
-    let (record, epoch, disks) = {
-        // A node that is cut off may not know that a VM went on elsewhere. Pinned VMs do not, so they need no quorum.
-        let published = match app.raft.read(READ_TIMEOUT).await {
-            Err(_) if is_pinned(&app.raft.state().state, vm) => app.raft.state(),
-            current => current?,
-        };
-        let state = &published.state;
-        let record = project.visible(state.vms.get(&vm), |vm| &vm.project);
-        let record = record.ok_or_else(|| Failure::new(Code::NotFound, "the VM was deleted"))?;
-        let name = &record.name;
-        let claim = record.claim.as_ref().filter(|claim| claim.node == app.raft.node_id());
-        let Some(claim) = claim else {
-            let detail = format!("VM `{name}` is no longer on this node");
-            return Err(Failure::new(Code::WrongState, detail).hint("try again"));
-        };
-        actions::check(state, VmAction::Backup, record)?;
-        let image = state.images.get(&record.spec.image);
-        if image.is_some_and(|image| image.kind == ImageKind::Qcow2Disk && image.disk.is_none()) {
-            let detail = format!("the disk of VM `{name}` is a qcow2 file that the first release created");
-            return Err(Failure::new(Code::WrongState, detail)
-                .hint("a backup can contain only raw disks. Copy the data from inside the guest instead"));
-        }
-        let project = project.of_record(&record.project);
-        app.check_disks(state, record)
-            .await
-            .map_err(|cause| Failure::new(Code::WrongState, cause.worded()))?;
-        let has_root = holm_model::disk_faults::has_root_disk(state, record);
-        let if_missing = has_root.then(|| "the VM's disk is missing from its node".to_owned());
-        let mut disks = vec![SourceDisk { id: vm.into(), if_missing }];
-        let format = format.unwrap_or(backup::FORMAT);
-        check_interfaces(state, record, format)?;
-        disks.extend(volumes(state, record, format)?);
-        (recipe(state, &project, record, app.raft.now()), claim.epoch, disks)
+    // A node that is cut off may not know that a VM went on elsewhere. Pinned VMs do not, so they need no quorum.
+    let published = match app.raft.read(READ_TIMEOUT).await {
+        Err(_) if is_pinned(&app.raft.state().state, vm) => app.raft.state(),
+        current => current?,
     };
+    let source = Source::read(&app, &published.state, project, vm, format.unwrap_or(backup::FORMAT)).await?;
     let (parts, receiver) = mpsc::channel::<Bytes>(PARTS);
     let stopping = app.stopping.clone().cancelled_owned();
     holm_vmm::task::spawn(async move {
-        let backup = Backup { app, vm, epoch, disks, parts };
-        if let Err(Some((detail, hint))) = backup.make(record, pause_limit).await {
+        let backup = Backup { app, parts };
+        if let Err(Some((detail, hint))) = backup.make(source, pause_limit).await {
             tracing::warn!(%vm, detail, "the backup of a VM failed");
             let hint = hint.map(str::to_owned);
             let _ = backup.report(BackupProgress::Failed { detail, hint }).await;
@@ -110,50 +78,8 @@ fn is_pinned(state: &Model, vm: VmId) -> bool {
     state.vms.get(&vm).is_some_and(|vm| !vm.is_failover_in_force())
 }
 
-struct SourceDisk {
-    id: DiskId,
-    /// The error for a missing file, if the disk is known to have had one.
-    if_missing: Option<String>,
-}
-
-/// Checks that a client that stores `format` can back up the interfaces of `vm`.
-fn check_interfaces(state: &Model, vm: &Vm, format: u32) -> Result<()> {
-    if format >= backup::FORMAT_WITH_INTERFACE_OPTIONS || !has_interface_options(state, vm) {
-        return Ok(());
-    }
-    let detail = format!(
-        "VM `{}` has security groups, bandwidth limits or extra addresses, which this client cannot save",
-        vm.name
-    );
-    Err(Failure::new(Code::WrongState, detail)
-        .hint("make the backup with the current release of `holm`. Over REST, add `format=3` to the query"))
-}
-
-/// The local volumes of `vm`, if a client that stores `format` can back them up.
-fn volumes(state: &Model, vm: &Vm, format: u32) -> Result<Vec<SourceDisk>> {
-    let (mut disks, name) = (Vec::new(), &vm.name);
-    for (volume, disk) in state.local_volumes_of(vm) {
-        if format < backup::FORMAT_WITH_VOLUMES {
-            let detail =
-                format!("VM `{name}` has the local volume `{}`, which this client cannot save", volume.name);
-            return Err(Failure::new(Code::WrongState, detail).hint(
-                "make the backup with the current release of `holm`. Over REST, add `format=2` to the query",
-            ));
-        }
-        volume.check_usable().map_err(|why| Failure::new(Code::WrongState, why.worded()))?;
-        let missing = format!("the file of volume `{}` is missing from its node", volume.name);
-        disks
-            .push(SourceDisk { id: disk.id, if_missing: (volume.file.confirmed_gib > 0).then_some(missing) });
-    }
-    Ok(disks)
-}
-
 struct Backup {
     app: Shared,
-    vm: VmId,
-    epoch: Epoch,
-    /// The root disk, followed by the local volumes.
-    disks: Vec<SourceDisk>,
     parts: mpsc::Sender<Bytes>,
 }
 
@@ -162,29 +88,14 @@ impl Backup {
         self.parts.send(BackupPart::News(news).to_bytes().into()).await.map_err(|_| None)
     }
 
-    async fn make(
-        &self,
-        mut record: VmBackup,
-        pause_limit: Duration,
-    ) -> std::result::Result<(), Interruption> {
-        let snapshot = self.snapshot(pause_limit).await?;
+    async fn make(&self, mut source: Source, pause_limit: Duration) -> std::result::Result<(), Interruption> {
+        let snapshot = self.snapshot(&mut source, pause_limit).await?;
         let mut packers = Vec::new();
-        for (disk, captured) in self.disks.iter().zip(&snapshot.disks) {
-            if let (None, Some(detail)) = (&captured.file, &disk.if_missing) {
-                return Err(Some((detail.clone(), Some(MISSING_HINT))));
-            }
+        for captured in &snapshot.disks {
             let packer = captured.file.as_ref().map(|file| file.try_clone().and_then(Packer::new));
             packers.push(packer.transpose().map_err(|error| refused(&error.into()))?);
         }
-        let root = packers.remove(0);
-        // A volume may have grown since the state was read.
-        for (volume, packer) in record.volumes.iter_mut().zip(&packers) {
-            let file_gib = packer.as_ref().map_or(0, |packer| packer.disk_bytes().div_ceil(1 << 30));
-            volume.size_gib = volume.size_gib.max(file_gib);
-        }
-        record.disk_bytes = root.as_ref().map(Packer::disk_bytes);
-        record.vm.disk_gib = record.vm.disk_gib.max(record.disk_bytes.map(|bytes| bytes.div_ceil(1 << 30)));
-        record.paused_ms = u64::try_from(snapshot.paused.as_millis()).unwrap_or(u64::MAX);
+        let (root, record) = (packers.remove(0), source.record);
         self.report(BackupProgress::Vm(Box::new(record))).await?;
         if let Some(packer) = root {
             self.send(packer).await?;
@@ -204,23 +115,16 @@ impl Backup {
     }
 
     /// Takes the snapshot, and tells the client how far that is. A client that goes away ends it.
-    async fn snapshot(&self, pause_limit: Duration) -> std::result::Result<Captured, Interruption> {
+    async fn snapshot(
+        &self,
+        source: &mut Source,
+        pause_limit: Duration,
+    ) -> std::result::Result<Captured, Interruption> {
         let progress = Arc::new(Progress::default());
-        let hypervisor = self.app.hypervisor.as_ref();
-        let (storage, disks) = (hypervisor.storage(), Vec::from_iter(self.disks.iter().map(|disk| disk.id)));
-        let readable = || async {
-            self.app.until_disks_are_readable(self.vm).await.map_err(|cause| Some((cause, None)))
-        };
-        let before = readable().await?;
-        let taking =
-            storage.capture(hypervisor, self.vm, self.epoch, &disks, pause_limit, Arc::clone(&progress));
-        let mut taking = std::pin::pin!(taking);
+        let mut taking = std::pin::pin!(source.capture(&self.app, pause_limit, Arc::clone(&progress)));
         loop {
             tokio::select! {
-                taken = &mut taking => {
-                    let taken = taken.map_err(|error| refused(&error))?;
-                    return if readable().await? == before { Ok(taken) } else { Err(refused(&Error::Changed)) };
-                }
+                taken = &mut taking => return taken.map_err(|error| Some((error.detail, error.hint))),
                 () = self.parts.closed() => return Err(None),
                 () = tokio::time::sleep(PROGRESS_PERIOD) => {
                     let (done_bytes, total_bytes) = progress.bytes();
@@ -246,30 +150,6 @@ impl Backup {
 }
 
 fn refused(error: &Error) -> Interruption {
-    let hint = match error {
-        Error::Unknown(_) | Error::Changed | Error::Moved => Some("try again"),
-        Error::Pause(hypervisor::Error::PauseFailed(_)) => Some(
-            "the guest may be frozen until its disks respond, and Holm then resumes it. Check the storage of its \
-             disk and volumes, and try again when `holm vm show NAME` reports ACTIVE",
-        ),
-        Error::Pause(_) => {
-            Some("stop the VM with `holm vm stop NAME`, so that the backup does not need to pause it")
-        }
-        Error::NoSpace(_) => Some(
-            "stop the VM first, or keep its disk on XFS or btrfs. The backup then needs no temporary copy",
-        ),
-        Error::WouldTakeTooLong { .. } | Error::TooLong(_) => Some(
-            "allow a longer pause with --max-pause, stop the VM first, or keep the disks of VMs on XFS or btrfs",
-        ),
-        Error::MissingDisk(_) => Some(MISSING_HINT),
-        _ => None,
-    };
-    if let Error::NoSpace(shortage) = error {
-        let detail = format!(
-            "the disk of a running VM must first be copied on its node, because the node's file system cannot \
-             clone files: {shortage}"
-        );
-        return Some((detail, hint));
-    }
-    Some((chain(error), hint))
+    let CaptureError { detail, hint, .. } = error.into();
+    Some((detail, hint))
 }

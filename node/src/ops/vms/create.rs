@@ -118,6 +118,15 @@ pub async fn create_for_top(app: &Shared, intent: &Intent, id: VmId, mut body: C
     admit(app, intent, &body, &names, &build).await
 }
 
+/// Creates a VM on the nodes of this cluster, with an id that the state has reserved for it.
+pub async fn create_with_id(app: &Shared, intent: &Intent, id: VmId, body: &CreateVm) -> Result<Created> {
+    let names = names(body)?;
+    admit(app, intent, body, &names, &|state| {
+        create_here::to_command(state, &intent.project, &[id], &names, body)
+    })
+    .await
+}
+
 /// Creates VMs on the nodes of this cluster, if the N+1 policy admits them.
 async fn admit(
     app: &Shared,

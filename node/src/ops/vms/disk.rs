@@ -3,6 +3,7 @@
 //! If a restore awaits the disk, the upload is the work of that operation. It reports progress, stops when the operation is
 //! cancelled, and completes the operation even if the client has gone by then.
 
+pub mod fetch;
 mod receive;
 
 use std::time::Duration;
@@ -16,6 +17,7 @@ use holm_model::image::Image;
 use holm_model::operation::{Progress, Step};
 use holm_model::vm::{RestoreRequest, RestoredVolume, Vm, VmStatus, WantPower};
 use holm_model::{Actor, Command, Disposal, Epoch, OperationId, Proposal, Reply, State, VmId};
+use holm_raft::ProgressTracker;
 use holm_vmm::storage::{self, Placement, Staged};
 
 use self::receive::Part;
@@ -46,11 +48,7 @@ pub async fn replace(app: &Shared, caller: &Caller, vm: VmId, upload: Upload<'_>
     caller.require(AccessRole::Operator, "replacing a disk")?;
     let Upload { digest, size_bytes, operation, chunks } = upload;
     let target = Target::read(app, vm, digest).await?;
-    if let Some(id) = operation.filter(|id| target.operation != Some(*id)) {
-        let detail =
-            format!("operation {id} is not running on VM `{}`, so the disk was not replaced", target.name);
-        return Err(Failure::new(Code::WrongState, detail).hint(format!("check `holm operation show {id}`")));
-    }
+    operation.map_or(Ok(()), |operation| target.check_awaits(operation))?;
     let total_bytes = target.packed_bytes.or(size_bytes);
     let start = Progress { step: Step::ReceivingDisk, done_bytes: 0, total_bytes };
     let tracker = target.operation.map(|operation| app.raft.track_progress(operation, start));
@@ -69,6 +67,18 @@ pub async fn replace(app: &Shared, caller: &Caller, vm: VmId, upload: Upload<'_>
             return Err(failure);
         }
     };
+    commit(app, caller, target, digest, unpacked, tracker).await
+}
+
+/// Gives the VM the disks that have arrived, and completes its restore.
+async fn commit(
+    app: &Shared,
+    caller: &Caller,
+    target: Target,
+    digest: &str,
+    unpacked: Staged,
+    tracker: Option<ProgressTracker>,
+) -> Result<()> {
     let actor = Actor { name: caller.name.clone(), project: target.project.clone() };
     let (app, digest) = (app.clone(), digest.to_owned());
     // A client that disconnects now must not leave a new disk whose restore counts as unfinished.
@@ -187,6 +197,15 @@ struct Target {
 }
 
 impl Target {
+    fn check_awaits(&self, id: OperationId) -> Result<()> {
+        if self.operation == Some(id) {
+            return Ok(());
+        }
+        let detail =
+            format!("operation {id} is not running on VM `{}`, so the disk was not replaced", self.name);
+        Err(Failure::new(Code::WrongState, detail).hint(format!("check `holm operation show {id}`")))
+    }
+
     async fn read(app: &App, vm: VmId, digest: &str) -> Result<Self> {
         let published = app.raft.read(READ_TIMEOUT).await?;
         let state = &published.state;

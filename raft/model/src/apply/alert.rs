@@ -78,6 +78,9 @@ impl Cx<'_> {
         let (name, project, description) = match subject {
             Subject::Node(node) => (self.state.nodes.get(&node)?.name.clone(), None, String::new()),
             Subject::Cell(cell) => (self.state.cells.cells.get(&cell)?.name.clone(), None, String::new()),
+            Subject::Repository(id) => {
+                (self.state.vault.repositories.get(&id)?.name.clone(), None, String::new())
+            }
             Subject::Vm(vm) => {
                 let vm = self.state.vms.get(&vm)?;
                 (vm.name.clone(), Some(vm.project.clone()), vm.metadata.description.clone())

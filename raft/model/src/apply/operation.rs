@@ -65,7 +65,7 @@ impl Cx<'_> {
                 return Err(wrong_state(codes::restore_while_leaving(&operation.target.name)));
             }
             // These have their own commands.
-            (_, Work::Migration(_) | Work::Mirror(_)) => return Err(Reason::StaleReport),
+            (_, Work::Migration(_) | Work::Mirror(_) | Work::Backup(_)) => return Err(Reason::StaleReport),
             (Milestone::Commit, _) => {
                 self.change_operation(c.operation).is_committing = true;
                 self.trash_replaced(&operation);
@@ -95,6 +95,7 @@ impl Cx<'_> {
         };
         match &operation.work {
             Work::Job(_) | Work::Migration(_) => self.end_job(&operation, result),
+            Work::Backup(_) => self.end_backup_run(c.operation, result),
             Work::Mirror(MirrorWork::Resync(_)) => {
                 return Err(wrong_state(codes::resync_cannot_be_cancelled(&operation.target.name)));
             }

@@ -51,7 +51,17 @@ impl Cx<'_> {
             return Err(invalid("project", codes::default_project_stays()));
         }
         self.check_own_project(&name)?;
-        let by = self.users_of_project(&name);
+        let mut by = self.users_of_project(&name);
+        if by.is_empty() {
+            // The operators of a later project with this name could otherwise read the backups.
+            let backups = self
+                .state
+                .vault
+                .catalog
+                .values()
+                .filter(|it| it.content.vm.as_ref().is_some_and(|vm| vm.project == name));
+            by = first_ten(&mut backups.map(|backup| codes::user_backup(&backup.short_id())));
+        }
         if !by.is_empty() {
             return Err(Reason::InUse { kind: Kind::Project, name, by });
         }

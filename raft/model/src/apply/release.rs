@@ -169,6 +169,7 @@ impl Cx<'_> {
         self.state.disks.remove(&vm.id.into());
         self.delete_unrestored_volumes(vm);
         self.free_quota(&vm.project, &usage_of(&vm.spec));
+        self.forget_backup_results(vm);
         if vm.from_top {
             subtract(&mut self.state.usage_from_top, &vm.project, &usage_of(&vm.spec));
         }

@@ -75,6 +75,6 @@ pub struct RecordBackup {
 impl ChangeAlerts {
     pub(super) fn has_kind_of_version_7(&self) -> bool {
         let mut kinds = self.raise.iter().chain(&self.resolve).map(|((kind, _), _)| kind);
-        kinds.any(|kind| matches!(kind, AlertKind::DiskMissing | AlertKind::SnapshotsFailing))
+        kinds.any(|kind| *kind >= AlertKind::DiskMissing)
     }
 }

@@ -168,6 +168,7 @@ impl Command {
             Self::AdoptOrphan(_) => "AdoptOrphan",
             Self::DeleteOrphan(_) => "DeleteOrphan",
             Self::AcceptStorage(_) => "AcceptStorage",
+            Self::ChangeBackups(_) => "ChangeBackups",
         }
     }
 }

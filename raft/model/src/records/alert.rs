@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::values::id::{ClusterId, NodeId, Revision, Timestamp, VmId};
+use crate::values::id::{ClusterId, NodeId, RepositoryId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::secret::Secret;
 
@@ -40,6 +40,10 @@ pub enum AlertKind {
     DiskMissing,
     /// From cluster version 7.
     SnapshotsFailing,
+    /// From cluster version 7, as are all later kinds.
+    BackupFailed,
+    BackupCheckFailed,
+    DrillFailed,
 }
 
 impl AlertKind {
@@ -57,6 +61,9 @@ impl AlertKind {
             Self::BackupTooOld => "backup-too-old",
             Self::DiskMissing => "disk-missing",
             Self::SnapshotsFailing => "snapshots-failing",
+            Self::BackupFailed => "backup-failed",
+            Self::BackupCheckFailed => "backup-check-failed",
+            Self::DrillFailed => "drill-failed",
         }
     }
 }
@@ -67,6 +74,7 @@ pub enum Subject {
     Node(NodeId),
     Cell(ClusterId),
     Vm(VmId),
+    Repository(RepositoryId),
 }
 
 /// At most one alert is firing for each key.

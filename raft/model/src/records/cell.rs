@@ -55,6 +55,17 @@ pub struct CellSummary {
     /// Digests of the images that the cell holds.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub images: BTreeSet<Digest>,
+    /// None if no VM needs a backup, and before cluster version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups: Option<BackupAge>,
+}
+
+/// The backups of the VMs of a cluster that need one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupAge {
+    /// The oldest of the VMs' latest backups, rounded down to a minute.
+    pub oldest_at: Option<Timestamp>,
+    pub vms_without_backup: u32,
 }
 
 /// Room for new VMs in one availability zone of a cell.

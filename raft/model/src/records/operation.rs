@@ -30,6 +30,7 @@ pub use self::migration::{
     MigrationRequest, RATE_BYTES_PER_S_MIN,
 };
 pub use self::progress::{Progress, Step};
+use crate::records::backup::Run;
 use crate::records::mirror::MirrorWork;
 use crate::records::vm::Restore;
 use crate::values::id::{NodeId, OperationId, Revision, Timestamp, VmId};
@@ -80,6 +81,8 @@ pub enum Work {
     Migration(Migration),
     /// It runs beside the VM's other operations.
     Mirror(MirrorWork),
+    /// Its target is a backup repository. From cluster version 7.
+    Backup(Box<Run>),
 }
 
 /// When and how an operation ended.
@@ -193,6 +196,14 @@ impl Operation {
         }
     }
 
+    /// The operation's data, if it works on a backup repository.
+    pub fn backup_run(&self) -> Option<&Run> {
+        match &self.work {
+            Work::Backup(run) => Some(run),
+            _ => None,
+        }
+    }
+
     /// Whether the VM must not run until the operation ends.
     pub fn keeps_vm_off(&self) -> bool {
         self.job().is_some_and(Job::needs_vm_off)
@@ -220,6 +231,11 @@ impl Work {
         "migration",
         "resync",
         "verify",
+        "backup",
+        "backup-check",
+        "backup-prune",
+        "backup-drill",
+        "backup-scan",
     ];
 
     /// The name of the kind.
@@ -230,6 +246,7 @@ impl Work {
             Self::Migration(_) => "migration",
             Self::Mirror(MirrorWork::Resync(_)) => "resync",
             Self::Mirror(MirrorWork::Verify) => "verify",
+            Self::Backup(run) => run.task.kind(),
         }
     }
 }

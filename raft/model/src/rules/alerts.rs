@@ -6,6 +6,7 @@ use crate::records::alert::{AlertKey, AlertKind, NO_BACKUP_TAG, Subject};
 use crate::records::cell::Cell;
 use crate::records::node::Node;
 use crate::records::vm::{Vm, VmStatus};
+use crate::rules::backup_alerts;
 use crate::rules::disk_faults::{missing_besides_vms, missing_disk, obstacle_to_copy};
 use crate::rules::names::qualified_name;
 use crate::rules::replication::{ProtectionState, protection};
@@ -50,11 +51,15 @@ pub enum Verdict {
 pub fn keys(state: &State) -> impl Iterator<Item = AlertKey> {
     let nodes = state.nodes.keys().flat_map(|node| NODE_KINDS.map(|kind| (kind, Subject::Node(*node))));
     let cells = state.cells.cells.keys().map(|cell| (AlertKind::CellDown, Subject::Cell(*cell)));
-    nodes.chain(cells).chain(state.vms.keys().flat_map(|vm| VM_KINDS.map(|kind| (kind, Subject::Vm(*vm)))))
+    let vms = state.vms.keys().flat_map(|vm| VM_KINDS.map(|kind| (kind, Subject::Vm(*vm))));
+    nodes.chain(cells).chain(vms).chain(backup_alerts::keys(state))
 }
 
 pub fn verdict(state: &State, readings: &Readings, (kind, subject): AlertKey) -> Verdict {
     let verdict = match subject {
+        Subject::Repository(id) => {
+            backup_alerts::of_repository(state, readings.now, kind, id).map(Verdict::Problem)
+        }
         Subject::Node(node) => state.nodes.get(&node).map(|node| of_node(state, readings, kind, node)),
         Subject::Cell(cell) => state.cells.cells.get(&cell).map(of_cell),
         Subject::Vm(vm) => state.vms.get(&vm).map(|vm| of_vm(state, readings.now, kind, vm)),
@@ -105,6 +110,9 @@ fn of_vm(state: &State, now: Timestamp, kind: AlertKind, vm: &Vm) -> Verdict {
         AlertKind::VmFailedOver if vm.status == VmStatus::Error => Verdict::Undecided,
         AlertKind::VmFailed | AlertKind::VmFailedOver if !is_settled => Verdict::Undecided,
         AlertKind::VmUnprotected => of_copies(state, now, vm),
+        AlertKind::BackupFailed | AlertKind::DrillFailed => {
+            backup_alerts::of_vm(state, kind, vm).map_or(Verdict::Clear, Verdict::Problem)
+        }
         AlertKind::BackupTooOld => of_backup(state, now, vm),
         AlertKind::DiskMissing => missing_disk(state, vm).map_or(Verdict::Clear, Verdict::Problem),
         AlertKind::SnapshotsFailing if state.has_trash() => of_schedule(state, vm),
@@ -177,6 +185,10 @@ pub fn recovery(state: &State, (kind, subject): AlertKey) -> Message {
     let alert = state.alerts.firing.get(&(kind, subject));
     let former_name = alert.map_or("", |alert| &alert.name);
     match subject {
+        Subject::Repository(id) if state.vault.repositories.contains_key(&id) => {
+            codes::alert_repository_recovered(&former_name)
+        }
+        Subject::Repository(_) => codes::alert_repository_deleted(&former_name),
         Subject::Node(node) => match (state.nodes.get(&node), kind) {
             (None, _) => codes::alert_node_removed(&former_name),
             (Some(node), AlertKind::NodeDown) => codes::alert_node_back(&node.name),
@@ -201,6 +213,8 @@ fn recovery_of_vm(state: &State, kind: AlertKind, vm: &Vm) -> Message {
     let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
     match (kind, node) {
         (AlertKind::DiskMissing, _) => codes::alert_no_disk_missing(&name(vm)),
+        (AlertKind::BackupFailed, _) => codes::alert_backups_not_failing(&name(vm)),
+        (AlertKind::DrillFailed, _) => codes::alert_drills_not_failing(&name(vm)),
         (AlertKind::SnapshotsFailing, _) => codes::alert_snapshots_not_failing(&name(vm)),
         (AlertKind::VmUnprotected, _) if vm.spec.policies.is_replicated => {
             codes::alert_vm_protected(&name(vm))

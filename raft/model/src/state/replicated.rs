@@ -29,6 +29,7 @@ use crate::records::trash::TrashItem;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
 use crate::state::alerts::Alerts;
+use crate::state::backups::Backups;
 use crate::state::cells::Cells;
 use crate::state::event::Ring;
 use crate::state::generation::Generation;
@@ -171,9 +172,12 @@ pub struct State {
     pub usage_from_top: OrdMap<String, Resources>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub alerts: Alerts,
-    /// When a client last stored a backup of each VM that has one.
+    /// The time of the latest backup of each VM that has one.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub backups: OrdMap<VmId, Timestamp>,
+    /// The backups that the cluster makes itself. Empty before cluster version 7.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub vault: Backups,
     pub window: Window,
     pub events: Ring,
 }

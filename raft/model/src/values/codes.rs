@@ -15,6 +15,7 @@ macro_rules! codes {
 
 mod actions;
 mod alerts;
+mod backups;
 mod copies;
 mod copy_placement;
 mod descriptions;
@@ -34,6 +35,7 @@ mod volumes;
 
 pub use self::actions::*;
 pub use self::alerts::*;
+pub use self::backups::*;
 pub use self::copies::*;
 pub use self::copy_placement::*;
 pub use self::descriptions::*;
@@ -56,6 +58,7 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     let mut all = TABLE.to_vec();
     all.extend(actions::TABLE);
     all.extend(alerts::TABLE);
+    all.extend(backups::TABLE);
     all.extend(copies::TABLE);
     all.extend(descriptions::TABLE);
     all.extend(destinations::TABLE);

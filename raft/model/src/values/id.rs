@@ -98,6 +98,14 @@ uuid_id!(
     TrashId
 );
 uuid_id!(
+    /// A backup repository.
+    RepositoryId
+);
+uuid_id!(
+    /// One period in which a cluster writes to a backup repository. Its log has a record of every backup of that period.
+    WriterId
+);
+uuid_id!(
     /// A security group.
     SecurityGroupId
 );

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::values::id::{
     AggregateId, ClusterId, FlavorId, GroupId, ImageId, JoinTokenId, NetworkId, NodeId, OperationId,
-    ProjectId, Revision, SecurityGroupId, SnapshotId, VmId, VolumeId,
+    ProjectId, RepositoryId, Revision, SecurityGroupId, SnapshotId, VmId, VolumeId,
 };
 use crate::values::legacy;
 use crate::values::message::Message;
@@ -72,6 +72,9 @@ pub enum Outcome {
     /// By its name.
     AlertTarget(String),
     SecurityGroup(SecurityGroupId),
+    Repository(RepositoryId),
+    /// By its name.
+    BackupSchedule(String),
 }
 
 /// A move that was begun.
@@ -115,6 +118,9 @@ pub enum Kind {
     SecurityGroup,
     Trash,
     Orphan,
+    Repository,
+    BackupSchedule,
+    Backup,
 }
 
 impl std::fmt::Display for Kind {
@@ -145,6 +151,9 @@ impl std::fmt::Display for Kind {
             Self::SecurityGroup => "security group",
             Self::Trash => "item in the trash",
             Self::Orphan => "orphan",
+            Self::Repository => "backup repository",
+            Self::BackupSchedule => "backup schedule",
+            Self::Backup => "backup",
         })
     }
 }

@@ -30,6 +30,13 @@ pub enum Step {
     /// A cold migration has lost its connection, and will resume.
     Reconnecting,
     ComparingCopies,
+    /// The repository is busy, or its time window is closed.
+    WaitingForRepository,
+    ReadingIndex,
+    Uploading,
+    CheckingData,
+    Pruning,
+    BootingGuest,
     /// The node has not reported, or has reported a step of a later release.
     #[serde(other)]
     Unknown,

@@ -76,7 +76,7 @@ impl VmPhase {
         let of_operation = state.operation_on(vm).map(|operation| match &operation.work {
             Work::Restore(_) => Self::Restoring,
             Work::Job(job) if job.needs_vm_off() => Self::Replacing,
-            Work::Job(_) | Work::Mirror(_) => Self::Copying,
+            Work::Job(_) | Work::Mirror(_) | Work::Backup(_) => Self::Copying,
             Work::Migration(_) => Self::Migrating,
         });
         of_operation.into_iter().chain(vm.rescue.map(|_| Self::Rescued))

@@ -1,0 +1,153 @@
+//! The backups in the repositories, and the requests that make and read them.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
+
+use crate::query::{Consistency, ListQuery};
+use crate::time::Timestamp;
+
+/// Followed by [`Backup::reference`], it is the `place` of a restore from a repository.
+pub const PLACE_PREFIX: &str = "backup:";
+
+/// One backup of a VM or of the cluster state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Backup {
+    /// The id of the restic snapshot.
+    pub id: String,
+    pub repository: String,
+    /// Orders the backups of one repository, whatever the clocks showed.
+    pub sequence: u64,
+    /// The VM's name at that time. Null for the cluster state.
+    pub vm: Option<String>,
+    pub vm_id: Option<Uuid>,
+    pub project: Option<String>,
+    /// Whether the VM no longer existed at the latest backup of the cluster state.
+    pub vm_was_deleted: bool,
+    /// Null for a backup on request, which stays until you delete it.
+    pub schedule: Option<String>,
+    pub taken_at: Timestamp,
+    /// The data in the disks and images, without zeros.
+    pub data_bytes: u64,
+    pub read_bytes: u64,
+    pub uploaded_bytes: u64,
+    pub left_out: Vec<String>,
+    /// Why the latest check found that it cannot be restored.
+    pub damage: Option<String>,
+}
+
+impl Backup {
+    pub fn short_id(&self) -> &str {
+        self.id.get(..8).unwrap_or(&self.id)
+    }
+
+    /// The name in paths that is unique even if two repositories show this snapshot.
+    pub fn reference(&self) -> String {
+        format!("{}:{}", self.repository, self.id)
+    }
+}
+
+/// The state of the backups of one VM.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct BackupStatus {
+    pub id: Uuid,
+    pub name: String,
+    pub project: String,
+    /// The schedules that cover the VM.
+    pub schedules: Vec<String>,
+    /// It includes backups by `holm vm backup`.
+    pub last_backup_at: Option<Timestamp>,
+    /// The latest drill that the VM passed.
+    pub last_drill_at: Option<Timestamp>,
+    /// The failure of its latest backup and its latest drill, each with the next step.
+    pub problems: Vec<String>,
+}
+
+/// Query of `GET /v1/backups`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct BackupListQuery {
+    /// Page size, from 1 to 1000. The default is 100.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(minimum = 1, maximum = 1000)]
+    pub limit: Option<u32>,
+    /// The value of `next` from the previous page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub marker: Option<String>,
+    /// `linearizable` (default) or `stale`.
+    #[param(inline)]
+    pub consistency: Consistency,
+    /// Lists the backups of all projects, and those of the cluster state.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub all_projects: bool,
+    /// The name or id of a VM, which may have been deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vm: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repository: Option<String>,
+}
+
+impl From<BackupListQuery> for ListQuery {
+    fn from(BackupListQuery { limit, marker, consistency, .. }: BackupListQuery) -> Self {
+        Self { limit, marker, consistency }
+    }
+}
+
+/// Body of `POST /v1/backups`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CreateBackup {
+    /// You can omit it if the cluster writes to only one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repository: Option<String>,
+    /// Names or ids.
+    #[serde(default)]
+    pub vms: Vec<String>,
+    /// Instead of `vms`, backs up the VMs of all projects and the cluster state. It needs an administrator.
+    #[serde(default)]
+    pub all: bool,
+    /// The longest pause of a guest, in seconds. The default is 60.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_pause_s: Option<u32>,
+}
+
+/// Query of `DELETE /v1/backups/{backup}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct DeleteBackupQuery {
+    /// Allows deleting the newest intact backup of a VM.
+    pub force: bool,
+}
+
+/// Query of `GET /v1/backups/{backup}/file`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct BackupFileQuery {
+    /// The absolute path within a file system of the disk.
+    pub path: String,
+    /// Reads this local volume instead of the root disk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub volume: Option<String>,
+}
+
+/// Body of `POST /v1/vms/{vm}/restore/fetch`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FetchBackup {
+    /// The id of the backup, or `REPOSITORY:ID`. The restore must have this id as the SHA-256 of each disk.
+    pub backup: String,
+    /// The id of the restore's operation.
+    pub operation: Uuid,
+}
+
+/// How far a node is with the disks of a restore.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FetchProgress {
+    /// Whether the VM has its disks.
+    pub done: bool,
+    pub done_bytes: u64,
+    pub total_bytes: u64,
+}

@@ -1,0 +1,83 @@
+//! Does this node's work on backup repositories, and on the leader begins the runs of schedules.
+//!
+//! Every step follows from the state, so the work continues after a restart, on another node, and under another leader.
+
+mod cache;
+mod drill;
+mod maintenance;
+mod save;
+mod schedule;
+mod turn;
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures::FutureExt;
+use holm_model::OperationId;
+use holm_model::backup::Task;
+use holm_model::backups::next_turn;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use self::turn::Turn;
+use crate::agent::images::Images;
+use crate::app::Shared;
+use crate::ops::backups::calendar;
+
+/// The clock can jump, so times are compared regularly instead of being waited for.
+const PERIOD: Duration = Duration::from_secs(2);
+
+/// Runs until cancelled.
+pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
+    let work = futures::future::join3(take_turns(&app, &images), schedule::run(&app), cache::run(&app));
+    stop.run_until_cancelled(work.boxed()).await;
+}
+
+/// Takes each turn that is this node's, one at a time for each repository.
+async fn take_turns(app: &Shared, images: &Images) {
+    let mut states = app.raft.watch_part(|before, now| {
+        now.vault.repositories.is_empty() || before.operations.ptr_eq(&now.operations)
+    });
+    let (mut tasks, mut running) = (JoinSet::new(), HashMap::new());
+    loop {
+        let published = app.raft.state();
+        for repository in published.state.vault.repositories.values().filter(|_| app.caught_up()) {
+            let is_open = calendar::is_open(repository.limits.window.as_ref(), app.raft.now());
+            if let Some((operation, node)) = next_turn(&published.state, repository.id, is_open)
+                && node == app.raft.node_id()
+                && !running.values().any(|busy| *busy == repository.id)
+            {
+                running.insert(
+                    tasks.spawn(take_turn(app.clone(), images.clone(), operation.id).boxed()).id(),
+                    repository.id,
+                );
+            }
+        }
+        drop(published);
+        tokio::select! {
+            Ok(()) = states.changed() => {}
+            () = tokio::time::sleep(PERIOD) => {}
+            Some(ended) = tasks.join_next_with_id() => {
+                if let Err(error) = &ended {
+                    tracing::error!(%error, "the work on a backup repository panicked");
+                    tokio::time::sleep(PERIOD).await;
+                }
+                running.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
+            }
+        }
+    }
+}
+
+async fn take_turn(app: Shared, images: Images, operation: OperationId) {
+    let Some(turn) = Turn::begin(&app, operation).await else {
+        return tokio::time::sleep(turn::BACKOFF).await;
+    };
+    let work = match turn.run.task.clone() {
+        Task::Save(save) => save::next(&turn, &images, save).boxed(),
+        Task::Check { read_bytes, suspect } => maintenance::check(&turn, read_bytes, suspect).boxed(),
+        Task::Prune => maintenance::prune(&turn).boxed(),
+        Task::Scan { writer } => maintenance::scan(&turn, writer).boxed(),
+        Task::Drill(task) => drill::run(&turn, task).boxed(),
+    };
+    turn.perform(work).await;
+}

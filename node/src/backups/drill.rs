@@ -1,0 +1,192 @@
+//! Restores a backup to a temporary VM without a network, boots it, and waits for a sign of life on its console.
+//!
+//! Each step follows from the temporary VM's record, so another turn continues the drill. The leader deletes the VM afterwards.
+
+use std::time::{Duration, Instant};
+
+use holm_api::{BeginRestore, CreateVm, Origin, RestoreVolume, VmBackup, text};
+use holm_model::alert::NO_BACKUP_TAG;
+use holm_model::backup::{Backup, Drill};
+use holm_model::command::TurnEnd;
+use holm_model::node::HypervisorKind;
+use holm_model::operation::Step;
+use holm_model::vm::{Availability, Vm, VmStatus, WantPower};
+use holm_model::{State, VmId};
+use holm_wording::Worded;
+
+use super::turn::{Ending, Turn, failed};
+use crate::ops::backups::files;
+use crate::ops::vms::disk::fetch::fetch;
+use crate::ops::vms::{create, power};
+use crate::ops::{Caller, Intent, Project};
+
+/// The key in a VM's metadata with the text that its console must show.
+const EXPECT_KEY: &str = "drill-expect";
+const EXPECTED: &str = "login:";
+/// The banner of the simulated hypervisor.
+const SIMULATED: &str = "Holm simulated guest";
+/// The key in a VM's metadata with the time that it may take, such as `20m`.
+const TIMEOUT_KEY: &str = "drill-timeout";
+const BOOT_LIMIT: Duration = Duration::from_secs(600);
+const BOOT_LIMIT_MAX: Duration = Duration::from_secs(3600);
+const PLACEMENT_LIMIT: Duration = Duration::from_secs(120);
+const CONSOLE_BYTES: u64 = 1 << 20;
+const POLL: Duration = Duration::from_millis(200);
+
+pub async fn run(turn: &Turn, drill: Drill) -> Ending {
+    let (app, gone) = (&turn.app, |what: &str| TurnEnd::Failed(format!("{what} was deleted")));
+    let backup = turn
+        .state()
+        .vault
+        .catalog
+        .get(&(turn.run.repository, drill.backup))
+        .ok_or_else(|| gone("the backup"))?;
+    let record = files::record(app, backup).await.map_err(failed)?;
+    let caller = Caller { name: "drill".to_owned(), ..Caller::root() };
+    let project = Project::default().of_record(&turn.state().operations[&turn.operation].project);
+    let intent = || Intent::new(caller.clone(), project.clone(), &[]);
+    if !turn.state().vault.drill_vms.contains_key(&drill.vm) {
+        return Err(gone("the temporary VM"));
+    }
+    if !turn.state().vms.contains_key(&drill.vm) {
+        let request = request(turn.state(), &drill, backup, &record)?;
+        create::create_with_id(app, &intent(), drill.vm, &request).await.map_err(failed)?;
+    }
+    turn.show_progress(Step::WaitingForNode, 0, 0);
+    let vm = until(turn, drill.vm, PLACEMENT_LIMIT, None).await?;
+    let vm =
+        vm.ok_or_else(|| TurnEnd::Failed("no node has the capacity for a second copy of the VM".to_owned()))?;
+    if vm.claim.as_ref().is_some_and(|claim| claim.node != app.raft.node_id()) {
+        return match app
+            .raft
+            .state()
+            .state
+            .nodes
+            .get(&vm.claim.as_ref().expect("it was checked").node)
+            .is_some_and(|node| node.up)
+        {
+            true => Ok(TurnEnd::Yielded),
+            false => Err(TurnEnd::Failed("the node of the temporary VM is down".to_owned())),
+        };
+    }
+    if let Some(operation) = vm.operation {
+        let shown = turn.clone();
+        let report = move |now: holm_api::backups::FetchProgress| {
+            shown.show_progress(Step::ReceivingDisk, now.done_bytes, now.total_bytes)
+        };
+        fetch(app, &caller, drill.vm, operation, backup, true, report).await.map_err(failed)?;
+    }
+    if vm.power.want == WantPower::Off {
+        power::start(app, &intent(), &drill.vm.to_string()).await.map_err(failed)?;
+    }
+    boot(turn, &drill, backup, &record).await
+}
+
+async fn boot(turn: &Turn, drill: &Drill, backup: &Backup, record: &VmBackup) -> Ending {
+    turn.show_progress(Step::BootingGuest, 0, 0);
+    // The settings of the VM as it is now let the user correct a drill without a new backup.
+    let metadata = turn.state().vms.get(&drill.source).map_or(&record.metadata, |vm| &vm.metadata.pairs);
+    let report = turn.state().nodes.get(&turn.app.raft.node_id()).and_then(|node| node.report.as_ref());
+    let is_simulated = report.is_some_and(|report| report.hypervisor.kind == HypervisorKind::Simulated);
+    let expected =
+        metadata.get(EXPECT_KEY).map_or(if is_simulated { SIMULATED } else { EXPECTED }, String::as_str);
+    let limit = metadata.get(TIMEOUT_KEY).map(|time| humantime::parse_duration(time)).transpose();
+    let limit = limit.map_err(|error| {
+        TurnEnd::Failed(format!("the VM's metadata `{TIMEOUT_KEY}` is not a duration such as 20m: {error}"))
+    })?;
+    let (limit, begin) = (limit.unwrap_or(BOOT_LIMIT).min(BOOT_LIMIT_MAX), Instant::now());
+    if until(turn, drill.vm, limit, Some(expected)).await?.is_none() {
+        return Err(TurnEnd::Failed(format!(
+            "its console did not show `{expected}` within {}. If the guest prints another text or needs longer, set its metadata \
+             `{EXPECT_KEY}` or `{TIMEOUT_KEY}`",
+            text::span(limit)
+        )));
+    }
+    let (id, name, took) = (backup.short_id(), &drill.source_name, text::short(begin.elapsed()));
+    let guest = if is_simulated { "The guest was only simulated. Its" } else { "Its" };
+    Ok(TurnEnd::Drilled {
+        summary: format!(
+            "Restored backup {id} of VM {name}, and started it without a network. {guest} console showed `{expected}` after {took}"
+        ),
+    })
+}
+
+/// Waits until the temporary VM has a node, or until its console shows `text`. None after `limit`.
+async fn until(turn: &Turn, id: VmId, limit: Duration, text: Option<&str>) -> Result<Option<Vm>, TurnEnd> {
+    let begin = Instant::now();
+    while begin.elapsed() < limit {
+        let vm =
+            turn.app.raft.state().state.vms.get(&id).filter(|vm| vm.status != VmStatus::Deleting).cloned();
+        let vm = vm.ok_or_else(|| TurnEnd::Failed("the temporary VM was deleted".to_owned()))?;
+        if vm.status == VmStatus::Error {
+            let cause = vm.fault.as_ref().map(|fault| fault.message.worded()).unwrap_or_default();
+            return Err(TurnEnd::Failed(format!("the temporary VM has failed: {cause}")));
+        }
+        let is_ready = match text {
+            None => vm.claim.is_some() && vm.task_state.is_none() || vm.power.want == WantPower::On,
+            Some(text) => {
+                let console = turn.app.hypervisor.log(id, CONSOLE_BYTES).await.unwrap_or_default();
+                vm.status == VmStatus::Active && String::from_utf8_lossy(&console).contains(text)
+            }
+        };
+        if is_ready {
+            return Ok(Some(vm));
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    Ok(None)
+}
+
+/// The VM with its disks and its size, and without anything that it could take from the original: networks, shared volumes, devices.
+fn request(state: &State, drill: &Drill, backup: &Backup, record: &VmBackup) -> Result<CreateVm, TurnEnd> {
+    let (name, digest) = (Drill::name_of(drill.vm), backup.id.to_string());
+    let mut images = record.images.iter().map(|saved| {
+        let same = state.images.values().filter(|image| image.sha256 == saved.sha256);
+        let found =
+            same.max_by_key(|image| image.project == record.project).map(|image| image.id.to_string());
+        found.ok_or_else(|| {
+            TurnEnd::Failed(format!(
+                "the cluster no longer has its image {}. `holm backup restore` imports it from the backup",
+                saved.name
+            ))
+        })
+    });
+    let volume = |(at, saved): (usize, &holm_api::BackupVolume)| RestoreVolume {
+        name: format!("{name}-{}", at + 1),
+        serial: saved.serial.clone(),
+        size_gib: saved.size_gib,
+        packed_bytes: 0,
+        sha256: digest.clone(),
+    };
+    let restore = BeginRestore {
+        source: record.id,
+        taken_at: record.taken_at.clone(),
+        place: None,
+        disk_sha256: record.disk_bytes.map(|_| digest.clone()),
+        packed_bytes: None,
+        off: true,
+        origin: Origin {
+            instance_id: Some(record.guest_instance_id()),
+            skips_user_data: true,
+            predecessors: Vec::new(),
+        },
+        volumes: record.volumes.iter().enumerate().map(volume).collect(),
+        profile: Some(record.profile.unwrap_or_default()),
+    };
+    Ok(CreateVm {
+        image: images.next().transpose()?.unwrap_or_default(),
+        kernel: images.next().transpose()?,
+        vcpus: record.vm.vcpus,
+        memory_mib: record.vm.memory_mib,
+        disk_gib: record.vm.disk_gib,
+        cmdline: record.vm.cmdline.clone(),
+        availability: Some(Availability::Pinned),
+        networks: Some(Vec::new()),
+        description: format!("Temporary VM of a drill of VM {}", drill.source_name),
+        tags: vec![NO_BACKUP_TAG.to_owned()],
+        off: true,
+        restore: Some(restore),
+        name,
+        ..CreateVm::default()
+    })
+}

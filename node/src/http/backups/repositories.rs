@@ -1,0 +1,187 @@
+//! `/v1/backup-repositories`
+
+use std::collections::BTreeMap;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use holm_api::backups::{BackupRepository, CheckRepository, CreateBackupRepository, PatchBackupRepository};
+use holm_api::{Deleted, List, ListQuery, Operation, ReadQuery};
+use holm_macros::documented;
+use holm_model::command::BackupRequest;
+use holm_model::reply::{Kind, Outcome};
+use holm_model::{RepositoryId, State as Model, WriterId};
+
+use crate::app::Shared;
+use crate::http::operations::begun;
+use crate::http::server::{
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, Record, Route,
+    ShowRequest, View, WriteHeaders, changed, created, route,
+};
+use crate::ops::backups::{CHECK_BYTES, find_repository, render, repositories};
+use crate::ops::{Project, Result};
+
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(create_repository, Administrator, Cluster),
+        route!(list_repositories, Reader, Cluster),
+        route!(show_repository, Reader, Cluster),
+        route!(patch_repository, Administrator, Cluster),
+        route!(delete_repository, Administrator, Cluster),
+        route!(check_repository, Administrator, Cluster),
+        route!(prune_repository, Administrator, Cluster),
+        route!(scan_repository, Administrator, Cluster),
+        route!(take_over_repository, Administrator, Cluster),
+    ]
+}
+
+/// Create a backup repository, or add an existing one.
+///
+/// The node writes to the store before it responds, so allow a minute for the request.
+#[documented(post, path = "/v1/backup-repositories", tag = "backups", params(WriteHeaders),
+    request_body = CreateBackupRepository,
+    responses((status = 201, body = BackupRepository)))]
+async fn create_repository(
+    State(app): State<Shared>,
+    change: Change<CreateBackupRepository>,
+) -> Result<Answer<BackupRepository>> {
+    let accepted = repositories::create(&app, &change.intent, &change.body).await?;
+    created(&app, &change.intent, "/v1/backup-repositories", &accepted)
+}
+
+/// List the backup repositories by name.
+#[documented(get, path = "/v1/backup-repositories", tag = "backups", params(ListQuery),
+    responses((status = 200, body = List<BackupRepository>)))]
+async fn list_repositories(request: ListRequest<BackupRepository>) -> Result<Answer<List<BackupRepository>>> {
+    request.answer().await
+}
+
+/// Show a backup repository and its problems.
+#[documented(get, path = "/v1/backup-repositories/{repository}", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id"), ReadQuery),
+    responses((status = 200, body = BackupRepository)))]
+async fn show_repository(request: ShowRequest<BackupRepository>) -> Result<Answer<BackupRepository>> {
+    request.answer().await
+}
+
+/// Change the limits, the credentials or the location of a backup repository.
+///
+/// A new location or new credentials are tested first.
+#[documented(patch, path = "/v1/backup-repositories/{repository}", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    request_body = PatchBackupRepository,
+    responses((status = 200, body = BackupRepository)))]
+async fn patch_repository(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<PatchBackupRepository>,
+) -> Result<Answer<BackupRepository>> {
+    let accepted = repositories::update(&app, &change.intent, &name, &change.body).await?;
+    changed(&app, &change.intent, StatusCode::OK, &accepted)
+}
+
+/// Remove a backup repository from the cluster.
+///
+/// Its files stay in the store. You need its passphrase to add it again.
+#[documented(delete, path = "/v1/backup-repositories/{repository}", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    responses((status = 202, body = Deleted)))]
+async fn delete_repository(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    request.answer::<BackupRepository>(
+        &repositories::delete(&request.app, &request.intent, &request.name).await?,
+    )
+}
+
+/// Check that the files of a repository exist, and read a sample of them.
+#[documented(post, path = "/v1/backup-repositories/{repository}/check", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id"), WriteHeaders), request_body = CheckRepository,
+    responses((status = 202, body = Operation)))]
+async fn check_repository(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<CheckRepository>,
+) -> Result<Answer<Operation>> {
+    let read_bytes =
+        if change.body.read_all { u64::MAX } else { change.body.read_bytes.unwrap_or(CHECK_BYTES) };
+    let request = BackupRequest::Check { read_bytes, suspect: None };
+    begun(&app, &repositories::begin(&app, &change.intent, &name, request).await?).await
+}
+
+/// Remove the data of expired and deleted backups from a repository.
+#[documented(post, path = "/v1/backup-repositories/{repository}/prune", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id"), WriteHeaders),
+    responses((status = 202, body = Operation)))]
+async fn prune_repository(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<NoBody>,
+) -> Result<Answer<Operation>> {
+    let request = BackupRequest::Prune;
+    begun(&app, &repositories::begin(&app, &change.intent, &name, request).await?).await
+}
+
+/// Add the backups that are in a repository but not in the cluster's list.
+#[documented(post, path = "/v1/backup-repositories/{repository}/scan", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id"), WriteHeaders),
+    responses((status = 202, body = Operation)))]
+async fn scan_repository(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<NoBody>,
+) -> Result<Answer<Operation>> {
+    let request = BackupRequest::Scan { writer: None };
+    begun(&app, &repositories::begin(&app, &change.intent, &name, request).await?).await
+}
+
+/// Scan a repository, and make this cluster the only one that writes to it.
+#[documented(post, path = "/v1/backup-repositories/{repository}/take-over", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id"), WriteHeaders),
+    responses((status = 202, body = Operation)))]
+async fn take_over_repository(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<NoBody>,
+) -> Result<Answer<Operation>> {
+    let request = BackupRequest::Scan { writer: Some(WriterId(uuid::Uuid::new_v4())) };
+    begun(&app, &repositories::begin(&app, &change.intent, &name, request).await?).await
+}
+
+impl Listed for BackupRepository {
+    type Key = String;
+    type Query = ListQuery;
+
+    fn list<'a>(
+        view: &'a View<'a>,
+        _: &'a ListQuery,
+        keys: Keys<String>,
+    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+        let by_name: BTreeMap<_, _> =
+            view.state.vault.repositories.values().map(|it| (it.name.clone(), it)).collect();
+        let page = by_name.into_iter().filter(move |(name, _)| std::ops::RangeBounds::contains(&keys, name));
+        Ok(page.map(|(name, it)| (name, render::repository(view.state, it, view.raft.now()))))
+    }
+}
+
+impl Record for BackupRepository {
+    const KIND: Kind = Kind::Repository;
+    type Id = RepositoryId;
+
+    fn find(state: &Model, _: &Project, name: &str) -> Result<RepositoryId> {
+        Ok(find_repository(state, name)?.id)
+    }
+
+    fn changed(outcome: &Outcome) -> Option<RepositoryId> {
+        if let Outcome::Repository(id) = outcome { Some(*id) } else { None }
+    }
+
+    fn show(view: &View<'_>, id: &RepositoryId) -> Option<Self> {
+        view.state.vault.repositories.get(id).map(|it| render::repository(view.state, it, view.raft.now()))
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn revision(&self) -> u64 {
+        self.revision
+    }
+}

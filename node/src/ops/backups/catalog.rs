@@ -1,0 +1,150 @@
+//! Finds, makes, deletes and drills single backups. A caller that is limited to a project sees only the backups of its VMs.
+
+use holm_api::Code;
+use holm_api::backups::{BackupListQuery, CreateBackup};
+use holm_model::access::AccessRole;
+use holm_model::backup::{Backup, SavedVm};
+use holm_model::backups::lineage;
+use holm_model::command::{BackupChange, BackupRequest};
+use holm_model::reply::Kind;
+use holm_model::{State, VmId};
+
+use super::{choose_repository, command};
+use crate::app::App;
+use crate::ops::vms::backup::pause_limit;
+use crate::ops::{Accepted, Basis, Failure, Intent, Project, Result, perform};
+
+/// The fewest digits of an id that name a backup.
+const PREFIX_MIN: usize = 8;
+
+/// Finds a backup by its id or the first digits of it, which can follow `REPOSITORY:`.
+pub fn find<'a>(state: &'a State, project: &Project, reference: &str) -> Result<&'a Backup> {
+    project.known(state)?;
+    let (repository, prefix) =
+        reference.rsplit_once(':').map_or((None, reference), |(name, id)| (Some(name), id));
+    let (prefix, repository) = (
+        prefix.to_ascii_lowercase(),
+        repository.map(|name| state.vault.find_repository(name).map(|it| it.id)),
+    );
+    let matches = state.vault.catalog.values().filter(|backup| {
+        prefix.len() >= PREFIX_MIN
+            && repository.is_none_or(|id| id == Some(backup.repository))
+            && is_visible(project, backup)
+            && backup.id.to_string().starts_with(&prefix)
+    });
+    let matches: Vec<_> = matches.collect();
+    if matches.iter().any(|other| other.id != matches[0].id) {
+        return Err(Failure::new(
+            Code::InvalidField,
+            format!("the ids of several backups begin with `{prefix}`"),
+        )
+        .hint("use more digits"));
+    }
+    // A repository of earlier versions was added because the other one has lost files.
+    let is_versions =
+        |backup: &Backup| state.vault.repositories[&backup.repository].location.reads_earlier_versions();
+    let best = matches.into_iter().max_by_key(|backup| (backup.damage.is_none(), is_versions(backup)));
+    best.ok_or_else(|| Failure::not_found(Kind::Backup, reference))
+}
+
+fn is_visible(project: &Project, backup: &Backup) -> bool {
+    !project.is_only() || backup.content.vm.as_ref().is_some_and(|vm| vm.project == project.name())
+}
+
+/// The backups that match `query`. A VM's name also matches its backups from before a rename or a restore.
+pub fn list<'a>(state: &'a State, project: &Project, query: &BackupListQuery) -> Result<Vec<&'a Backup>> {
+    let name = project.known(state)?;
+    let unknown = |name| Failure {
+        code: Code::InvalidQuery,
+        ..Failure::unknown_reference("repository", Kind::Repository, name)
+    };
+    let repository = query
+        .repository
+        .as_deref()
+        .map(|name| state.vault.find_repository(name).ok_or_else(|| unknown(name)))
+        .transpose()?;
+    let existing = query.vm.as_deref().and_then(|vm| project.find_vm(state, vm).ok());
+    let ids: Vec<VmId> = existing
+        .iter()
+        .flat_map(|vm| lineage(state, vm.id))
+        .chain(query.vm.iter().filter_map(|id| id.parse().ok()))
+        .collect();
+    let is_wanted = |vm: &SavedVm| {
+        let is_in_scope = query.all_projects || vm.project == name;
+        let is_named = |wanted: &str| {
+            is_in_scope && wanted == vm.name || wanted.split_once('/') == Some((&vm.project, &vm.name))
+        };
+        query.vm.as_deref().map_or(is_in_scope, |wanted| ids.contains(&vm.id) || is_named(wanted))
+    };
+    let matches = state.vault.catalog.values().filter(|backup| {
+        repository.is_none_or(|it| it.id == backup.repository)
+            && is_visible(project, backup)
+            && backup.content.vm.as_ref().map_or(query.all_projects && query.vm.is_none(), is_wanted)
+    });
+    Ok(matches.collect())
+}
+
+pub async fn create(app: &App, intent: &Intent, body: &CreateBackup) -> Result<Accepted> {
+    intent.require(if body.all { AccessRole::Administrator } else { AccessRole::Operator })?;
+    intent.refuse_if_match()?;
+    if body.all != body.vms.is_empty() {
+        return Err(Failure::invalid("vms", "name at least one VM, or back up all of them"));
+    }
+    let max_pause_s = max_pause_s(body.max_pause_s)?;
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        let vms =
+            body.vms.iter().map(|name| find_local_vm(state, &intent.project, name)).collect::<Result<_>>()?;
+        let request = if body.all {
+            BackupRequest::SaveAll { max_pause_s }
+        } else {
+            BackupRequest::SaveVms { vms, max_pause_s }
+        };
+        Ok(command(BackupChange::BeginRun {
+            repository: choose_repository(state, body.repository.as_deref())?.id,
+            request,
+        }))
+    })
+    .await
+}
+
+/// It needs an administrator, so that a stolen token of an operator cannot destroy both a VM and its backups.
+pub async fn delete(app: &App, intent: &Intent, reference: &str, force: bool) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        let backup = find(state, &intent.project, reference)?;
+        Ok(command(BackupChange::Forget { repository: backup.repository, backup: backup.id, force }))
+    })
+    .await
+}
+
+pub async fn drill(app: &App, intent: &Intent, reference: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    intent.refuse_if_match()?;
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        let backup = find(state, &intent.project, reference)?;
+        Ok(command(BackupChange::BeginRun {
+            repository: backup.repository,
+            request: BackupRequest::Drill { backup: backup.id },
+        }))
+    })
+    .await
+}
+
+pub(super) fn find_local_vm(state: &State, project: &Project, name: &str) -> Result<VmId> {
+    project.find_vm(state, name).map(|vm| vm.id).map_err(|_| {
+        match state.cells.vms_of(project.name()).any(|vm| vm.name() == name || name.parse() == Ok(vm.id)) {
+            true => Failure::new(
+                Code::WrongState,
+                format!("VM `{name}` is in a cell, and each cell makes its own backups"),
+            )
+            .hint("send this command to a node of that cell"),
+            false => Failure::unknown_reference("vms", Kind::Vm, name),
+        }
+    })
+}
+
+pub(super) fn max_pause_s(requested: Option<u32>) -> Result<u32> {
+    let limit = pause_limit(requested).map_err(|failure| Failure { code: Code::InvalidField, ..failure })?;
+    Ok(limit.as_secs() as u32)
+}

@@ -1,0 +1,192 @@
+//! Reads parts of a backup for a client: the VM's settings, its images, and single files of its guest.
+
+use std::io::{self, Read};
+
+use bytes::Bytes;
+use futures::{FutureExt, StreamExt};
+use holm_api::backups::BackupFileQuery;
+use holm_api::{Code, VmBackup};
+use holm_model::access::AccessRole;
+use holm_model::backup::Backup;
+use holm_model::{Kind, codes, limits};
+use holm_restic::{Error, FileReader, Id, Piece, Reader};
+use holm_vmm::disk_image::guest_files::{self, Found};
+use holm_wording::Worded;
+use tokio::sync::{Semaphore, mpsc, oneshot};
+
+use super::catalog::find;
+use super::layout::{self, Description};
+use super::report_damage;
+use super::store::{Connection, on_thread};
+use crate::app::{App, Shared};
+use crate::audit::notes;
+use crate::ops::{ByteStream, Caller, Failure, Project, READ_TIMEOUT, Result};
+
+/// Each reader holds an index in memory.
+static READERS: Semaphore = Semaphore::const_new(4);
+const PART_BYTES: u64 = 256 << 10;
+
+/// A file or a list of names that is being read.
+pub struct Download {
+    pub is_directory: bool,
+    pub bytes: u64,
+    pub content: ByteStream,
+}
+
+/// Finds a backup of a VM whose data the caller may read.
+pub async fn readable(app: &App, caller: &Caller, project: &Project, reference: &str) -> Result<Backup> {
+    caller.require(AccessRole::Operator, "reading a backup")?;
+    let backup = find(&app.raft.read(READ_TIMEOUT).await?.state, project, reference)?.clone();
+    notes::download(Kind::Backup, &backup.short_id());
+    match backup.content.vm {
+        Some(_) => Ok(backup),
+        None => Err(Failure::new(Code::WrongState, codes::backup_of_state(&backup.short_id()).worded())),
+    }
+}
+
+/// The settings of the VM in a backup.
+pub async fn record(app: &App, backup: &Backup) -> Result<VmBackup> {
+    let (connection, id) =
+        (Connection::of(app, &app.raft.state().state, backup.repository, false)?, Id(backup.id.0));
+    let _cancel = connection.cancel_on_drop();
+    match on_thread(move || connection.open()?.snapshot(id)).await? {
+        Ok(snapshot) => {
+            Description::of(snapshot).and_then(|(_, description)| description.record).ok_or_else(|| {
+                Failure::new(Code::WrongState, "a later release of Holm has made this backup")
+                    .hint("upgrade this cluster")
+            })
+        }
+        Err(error) => Err(report_damage(app, backup.repository, &error).await),
+    }
+}
+
+pub async fn image(app: &Shared, backup: &Backup, sha256: &str) -> Result<Download> {
+    download(app, backup, layout::image(sha256), |file| {
+        let bytes = file.file_bytes();
+        Ok(Found::File { bytes, content: Box::new(Sequential { file, rest: io::Cursor::default() }) })
+    })
+    .await
+}
+
+pub async fn guest_file(app: &Shared, backup: &Backup, query: &BackupFileQuery) -> Result<Download> {
+    let BackupFileQuery { path, volume } = query.clone();
+    if !path.starts_with('/') || path.len() > 4 * limits::PATH_MAX {
+        return Err(Failure::invalid_query(
+            "path",
+            "must be an absolute path in the guest, of at most 4096 bytes",
+        ));
+    }
+    let record = record(app, backup).await?;
+    let names: Vec<_> = record.volumes.iter().map(|volume| volume.name.as_str()).collect();
+    let position = |name: &String| {
+        let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        names.iter().position(|known| known == name).ok_or_else(|| {
+            Failure::invalid_query("volume", format!("is not in the backup. Its volumes are: {known}"))
+        })
+    };
+    let (disk, scratch) =
+        (layout::disk(volume.as_ref().map(position).transpose()?), app.hypervisor.vm_root().to_owned());
+    let copy = format!(
+        "restore a copy with `holm backup restore {} --name {}-copy`",
+        backup.short_id(),
+        record.vm.name
+    );
+    download(app, backup, disk, move |mut file| {
+        let disk_bytes = file.file_bytes();
+        let read_at = Box::new(move |offset, buffer: &mut [u8]| file.read_at(offset, buffer).map_err(io::Error::other));
+        guest_files::find(read_at, disk_bytes, &path, &scratch).map_err(|error| match error {
+            guest_files::Error::NotFound => Failure::new(Code::NotFound, format!("{path}: {error}")).hint(format!(
+                "give the path within its own file system, and add --volume for a volume. For LVM and other file systems, {copy}"
+            )),
+            error => Failure::new(Code::WrongState, error.to_string()).hint(copy),
+        })
+    })
+    .await
+}
+
+/// Opens the file `path` of the snapshot on a thread, and streams what `choose` makes of it.
+async fn download(
+    app: &Shared,
+    backup: &Backup,
+    path: String,
+    choose: impl FnOnce(FileReader) -> Result<Found> + Send + 'static,
+) -> Result<Download> {
+    let busy = |_| {
+        Failure::new(Code::WrongState, "this node is already reading four backups for clients")
+            .hint("try again later")
+    };
+    let permit = READERS.try_acquire().map_err(busy)?;
+    let (connection, id) =
+        (Connection::of(app, &app.raft.state().state, backup.repository, false)?, Id(backup.id.0));
+    let cancel = connection.cancel_on_drop();
+    let ((head_sender, head), (parts, mut receiver)) = (oneshot::channel(), mpsc::channel(4));
+    let reading = on_thread(move || {
+        let _permit = permit;
+        let (is_directory, bytes, content): (_, _, Box<dyn Read>) =
+            match choose(Reader::new(&connection.open()?)?.open(id, &path)?) {
+                Ok(Found::File { bytes, content }) => (false, bytes, content),
+                Ok(Found::Directory(names)) => {
+                    let text: String = names.into_iter().map(|name| name + "\n").collect();
+                    (true, text.len() as u64, Box::new(io::Cursor::new(text)))
+                }
+                Err(failure) => return Ok(Some(failure)),
+            };
+        if head_sender.send((is_directory, bytes)).is_ok() {
+            send(content.take(bytes), &parts);
+        }
+        Ok::<_, Error>(None)
+    });
+    // A short file may be read completely before its head is received.
+    let mut reading =
+        Box::pin(reading.map(|ended| Some(ended).filter(|ended| !matches!(ended, Ok(Ok(None))))));
+    let (is_directory, bytes) = tokio::select! {
+        Ok(head) = head => head,
+        Some(ended) = &mut reading => return Err(match ended? {
+            Ok(failure) => failure.unwrap_or_else(|| Failure::new(Code::Internal, "the file was not opened")),
+            Err(error @ Error::NoFile(_)) => Failure::new(Code::NotFound, error.to_string()),
+            Err(error) => report_damage(app, backup.repository, &error).await,
+        }),
+    };
+    let content = futures::stream::poll_fn(move |cx| {
+        let _ = &cancel;
+        receiver.poll_recv(cx)
+    });
+    Ok(Download {
+        is_directory,
+        bytes,
+        content: content.take_until(app.stopping.clone().cancelled_owned()).boxed(),
+    })
+}
+
+fn send(mut content: impl Read, parts: &mpsc::Sender<io::Result<Bytes>>) {
+    loop {
+        let mut part = Vec::new();
+        match content.by_ref().take(PART_BYTES).read_to_end(&mut part) {
+            Ok(0) => return,
+            Ok(_) if parts.blocking_send(Ok(part.into())).is_ok() => {}
+            Ok(_) => return,
+            Err(error) => {
+                tracing::warn!(%error, "a file could not be read from a backup");
+                return drop(parts.blocking_send(Err(error)));
+            }
+        }
+    }
+}
+
+struct Sequential {
+    file: FileReader,
+    rest: io::Cursor<Vec<u8>>,
+}
+
+impl Read for Sequential {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.rest.position() == self.rest.get_ref().len() as u64 {
+            self.rest = io::Cursor::new(match self.file.next_piece().map_err(io::Error::other)? {
+                Some(Piece::Data(bytes)) => bytes,
+                Some(Piece::Zeros(length)) => vec![0; length as usize],
+                None => Vec::new(),
+            });
+        }
+        self.rest.read(buffer)
+    }
+}

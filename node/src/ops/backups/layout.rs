@@ -1,0 +1,39 @@
+//! The files of a VM's snapshot, and the description that every snapshot carries. These are stored formats.
+
+use holm_api::VmBackup;
+use holm_model::VmId;
+use holm_model::backup::Content;
+use holm_restic::{Origin, Snapshot};
+use serde::{Deserialize, Serialize};
+
+/// The VM's settings, as `holm vm backup` writes them.
+pub const RECORD: &str = "vm.json";
+
+/// The root disk, or the local volume at this position in the record. A volume that was never used is an empty file.
+pub fn disk(volume: Option<usize>) -> String {
+    volume.map_or_else(|| "disks/root.raw".to_owned(), |at| format!("disks/volume-{}.raw", at + 1))
+}
+
+pub fn image(sha256: &str) -> String {
+    format!("images/{sha256}")
+}
+
+/// It is in the snapshot file itself, so that reading it needs no index.
+#[derive(Serialize, Deserialize)]
+pub struct Description {
+    pub content: Content,
+    /// A copy of [`RECORD`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub record: Option<VmBackup>,
+    /// With the cluster state, the VMs that existed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub vms: Vec<VmId>,
+}
+
+impl Description {
+    /// The sequence number and the description. None for a snapshot that Holm did not write.
+    pub fn of(snapshot: Snapshot) -> Option<(u64, Self)> {
+        let Origin { sequence, description, .. } = snapshot.holm?;
+        Some((sequence, serde_json::from_value(description).ok()?))
+    }
+}

@@ -1,0 +1,126 @@
+//! The records about backups in the shapes of the REST API.
+
+use holm_api::backups as api;
+use holm_model::alert::{AlertKind, NO_BACKUP_TAG};
+use holm_model::backup::{Backup, Location, Repository, Schedule};
+use holm_model::backups::covers;
+use holm_model::vm::Vm;
+use holm_model::{State, Timestamp, backup_alerts};
+use holm_wording::Worded;
+
+use super::calendar;
+use crate::ops::{timestamp, vm_name};
+
+pub fn repository(state: &State, it: &Repository, now: Timestamp) -> api::BackupRepository {
+    let bucket = if let Location::Bucket(bucket) = &it.location { Some(bucket) } else { None };
+    let backups = || state.vault.in_repository(it.id);
+    api::BackupRepository {
+        id: it.id.0,
+        name: it.name.clone(),
+        location: it.location.place(),
+        endpoint: bucket.map(|bucket| bucket.endpoint.clone()),
+        region: bucket.map(|bucket| bucket.region.clone()),
+        read_only: it.writer.is_none(),
+        earlier_versions: it.location.reads_earlier_versions(),
+        bandwidth_bytes_per_s: it.limits.bytes_per_s,
+        window: it.limits.window.as_ref().map(|window| api::BackupWindow {
+            from: calendar::show_minute(window.from_minute),
+            to: calendar::show_minute(window.to_minute),
+            time_zone: Some(window.time_zone.clone()),
+        }),
+        protection: it.protection.filter(|_| bucket.is_some()),
+        backups: backups().count() as u64,
+        damaged_backups: backups().filter(|backup| backup.damage.is_some()).count() as u64,
+        stored_bytes: it.stored_bytes,
+        checked_at: it.checked_at.map(timestamp),
+        pruned_at: it.pruned_at.map(timestamp),
+        problems: repository_problems(state, it, now),
+        created_at: timestamp(it.created_at),
+        revision: it.revision.0,
+    }
+}
+
+pub fn schedule(state: &State, it: &Schedule) -> api::BackupSchedule {
+    let (settings, repository) = (&it.settings, &state.vault.repositories[&it.repository]);
+    api::BackupSchedule {
+        id: it.name.clone(),
+        name: it.name.clone(),
+        repository: repository.name.clone(),
+        at: settings.at_minutes.iter().copied().map(calendar::show_minute).collect(),
+        time_zone: settings.time_zone.clone(),
+        project: settings.project.clone(),
+        vms: settings.vms.iter().map(|vm| vm_name(state, *vm)).collect(),
+        keep: settings.keep,
+        max_pause_s: settings.max_pause_s,
+        check_bytes: settings.check_bytes,
+        drill_every_s: settings.drill_every_s,
+        next_run_at: repository.writer.and(calendar::slot_after(settings, it.last_slot)).map(timestamp),
+        last_run: it.last_run.map(|operation| operation.0),
+        completed_at: it.completed_at.map(timestamp),
+        retry_at: it.retry.as_ref().map(|retry| timestamp(retry.at)),
+        created_at: timestamp(it.created_at),
+        revision: it.revision.0,
+    }
+}
+
+pub fn backup(state: &State, it: &Backup) -> api::Backup {
+    let (content, repository) = (&it.content, &state.vault.repositories[&it.repository]);
+    let saved = &repository.saved_vms;
+    api::Backup {
+        id: it.id.to_string(),
+        repository: repository.name.clone(),
+        sequence: it.sequence,
+        vm: content.vm.as_ref().map(|vm| vm.name.clone()),
+        vm_id: it.vm().map(|vm| vm.0),
+        project: content.vm.as_ref().map(|vm| vm.project.clone()),
+        vm_was_deleted: it.vm().is_some_and(|vm| it.sequence < saved.sequence && !saved.ids.contains(&vm)),
+        schedule: content.schedule.clone(),
+        taken_at: timestamp(content.taken_at),
+        data_bytes: content.data_bytes,
+        read_bytes: content.read_bytes,
+        uploaded_bytes: content.uploaded_bytes,
+        left_out: content.left_out.clone(),
+        damage: it.damage.clone(),
+    }
+}
+
+pub fn status(state: &State, vm: &Vm) -> api::BackupStatus {
+    let is_covered = |it: &&Schedule| {
+        covers(state, Some(&it.settings), vm)
+            && !(it.settings.vms.is_empty() && vm.metadata.tags.contains(NO_BACKUP_TAG))
+    };
+    api::BackupStatus {
+        id: vm.id.0,
+        name: vm.name.clone(),
+        project: vm.project.clone(),
+        schedules: state.vault.schedules.values().filter(is_covered).map(|it| it.name.clone()).collect(),
+        last_backup_at: state.backups.get(&vm.id).copied().map(timestamp),
+        last_drill_at: state.vault.results.get(&vm.id).and_then(|it| it.drill_passed_at).map(timestamp),
+        problems: vm_problems(state, vm),
+    }
+}
+
+/// The problems that raise alerts, for `holm check` in a cluster without an alert target too.
+pub fn all_problems(state: &State, now: Timestamp) -> Vec<String> {
+    let of_vms = state.vault.results.keys().flat_map(|vm| vm_problems(state, &state.vms[vm]));
+    state
+        .vault
+        .repositories
+        .values()
+        .flat_map(|it| repository_problems(state, it, now))
+        .chain(of_vms)
+        .collect()
+}
+
+fn repository_problems(state: &State, it: &Repository, now: Timestamp) -> Vec<String> {
+    let kinds = [AlertKind::BackupFailed, AlertKind::BackupCheckFailed, AlertKind::DrillFailed];
+    kinds
+        .into_iter()
+        .filter_map(|kind| Some(backup_alerts::of_repository(state, now, kind, it.id)?.worded()))
+        .collect()
+}
+
+fn vm_problems(state: &State, vm: &Vm) -> Vec<String> {
+    let kinds = [AlertKind::BackupFailed, AlertKind::DrillFailed];
+    kinds.into_iter().filter_map(|kind| Some(backup_alerts::of_vm(state, kind, vm)?.worded())).collect()
+}

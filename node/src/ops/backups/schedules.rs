@@ -1,0 +1,84 @@
+//! Creates, deletes and runs schedules.
+
+use holm_api::backups::CreateBackupSchedule;
+use holm_model::State;
+use holm_model::access::AccessRole;
+use holm_model::backup::{Retention, Schedule, ScheduleSettings};
+use holm_model::command::{BackupChange, ScheduleCause};
+use holm_model::reply::Kind;
+
+use super::catalog::{find_local_vm, max_pause_s};
+use super::{CHECK_BYTES, calendar, choose_repository, command};
+use crate::app::App;
+use crate::ops::{Accepted, Basis, Failure, Intent, Result, checked_name, perform};
+
+const KEEP: Retention = Retention { last: 0, daily: 14, weekly: 0, monthly: 6 };
+const DRILL_EVERY_S: u32 = 7 * 86_400;
+
+pub async fn create(app: &App, intent: &Intent, body: &CreateBackupSchedule) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    checked_name(&body.name)?;
+    let created = perform(&app.raft, intent, Basis::Fresh, |state| {
+        if let Some(name) = body.project.as_ref().filter(|name| !state.has_project(name)) {
+            return Err(Failure::unknown_reference("project", Kind::Project, name));
+        }
+        let project = body
+            .project
+            .as_ref()
+            .map_or_else(|| intent.project.clone(), |name| intent.project.of_record(name));
+        let settings = ScheduleSettings {
+            at_minutes: body
+                .at
+                .iter()
+                .map(|time| calendar::parse_minute("at", time))
+                .collect::<Result<_>>()?,
+            time_zone: calendar::checked_zone(body.time_zone.as_deref())?,
+            project: body.project.clone(),
+            vms: body.vms.iter().map(|name| find_local_vm(state, &project, name)).collect::<Result<_>>()?,
+            keep: body.keep.unwrap_or(KEEP),
+            max_pause_s: max_pause_s(body.max_pause_s)?,
+            check_bytes: body.check_bytes.unwrap_or(CHECK_BYTES),
+            drill_every_s: body.drill_every_s.unwrap_or(DRILL_EVERY_S),
+        };
+        let repository = choose_repository(state, body.repository.as_deref())?.id;
+        Ok(command(BackupChange::PutSchedule {
+            name: body.name.clone(),
+            repository,
+            settings,
+            replace: body.replace,
+        }))
+    });
+    created.await.map_err(|failure| match failure.code {
+        holm_api::Code::NameTaken => {
+            failure.hint("to change the schedule, repeat the command with --replace")
+        }
+        _ => failure,
+    })
+}
+
+pub fn find<'a>(state: &'a State, name: &str) -> Result<&'a Schedule> {
+    state.vault.schedules.get(name).ok_or_else(|| Failure::not_found(Kind::BackupSchedule, name))
+}
+
+pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    perform(&app.raft, intent, Basis::Names, |state| {
+        Ok(command(BackupChange::DeleteSchedule {
+            name: find(state, name)?.name.clone(),
+            expected: intent.expected,
+        }))
+    })
+    .await
+}
+
+/// Begins a run now. It counts for the retention, and does not replace the next planned run.
+pub async fn run(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    perform(&app.raft, intent, Basis::Names, |state| {
+        let date = calendar::date(app.raft.now(), &find(state, name)?.settings.time_zone);
+        Ok(command(BackupChange::RunSchedule { name: name.to_owned(), cause: ScheduleCause::Request, date }))
+    })
+    .await
+}

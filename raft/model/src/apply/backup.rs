@@ -1,0 +1,126 @@
+//! The backups that the cluster makes itself.
+
+mod repository;
+mod run;
+mod schedule;
+mod turn;
+
+use crate::apply::context::{Cx, check_expected, not_found};
+use crate::command::{BackupChange, DeleteVolume};
+use crate::records::backup::{Drill, Repository, VmResults};
+use crate::records::operation::OperationResult;
+use crate::records::vm::Vm;
+use crate::rules::backups::runs;
+use crate::values::id::{RepositoryId, Timestamp, VmId};
+use crate::values::reply::{Kind, Outcome, Reason};
+
+/// A smaller step of the clock cannot skip a day.
+const DOUBTFUL_STEP_MS: u64 = 3_600_000;
+
+impl Cx<'_> {
+    pub(super) fn change_backups(&mut self, change: &BackupChange) -> Result<Outcome, Reason> {
+        match change {
+            BackupChange::CreateRepository(new) => self.create_repository(new),
+            BackupChange::UpdateRepository { id, location, key_file, limits, protection, expected } => {
+                let mut repository = self.repository(*id)?.clone();
+                check_expected(*expected, repository.revision)?;
+                repository.location = location.clone().unwrap_or(repository.location);
+                repository.key_file = key_file.unwrap_or(repository.key_file);
+                repository.limits = limits.clone().unwrap_or(repository.limits);
+                repository.protection = protection.or(repository.protection);
+                self.put_repository(repository, "changed")
+            }
+            BackupChange::DeleteRepository { id, expected } => self.delete_repository(*id, *expected),
+            BackupChange::PutSchedule { name, repository, settings, replace } => {
+                self.put_schedule(name, *repository, settings, *replace)
+            }
+            BackupChange::DeleteSchedule { name, expected } => self.delete_schedule(name, *expected),
+            BackupChange::RunSchedule { name, cause, date } => self.run_schedule(name, *cause, *date),
+            BackupChange::BeginRun { repository, request } => self.begin_requested_run(*repository, request),
+            BackupChange::Forget { repository, backup, force } => {
+                self.forget_on_request(*repository, *backup, *force)
+            }
+            BackupChange::BeginTurn { operation, node } => self.begin_backup_turn(*operation, *node),
+            BackupChange::ReportTurn { operation, sequence, report } => {
+                self.report_backup_turn(*operation, *sequence, report)
+            }
+        }
+    }
+
+    /// Removes the results of a deleted VM, whose backups stay. The volumes of a drill go with its VM.
+    pub(super) fn forget_backup_results(&mut self, vm: &Vm) {
+        self.state.vault.results.remove(&vm.id);
+        if self.state.vault.drill_vms.remove(&vm.id).is_none() {
+            return;
+        }
+        for &id in &vm.spec.volumes {
+            if self
+                .state
+                .volumes
+                .get(&id)
+                .is_some_and(|volume| volume.name.starts_with(&Drill::name_of(vm.id)))
+            {
+                // A refusal leaves the volume to whoever uses it.
+                let _ = self.purge_volume(&DeleteVolume { id, expected: None });
+            }
+        }
+    }
+
+    /// Keeps the schedules running after the clock has moved by `by_ms`, to `now`.
+    pub(super) fn step_backup_clock(&mut self, now: Timestamp, by_ms: u64) {
+        for mut schedule in self.state.vault.schedules.values().cloned().collect::<Vec<_>>() {
+            schedule.doubts_clock |= by_ms >= DOUBTFUL_STEP_MS;
+            let retry = schedule.retry.as_mut().map(|retry| &mut retry.at);
+            let times = [&mut schedule.last_slot, &mut schedule.created_at].into_iter().chain(retry);
+            times
+                .chain(&mut schedule.completed_at)
+                .chain(&mut schedule.drilled_at)
+                .for_each(|at| *at = now.min(*at));
+            self.state.vault.schedules.insert(schedule.name.clone(), schedule);
+        }
+        for id in self.repository_ids() {
+            let repository = self.repository_mut(id);
+            repository.checked_at = repository.checked_at.map(|at| now.min(at));
+        }
+    }
+
+    /// Lost entries may have recorded backups and prunes, and the former cluster may still be writing.
+    pub(super) fn stop_writing_backups(&mut self) {
+        for id in self.repository_ids() {
+            self.repository_mut(id).writer = None;
+            self.end_runs_of(id, &OperationResult::Recovered);
+        }
+        self.step_backup_clock(self.at, 0);
+    }
+
+    fn end_runs_of(&mut self, repository: RepositoryId, result: &OperationResult) {
+        for id in runs(self.state, repository).map(|(operation, _)| operation.id).collect::<Vec<_>>() {
+            self.end_backup_run(id, result.clone());
+        }
+    }
+
+    fn repository_ids(&self) -> Vec<RepositoryId> {
+        self.state.vault.repositories.keys().copied().collect()
+    }
+
+    fn repository(&self, id: RepositoryId) -> Result<&Repository, Reason> {
+        self.state.vault.repositories.get(&id).ok_or_else(|| not_found(Kind::Repository, id))
+    }
+
+    fn repository_mut(&mut self, id: RepositoryId) -> &mut Repository {
+        self.state
+            .vault
+            .repositories
+            .get_mut(&id)
+            .expect("schedules and running operations have a repository")
+    }
+
+    /// Changes the results of a VM, if it still exists.
+    fn change_results(&mut self, vm: VmId, change: impl FnOnce(&mut VmResults)) {
+        let mut results = self.state.vault.results.remove(&vm).map(|it| (*it).clone()).unwrap_or_default();
+        change(&mut results);
+        if self.state.vms.contains_key(&vm) && results != VmResults::default() {
+            self.state.vault.results.insert(vm, results);
+        }
+    }
+}

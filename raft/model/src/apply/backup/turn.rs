@@ -1,0 +1,338 @@
+//! The turns of the operations on a repository, and their reports.
+
+use std::collections::BTreeMap;
+
+use super::run::omit;
+use crate::apply::context::Cx;
+use crate::command::{BackupReport, Checked, TurnEnd};
+use crate::records::backup::{BACKUPS_MAX, Backup, Content, Item, Run, Save, SavedVms, Task, Turn};
+use crate::records::operation::{OperationResult, Work};
+use crate::rules::backups::{next_turn, node_for};
+use crate::rules::names::qualified_name;
+use crate::values::codes;
+use crate::values::id::{NodeId, OperationId, VmId};
+use crate::values::limits::clip;
+use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::secret::Digest;
+
+/// The damage of a backup whose snapshot a scan did not find.
+const MISSING: &str = "its snapshot is not in the store";
+
+/// The end of the operation, if the turn was its last.
+type Ending = Option<Result<(), String>>;
+
+impl Cx<'_> {
+    pub(super) fn begin_backup_turn(&mut self, id: OperationId, node: NodeId) -> Result<Outcome, Reason> {
+        let mut run = self.running_backup(id)?;
+        // Only the proposer knows whether the window is open.
+        let is_next = |is_open| {
+            next_turn(self.state, run.repository, is_open).is_some_and(|(it, at)| (it.id, at) == (id, node))
+        };
+        if !is_next(true) && !is_next(false) {
+            return Err(Reason::StaleReport);
+        }
+        let repository = self.repository_mut(run.repository);
+        repository.last_sequence = repository.last_sequence.saturating_add(1);
+        run.turn = Some(Turn { node, sequence: repository.last_sequence });
+        self.put_run(id, run);
+        self.change_operation(id).node = Some(node);
+        Ok(Outcome::Operation(id))
+    }
+
+    pub(super) fn report_backup_turn(
+        &mut self,
+        id: OperationId,
+        sequence: u64,
+        report: &BackupReport,
+    ) -> Result<Outcome, Reason> {
+        let run = self.running_backup(id)?;
+        if run.turn.is_none_or(|turn| turn.sequence != sequence) {
+            return Err(Reason::StaleReport);
+        }
+        match (report, &run.task) {
+            (BackupReport::Index(index), Task::Save(save)) => {
+                let vm = save.pending.front().and_then(|item| item.vm);
+                self.repository_mut(run.repository).indexes.insert(*index, vm);
+            }
+            (BackupReport::ReplaceIndexes { added, removed }, Task::Prune) => {
+                let indexes = &mut self.repository_mut(run.repository).indexes;
+                removed.iter().for_each(|index| _ = indexes.remove(index));
+                indexes.extend(added.iter().map(|index| (*index, None)));
+            }
+            (BackupReport::Found { backups, saved_vms }, Task::Scan { .. }) => {
+                self.add_found(&run, backups, saved_vms.as_ref())?
+            }
+            (BackupReport::End(end), _) => self.end_turn(id, run, sequence, end)?,
+            _ => return Err(Reason::StaleReport),
+        }
+        Ok(Outcome::Operation(id))
+    }
+
+    fn running_backup(&self, id: OperationId) -> Result<Run, Reason> {
+        let running = self.state.operations.get(&id).filter(|operation| operation.is_running());
+        running.and_then(|operation| operation.backup_run()).cloned().ok_or(Reason::StaleReport)
+    }
+
+    fn put_run(&mut self, id: OperationId, run: Run) {
+        self.change_operation(id).work = Work::Backup(Box::new(run));
+    }
+
+    fn end_turn(
+        &mut self,
+        id: OperationId,
+        mut run: Run,
+        sequence: u64,
+        end: &TurnEnd,
+    ) -> Result<(), Reason> {
+        let ending = match run.task.clone() {
+            Task::Save(mut save) => {
+                let ending = self.end_save_turn(&run, &mut save, sequence, end)?;
+                run.task = Task::Save(save);
+                ending
+            }
+            _ => self.end_other_turn(&mut run, end)?,
+        };
+        run.turn = None;
+        self.put_run(id, run.clone());
+        let Some(result) = ending else { return Ok(()) };
+        let result = result.map_or_else(
+            |reason| OperationResult::Failed { reason: clip(&reason) },
+            |()| OperationResult::Succeeded,
+        );
+        self.end_backup_run(id, result);
+        match (&run.task, end) {
+            (Task::Save(save), _) => self.after_scheduled_save(&run, save),
+            (_, TurnEnd::Checked(_)) => self.after_scheduled_check(&run),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn end_save_turn(
+        &mut self,
+        run: &Run,
+        save: &mut Save,
+        sequence: u64,
+        end: &TurnEnd,
+    ) -> Result<Ending, Reason> {
+        let item = save.pending.pop_front().ok_or(Reason::StaleReport)?;
+        let name = item.vm.map(|vm| self.name_of_saved(vm));
+        let not_saved = |name: &Option<String>, cause: &String| match name {
+            Some(name) => codes::omitted_vm(name, cause),
+            None => codes::omitted_state(cause),
+        };
+        match end {
+            TurnEnd::Saved { content, .. } if content.vm.as_ref().map(|vm| vm.id) != item.vm => {
+                return Err(Reason::StaleReport);
+            }
+            TurnEnd::Saved { snapshot, content } => {
+                self.record_saved(run, sequence, *snapshot, content)?;
+                for part in &content.left_out {
+                    omit(
+                        save,
+                        name.as_ref()
+                            .map_or_else(|| part.as_str().into(), |name| codes::omitted_part(name, part)),
+                        false,
+                    );
+                }
+                save.uploaded_bytes = save.uploaded_bytes.saturating_add(content.uploaded_bytes);
+                save.saved_vms += u32::from(item.vm.is_some());
+                save.has_saved_state |= item.vm.is_none();
+            }
+            TurnEnd::Skipped(cause) => omit(save, not_saved(&name, cause), false),
+            // A large VM that does not fit the window must not keep the others from their backups.
+            TurnEnd::Deferred | TurnEnd::Yielded => {
+                let place =
+                    save.pending.iter().position(|other| other.vm.is_none()).unwrap_or(save.pending.len());
+                save.pending.insert(
+                    place,
+                    Item { deferrals: item.deferrals + u32::from(*end == TurnEnd::Deferred), ..item },
+                );
+            }
+            TurnEnd::Failed(cause) => {
+                omit(save, not_saved(&name, cause), true);
+                save.failed.extend(item.vm);
+                match item.vm {
+                    Some(vm) => {
+                        self.change_results(vm, |it| drop(it.failures.insert(run.repository, clip(cause))))
+                    }
+                    None => save.problem = Some(clip(cause)),
+                }
+            }
+            TurnEnd::StoreFailed(cause) => {
+                save.problem = Some(clip(cause));
+                let is_here = |item: &Item| node_for(self.state, item.vm) == run.turn.map(|turn| turn.node);
+                let (here, elsewhere): (Vec<Item>, Vec<Item>) =
+                    save.pending.iter().partition(|item| is_here(item));
+                save.pending = elsewhere.into();
+                for Item { vm, .. } in [item].into_iter().chain(here) {
+                    omit(
+                        save,
+                        vm.map_or_else(codes::omitted_state_for_store, |vm| {
+                            codes::omitted_vm_for_store(&self.name_of_saved(vm))
+                        }),
+                        true,
+                    );
+                    save.failed.extend(vm);
+                }
+            }
+            _ => return Err(Reason::StaleReport),
+        }
+        if !save.pending.is_empty() {
+            return Ok(None);
+        }
+        let has_saved = save.saved_vms > 0 || save.has_saved_state;
+        if has_saved || save.problem.is_some() {
+            self.repository_mut(run.repository).problems.backup.clone_from(&save.problem);
+        }
+        // The omissions have the reasons of single VMs.
+        let has_succeeded = has_saved && save.failed.is_empty() && save.problem.is_none();
+        Ok(Some(if has_succeeded { Ok(()) } else { Err(save.problem.clone().unwrap_or_default()) }))
+    }
+
+    fn name_of_saved(&self, vm: VmId) -> String {
+        self.state.vms.get(&vm).map_or_else(|| vm.to_string(), |vm| qualified_name(&vm.project, &vm.name))
+    }
+
+    fn record_saved(
+        &mut self,
+        run: &Run,
+        sequence: u64,
+        id: Digest,
+        content: &Content,
+    ) -> Result<(), Reason> {
+        let backup =
+            Backup { id, repository: run.repository, sequence, content: content.clone(), damage: None };
+        // A schedule must be able to replace its oldest backup.
+        if run.schedule.is_none() {
+            self.check_catalog_fits(1)?;
+        }
+        let vm = backup.vm();
+        self.event(Kind::Backup, id, &backup.short_id(), "created", "");
+        self.state.vault.catalog.insert((run.repository, id), backup);
+        let repository = self.repository_mut(run.repository);
+        repository.indexes =
+            repository.indexes.iter().map(|(index, of)| (*index, of.filter(|_| *of != vm))).collect();
+        match vm {
+            None => {
+                self.repository_mut(run.repository).saved_vms =
+                    SavedVms { sequence, ids: self.state.vms.keys().copied().collect() }
+            }
+            Some(vm) => self.change_results(vm, |it| drop(it.failures.remove(&run.repository))),
+        }
+        if let Some((vm, name)) = vm.and_then(|vm| Some((vm, self.state.vms.get(&vm)?.name.clone()))) {
+            self.state.backups.insert(vm, content.taken_at.min(self.at));
+            self.event(Kind::Vm, vm, &name, "backed-up", "");
+        }
+        self.expire_backups(run, vm);
+        Ok(())
+    }
+
+    fn check_catalog_fits(&self, more: usize) -> Result<(), Reason> {
+        match self.state.vault.catalog.len() + more > BACKUPS_MAX {
+            true => Err(Reason::Limit { message: codes::too_many_backups(&BACKUPS_MAX) }),
+            false => Ok(()),
+        }
+    }
+
+    fn end_other_turn(&mut self, run: &mut Run, end: &TurnEnd) -> Result<Ending, Reason> {
+        let (id, at) = (run.repository, self.at);
+        let (summary, result) = match (&run.task, end) {
+            (_, TurnEnd::Yielded) => return Ok(None),
+            (task, TurnEnd::Failed(cause) | TurnEnd::StoreFailed(cause)) => {
+                let problem = Some(clip(cause));
+                match task {
+                    Task::Check { .. } => self.repository_mut(id).problems.check = problem,
+                    Task::Prune => self.repository_mut(id).problems.prune = problem,
+                    Task::Drill(drill) => self.change_results(drill.source, |it| {
+                        (it.drill_attempted_at, it.drill_failure) = (Some(at), problem)
+                    }),
+                    Task::Save(_) | Task::Scan { .. } => {}
+                }
+                return Ok(Some(Err(cause.clone())));
+            }
+            (Task::Check { .. }, TurnEnd::Checked(checked)) => {
+                self.record_check(run, checked);
+                (&checked.summary, checked.problem.clone().map_or(Ok(()), Err))
+            }
+            (Task::Prune, TurnEnd::Pruned { forgotten, dropped_packs, stored_bytes, summary }) => {
+                let repository = self.repository_mut(id);
+                forgotten.iter().for_each(|backup| _ = repository.forgotten.remove(backup));
+                dropped_packs.iter().for_each(|pack| _ = repository.damaged_packs.remove(pack));
+                (repository.pruned_at, repository.stored_bytes, repository.problems.prune) =
+                    (Some(at), Some(*stored_bytes), None);
+                (summary, Ok(()))
+            }
+            (Task::Drill(drill), TurnEnd::Drilled { summary }) => {
+                self.change_results(drill.source, |it| {
+                    (it.drill_attempted_at, it.drill_passed_at, it.drill_failure) = (Some(at), Some(at), None)
+                });
+                (summary, Ok(()))
+            }
+            (Task::Scan { writer }, TurnEnd::Scanned { indexes, missing, summary }) => {
+                for backup in missing {
+                    // The former owner has pruned it since the state was saved. Removing the record deletes no snapshot.
+                    if writer.is_some() {
+                        self.state.vault.catalog.remove(&(id, *backup));
+                    } else if let Some(backup) = self.state.vault.catalog.get_mut(&(id, *backup)) {
+                        backup.damage = Some(MISSING.to_owned());
+                    }
+                }
+                if writer.is_some() {
+                    let repository = self.repository_mut(id);
+                    (repository.writer, repository.problems) = (*writer, Default::default());
+                    repository.indexes = indexes.iter().map(|index| (*index, None)).collect();
+                    let name = repository.name.clone();
+                    self.event(Kind::Repository, id, &name, "taken-over", "");
+                }
+                (summary, Ok(()))
+            }
+            _ => return Err(Reason::StaleReport),
+        };
+        run.summary = clip(summary);
+        Ok(Some(result))
+    }
+
+    fn record_check(&mut self, run: &Run, checked: &Checked) {
+        let (id, at) = (run.repository, self.at);
+        let repository = self.repository_mut(id);
+        repository.damaged_packs = checked.damaged_packs.iter().copied().collect();
+        (repository.check_cursor, repository.checked_at) = (checked.cursor, Some(at));
+        repository.problems.check = checked.problem.as_deref().map(clip);
+        repository.protection = checked.protection.or(repository.protection);
+        repository.stored_bytes = Some(checked.stored_bytes);
+        let damaged: BTreeMap<Digest, &String> =
+            checked.damaged_backups.iter().map(|(id, why)| (*id, why)).collect();
+        let changed = |backup: &Backup| {
+            let damage = damaged.get(&backup.id).map(|why| clip(why));
+            (damage != backup.damage).then(|| Backup { damage, ..backup.clone() })
+        };
+        for backup in self.state.vault.in_repository(id).filter_map(changed).collect::<Vec<_>>() {
+            let what = if backup.damage.is_some() { "damaged" } else { "repaired" };
+            self.event(Kind::Backup, backup.id, &backup.short_id(), what, "");
+            self.state.vault.catalog.insert((id, backup.id), backup);
+        }
+    }
+
+    fn add_found(
+        &mut self,
+        run: &Run,
+        backups: &[Backup],
+        saved_vms: Option<&SavedVms>,
+    ) -> Result<(), Reason> {
+        self.check_catalog_fits(backups.len())?;
+        for backup in backups {
+            let repository = self.repository_mut(run.repository);
+            repository.last_sequence = repository.last_sequence.max(backup.sequence);
+            let key = (run.repository, backup.id);
+            if !repository.forgotten.contains(&backup.id) && !self.state.vault.catalog.contains_key(&key) {
+                self.state.vault.catalog.insert(key, Backup { repository: run.repository, ..backup.clone() });
+            }
+        }
+        let repository = self.repository_mut(run.repository);
+        if let Some(newer) = saved_vms.filter(|found| found.sequence > repository.saved_vms.sequence) {
+            repository.saved_vms = newer.clone();
+        }
+        Ok(())
+    }
+}

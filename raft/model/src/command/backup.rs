@@ -1,0 +1,169 @@
+//! Commands about the backups that the cluster makes itself.
+
+use serde::{Deserialize, Serialize};
+
+use crate::records::backup::{
+    Backup, Content, Date, Limits, Location, Protection, SavedVms, ScheduleSettings,
+};
+use crate::values::id::{NodeId, OperationId, RepositoryId, Revision, Timestamp, VmId, WriterId};
+use crate::values::secret::{Digest, Secret};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BackupChange {
+    CreateRepository(NewRepository),
+    /// Changes the fields that are set.
+    UpdateRepository {
+        id: RepositoryId,
+        location: Option<Location>,
+        key_file: Option<Digest>,
+        limits: Option<Limits>,
+        protection: Option<Protection>,
+        expected: Option<Revision>,
+    },
+    /// Removes the records. The files stay in the store.
+    DeleteRepository {
+        id: RepositoryId,
+        expected: Option<Revision>,
+    },
+    PutSchedule {
+        name: String,
+        repository: RepositoryId,
+        settings: ScheduleSettings,
+        replace: bool,
+    },
+    DeleteSchedule {
+        name: String,
+        expected: Option<Revision>,
+    },
+    /// The proposer knows the time zones, and gives the local date.
+    RunSchedule {
+        name: String,
+        cause: ScheduleCause,
+        date: Date,
+    },
+    BeginRun {
+        repository: RepositoryId,
+        request: BackupRequest,
+    },
+    /// Removes a backup from the catalogue. Only `force` allows that for the newest intact one of a VM.
+    Forget {
+        repository: RepositoryId,
+        backup: Digest,
+        force: bool,
+    },
+    BeginTurn {
+        operation: OperationId,
+        node: NodeId,
+    },
+    ReportTurn {
+        operation: OperationId,
+        sequence: u64,
+        report: BackupReport,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewRepository {
+    pub id: RepositoryId,
+    pub name: String,
+    pub location: Location,
+    pub key: Secret,
+    pub key_file: Digest,
+    pub writer: Option<WriterId>,
+    pub limits: Limits,
+    pub protection: Option<Protection>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ScheduleCause {
+    /// This planned time has passed.
+    Slot(Timestamp),
+    Retry,
+    Request,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BackupRequest {
+    SaveVms {
+        vms: Vec<VmId>,
+        max_pause_s: u32,
+    },
+    /// All VMs and the cluster state.
+    SaveAll {
+        max_pause_s: u32,
+    },
+    Check {
+        read_bytes: u64,
+        suspect: Option<Digest>,
+    },
+    Prune,
+    Drill {
+        backup: Digest,
+    },
+    Scan {
+        writer: Option<WriterId>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BackupReport {
+    /// This index file and its packs are in the store.
+    Index(Digest),
+    /// A prune has stored `added`. From now on, it may delete `removed` and the packs that only they list.
+    ReplaceIndexes {
+        added: Vec<Digest>,
+        removed: Vec<Digest>,
+    },
+    /// A part of the result of a scan.
+    Found {
+        backups: Vec<Backup>,
+        saved_vms: Option<SavedVms>,
+    },
+    End(TurnEnd),
+}
+
+/// The texts come from the node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TurnEnd {
+    Saved {
+        snapshot: Digest,
+        content: Content,
+    },
+    /// The VM has nothing to save, or cannot be saved by design.
+    Skipped(String),
+    /// The VM is not ready. It moves to the end of the run.
+    Deferred,
+    /// The work continues later, or on another node.
+    Yielded,
+    Failed(String),
+    /// This node cannot use the store, so its other VMs fail too.
+    StoreFailed(String),
+    Checked(Checked),
+    Pruned {
+        forgotten: Vec<Digest>,
+        dropped_packs: Vec<Digest>,
+        stored_bytes: u64,
+        summary: String,
+    },
+    Drilled {
+        summary: String,
+    },
+    /// `indexes` are all index files of the store, and `missing` the backups whose snapshots it lacks.
+    Scanned {
+        indexes: Vec<Digest>,
+        missing: Vec<Digest>,
+        summary: String,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checked {
+    pub cursor: Option<Digest>,
+    pub damaged_packs: Vec<Digest>,
+    /// All backups that cannot be restored, with the reasons.
+    pub damaged_backups: Vec<(Digest, String)>,
+    pub problem: Option<String>,
+    pub protection: Option<Protection>,
+    pub stored_bytes: u64,
+    pub summary: String,
+}

@@ -1,0 +1,37 @@
+//! Invariants of the backups that the cluster makes itself.
+
+use crate::rules::backups::runs;
+use crate::state::replicated::State;
+
+pub fn check(state: &State) -> Result<(), String> {
+    let vault = &state.vault;
+    let running = state.operations.values().filter(|it| it.is_running()).filter_map(|it| it.backup_run());
+    let mut used = running
+        .map(|run| run.repository)
+        .chain(vault.schedules.values().map(|it| it.repository))
+        .chain(vault.catalog.keys().map(|key| key.0));
+    if let Some(id) = used.find(|id| !vault.repositories.contains_key(id)) {
+        return Err(format!("repository {id} is in use, but does not exist"));
+    }
+    for repository in vault.repositories.values() {
+        let (id, name) = (repository.id, &repository.name);
+        if runs(state, id).filter(|(_, run)| run.turn.is_some()).count() > 1 {
+            return Err(format!("repository {name} has several turns"));
+        }
+        if repository.writer.is_none() && runs(state, id).any(|(_, run)| run.task.needs_writer()) {
+            return Err(format!("repository {name} is read-only, but an operation writes to it"));
+        }
+        if vault
+            .in_repository(id)
+            .any(|it| repository.forgotten.contains(&it.id) || it.sequence > repository.last_sequence)
+        {
+            return Err(format!(
+                "repository {name} lists a backup that is forgotten, or whose number is still unused"
+            ));
+        }
+    }
+    match vault.results.keys().find(|vm| !state.vms.contains_key(*vm)) {
+        Some(vm) => Err(format!("VM {vm} has results of backups, but does not exist")),
+        None => Ok(()),
+    }
+}

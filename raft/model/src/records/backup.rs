@@ -1,0 +1,113 @@
+//! Backups that the cluster makes itself: repositories, schedules, their operations, and the catalogue of backups.
+//!
+//! The log decides which files of a repository count. See `raft/restic/README.md` for the protocol.
+
+mod repository;
+mod run;
+mod schedule;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::repository::{
+    Bucket, Limits, Location, Problems, Protection, Repository, SavedVms, TimeWindow,
+};
+pub use self::run::{Drill, Item, Omission, Run, Save, Task, Turn};
+pub use self::schedule::{Retention, Retry, Schedule, ScheduleSettings};
+use crate::values::id::{DiskId, RepositoryId, Timestamp, VmId};
+use crate::values::secret::Digest;
+
+/// The cluster version that introduced these records.
+pub const VERSION: u32 = 7;
+pub const REPOSITORIES_MAX: usize = 16;
+pub const SCHEDULES_MAX: usize = 64;
+/// Most backups in all repositories together.
+pub const BACKUPS_MAX: usize = 50_000;
+/// Most running operations on one repository.
+pub const RUNS_MAX: usize = 100;
+/// Most omissions that one operation names.
+pub const OMISSIONS_MAX: usize = 500;
+/// Most VMs that a schedule or a request names.
+pub const NAMED_VMS_MAX: usize = 1_000;
+/// Most times of day of one schedule.
+pub const TIMES_MAX: usize = 24;
+pub const KEEP_MAX: u32 = 1_000;
+pub const RATE_BYTES_PER_S_MIN: u64 = 1 << 10;
+/// Longest list of certificate authorities, in bytes. The list of a whole distribution fits.
+pub const AUTHORITIES_MAX: usize = 512 << 10;
+pub const DAY_MS: u64 = 86_400_000;
+/// Schedules do not drill a VM with this tag.
+pub const NO_DRILL_TAG: &str = "no-drill";
+
+/// One backup in a repository. All its data was in the store when it got this record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Backup {
+    /// The id of the restic snapshot.
+    pub id: Digest,
+    pub repository: RepositoryId,
+    /// Orders the backups of a repository without a clock.
+    pub sequence: u64,
+    pub content: Content,
+    /// Why the latest check found that it cannot be restored.
+    pub damage: Option<String>,
+}
+
+/// The description of a backup. Its snapshot holds a copy in JSON, so fields can only be added, with defaults.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Content {
+    /// None for the cluster state.
+    pub vm: Option<SavedVm>,
+    /// None for a backup on request, which retention never removes.
+    pub schedule: Option<String>,
+    pub taken_at: Timestamp,
+    /// None if the clock was in doubt.
+    pub date: Option<Date>,
+    /// The data in all files, without their zeros.
+    pub data_bytes: u64,
+    pub read_bytes: u64,
+    pub uploaded_bytes: u64,
+    /// A disk keeps its chunk size when it grows. Otherwise all its data would be uploaded again.
+    pub chunk_bytes: BTreeMap<DiskId, u32>,
+    /// The parts that the backup does not include.
+    pub left_out: Vec<String>,
+}
+
+/// A VM as it was named in a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedVm {
+    pub id: VmId,
+    pub name: String,
+    pub project: String,
+}
+
+/// A date in the time zone of a schedule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Date {
+    /// Days since 1 January 1970.
+    pub day: u32,
+    /// Months since January 1970.
+    pub month: u32,
+}
+
+/// The recent results of one VM.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VmResults {
+    /// Why its latest backup to each repository failed.
+    pub failures: BTreeMap<RepositoryId, String>,
+    pub drill_attempted_at: Option<Timestamp>,
+    pub drill_passed_at: Option<Timestamp>,
+    /// Why its latest drill failed.
+    pub drill_failure: Option<String>,
+}
+
+impl Backup {
+    pub fn vm(&self) -> Option<VmId> {
+        self.content.vm.as_ref().map(|vm| vm.id)
+    }
+
+    /// The first digits of the id, as restic shows them.
+    pub fn short_id(&self) -> String {
+        self.id.to_string()[..8].to_owned()
+    }
+}

@@ -1,0 +1,128 @@
+//! A repository: its place, its key, and the files in it that the log has accepted.
+
+use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
+
+use crate::values::id::{RepositoryId, Revision, Timestamp, VmId, WriterId};
+use crate::values::secret::{Digest, Secret};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Repository {
+    pub id: RepositoryId,
+    pub name: String,
+    pub location: Location,
+    /// The master key, which also proves that a store holds this repository.
+    pub key: Secret,
+    /// The key file that the passphrase of the recovery sheet opens.
+    pub key_file: Digest,
+    /// None while the cluster may only read.
+    pub writer: Option<WriterId>,
+    pub limits: Limits,
+    /// The result of the latest test. None for a directory.
+    pub protection: Option<Protection>,
+    /// Each turn takes the next number.
+    pub last_sequence: u64,
+    /// The index files that a backup may rely on. Those of an unfinished backup name its VM, and a prune keeps their data.
+    pub indexes: OrdMap<Digest, Option<VmId>>,
+    /// The snapshots that the next prune removes.
+    pub forgotten: OrdSet<Digest>,
+    /// The packs that a backup must not rely on.
+    pub damaged_packs: OrdSet<Digest>,
+    /// The next check reads the packs after this one.
+    pub check_cursor: Option<Digest>,
+    pub saved_vms: SavedVms,
+    /// The size of all packs at the latest check or prune.
+    pub stored_bytes: Option<u64>,
+    pub checked_at: Option<Timestamp>,
+    pub pruned_at: Option<Timestamp>,
+    pub problems: Problems,
+    pub created_at: Timestamp,
+    /// The latest change of the settings.
+    pub revision: Revision,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Location {
+    /// The same path on every node.
+    Directory(String),
+    Bucket(Bucket),
+}
+
+/// A folder in an S3-compatible store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Bucket {
+    /// `BUCKET/PREFIX`.
+    pub path: String,
+    pub endpoint: String,
+    pub region: String,
+    pub access_key: Secret,
+    pub secret_key: Secret,
+    /// The certificates to trust instead of those of the host, in PEM.
+    pub authorities: Option<String>,
+    /// Whether to read the oldest version of each object, even if it was deleted.
+    pub reads_earlier_versions: bool,
+}
+
+/// The use of the link to a repository.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Limits {
+    pub bytes_per_s: Option<u64>,
+    /// The time of day for scheduled work.
+    pub window: Option<TimeWindow>,
+}
+
+/// It includes midnight if `to_minute` is before `from_minute`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TimeWindow {
+    pub from_minute: u16,
+    pub to_minute: u16,
+    pub time_zone: String,
+}
+
+/// Whether the credentials of a bucket can destroy its data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = BackupProtection))]
+#[serde(rename_all = "kebab-case")]
+pub enum Protection {
+    Protected,
+    NotVersioned,
+    CanDeleteVersions,
+}
+
+/// The VMs that existed at the latest backup of the cluster state.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedVms {
+    pub sequence: u64,
+    pub ids: OrdSet<VmId>,
+}
+
+/// The latest failure of each activity. Its next success clears it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problems {
+    pub backup: Option<String>,
+    pub check: Option<String>,
+    pub prune: Option<String>,
+}
+
+impl Location {
+    /// The place as users type it.
+    pub fn place(&self) -> String {
+        match self {
+            Self::Directory(path) => path.clone(),
+            Self::Bucket(bucket) => format!("s3://{}", bucket.path),
+        }
+    }
+
+    pub fn reads_earlier_versions(&self) -> bool {
+        matches!(self, Self::Bucket(bucket) if bucket.reads_earlier_versions)
+    }
+}
+
+impl TimeWindow {
+    pub fn contains(&self, minute: u16) -> bool {
+        match self.from_minute < self.to_minute {
+            true => (self.from_minute..self.to_minute).contains(&minute),
+            false => minute >= self.from_minute || minute < self.to_minute,
+        }
+    }
+}

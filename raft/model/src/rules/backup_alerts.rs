@@ -1,0 +1,73 @@
+//! The problems of repositories, and of the backups and drills of VMs.
+
+use crate::records::alert::{AlertKey, AlertKind, Subject};
+use crate::records::backup::{DAY_MS, Repository, Schedule};
+use crate::records::vm::Vm;
+use crate::rules::backups::drill_candidate;
+use crate::rules::names::qualified_name;
+use crate::state::replicated::State;
+use crate::values::codes;
+use crate::values::id::{RepositoryId, Timestamp};
+use crate::values::message::Message;
+
+/// Every schedule runs daily, so work is overdue when it has missed a whole further day.
+const GRACE_MS: u64 = 2 * DAY_MS;
+
+pub fn keys(state: &State) -> impl Iterator<Item = AlertKey> {
+    use AlertKind::{BackupCheckFailed, BackupFailed, DrillFailed};
+    let of_repository = |id: &RepositoryId| {
+        [BackupFailed, BackupCheckFailed, DrillFailed].map(|kind| (kind, Subject::Repository(*id)))
+    };
+    let vms = state
+        .vault
+        .results
+        .keys()
+        .flat_map(|vm| [BackupFailed, DrillFailed].map(|kind| (kind, Subject::Vm(*vm))));
+    state.vault.repositories.keys().flat_map(of_repository).chain(vms)
+}
+
+pub fn of_repository(state: &State, now: Timestamp, kind: AlertKind, id: RepositoryId) -> Option<Message> {
+    let Repository { name, writer, problems, checked_at, .. } = state.vault.repositories.get(&id)?;
+    let overdue = |every_ms: u64, latest: &dyn Fn(&Schedule) -> Option<Timestamp>, schedule: &Schedule| {
+        now.since_ms(latest(schedule).unwrap_or_default().max(schedule.created_at)) > every_ms + GRACE_MS
+    };
+    let mut schedules = state.vault.schedules_of(id);
+    match kind {
+        AlertKind::BackupFailed if writer.is_none() => {
+            schedules.next().map(|_| codes::alert_repository_read_only(name))
+        }
+        AlertKind::BackupFailed => match (&problems.backup, &problems.prune) {
+            (Some(cause), _) => Some(codes::alert_backups_failed(name, cause)),
+            (None, Some(cause)) => Some(codes::alert_prune_failed(name, cause)),
+            (None, None) => schedules
+                .find(|it| overdue(0, &|it| it.completed_at, it))
+                .map(|it| codes::alert_schedule_overdue(&it.name)),
+        },
+        AlertKind::BackupCheckFailed => match &problems.check {
+            Some(cause) => Some(codes::alert_check_failed(name, cause)),
+            None => schedules
+                .find(|it| overdue(DAY_MS, &|_| *checked_at, it))
+                .map(|_| codes::alert_check_overdue(name)),
+        },
+        AlertKind::DrillFailed => {
+            let is_overdue = |it: &&Schedule| {
+                let every_ms = u64::from(it.settings.drill_every_s) * 1_000;
+                every_ms > 0
+                    && overdue(every_ms, &|it| it.drilled_at, it)
+                    && drill_candidate(state, it).is_some()
+            };
+            schedules.find(is_overdue).map(|it| codes::alert_drill_overdue(&it.name))
+        }
+        _ => None,
+    }
+}
+
+pub fn of_vm(state: &State, kind: AlertKind, vm: &Vm) -> Option<Message> {
+    let (results, name) = (state.vault.results.get(&vm.id)?, qualified_name(&vm.project, &vm.name));
+    if kind == AlertKind::DrillFailed {
+        return results.drill_failure.as_ref().map(|cause| codes::alert_drill_failed(&name, cause));
+    }
+    results.failures.iter().find_map(|(id, cause)| {
+        Some(codes::alert_vm_backup_failed(&name, &state.vault.repositories.get(id)?.name, cause))
+    })
+}

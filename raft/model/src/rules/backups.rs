@@ -1,0 +1,114 @@
+//! Decides which VMs a schedule covers, and which node works on a repository next.
+
+use crate::records::alert::NO_BACKUP_TAG;
+use crate::records::backup::{Backup, NO_DRILL_TAG, Run, Schedule, ScheduleSettings, Task};
+use crate::records::cell::BackupAge;
+use crate::records::operation::Operation;
+use crate::records::vm::{Vm, VmStatus};
+use crate::state::replicated::State;
+use crate::values::id::{NodeId, RepositoryId, Timestamp, VmId};
+
+/// The running operations on a repository.
+pub fn runs(state: &State, repository: RepositoryId) -> impl Iterator<Item = (&Operation, &Run)> {
+    let running = state.operations.values().filter(|operation| operation.is_running());
+    running
+        .filter_map(|operation| Some((operation, operation.backup_run()?)))
+        .filter(move |(_, run)| run.repository == repository)
+}
+
+/// The operation that has the turn or gets the next one, and its node. A turn passes on only when its node is down.
+pub fn next_turn(
+    state: &State,
+    repository: RepositoryId,
+    is_window_open: bool,
+) -> Option<(&Operation, NodeId)> {
+    if let Some((operation, run, turn)) =
+        runs(state, repository).find_map(|(operation, run)| Some((operation, run, run.turn?)))
+    {
+        return Some((operation, if is_up(state, turn.node) { turn.node } else { worker(state, run)? }));
+    }
+    let ready = runs(state, repository).filter(|(_, run)| run.is_requested || is_window_open);
+    let (operation, run) =
+        ready.min_by_key(|(operation, run)| (!run.is_requested, operation.began, run.task != Task::Prune))?;
+    Some((operation, worker(state, run)?))
+}
+
+/// The node of the VM that is next. Other work always goes to the same node, which has the repository's metadata in its cache.
+pub fn worker(state: &State, run: &Run) -> Option<NodeId> {
+    node_for(
+        state,
+        match &run.task {
+            Task::Save(save) => save.pending.front().and_then(|item| item.vm),
+            Task::Drill(drill) => Some(drill.vm),
+            Task::Check { .. } | Task::Prune | Task::Scan { .. } => None,
+        },
+    )
+}
+
+pub(crate) fn node_for(state: &State, vm: Option<VmId>) -> Option<NodeId> {
+    let holder =
+        vm.and_then(|vm| Some(state.vms.get(&vm)?.claim.as_ref()?.node)).filter(|node| is_up(state, *node));
+    holder.or_else(|| {
+        state
+            .nodes
+            .values()
+            .filter(|node| node.up)
+            .min_by_key(|node| (node.witness, node.id))
+            .map(|node| node.id)
+    })
+}
+
+fn is_up(state: &State, node: NodeId) -> bool {
+    state.nodes.get(&node).is_some_and(|node| node.up)
+}
+
+/// Whether a VM is in the scope of a schedule, or of a backup of everything.
+pub fn covers(state: &State, settings: Option<&ScheduleSettings>, vm: &Vm) -> bool {
+    let is_selected = |it: &ScheduleSettings| {
+        it.project.as_ref().is_none_or(|project| *project == vm.project)
+            && (it.vms.is_empty() || lineage(state, vm.id).any(|id| it.vms.contains(&id)))
+    };
+    vm.status != VmStatus::Deleting
+        && !state.vault.drill_vms.contains_key(&vm.id)
+        && settings.is_none_or(is_selected)
+}
+
+/// A VM, and the deleted VMs from whose backups it was restored.
+pub fn lineage(state: &State, vm: VmId) -> impl Iterator<Item = VmId> {
+    let origin = state.vms.get(&vm).and_then(|vm| vm.origin.as_deref());
+    let earlier = origin.into_iter().flat_map(|origin| &origin.predecessors).map(|earlier| earlier.vm);
+    std::iter::once(vm).chain(earlier.filter(|id| !state.vms.contains_key(id)))
+}
+
+/// The newest backup of the schedule's VM that has waited longest for a drill.
+pub fn drill_candidate<'a>(state: &'a State, schedule: &Schedule) -> Option<&'a Backup> {
+    let waited = |backup: &'a Backup| {
+        let vm = state.vms.get(&backup.vm()?).filter(|vm| !vm.metadata.tags.contains(NO_DRILL_TAG))?;
+        let attempted = state.vault.results.get(&vm.id).and_then(|it| it.drill_attempted_at);
+        covers(state, Some(&schedule.settings), vm)
+            .then_some(((attempted, u64::MAX - backup.sequence), backup))
+    };
+    let intact = state.vault.in_repository(schedule.repository).filter(|backup| backup.damage.is_none());
+    intact.filter_map(waited).min_by_key(|(order, _)| *order).map(|(_, backup)| backup)
+}
+
+/// The temporary VMs whose drills have ended.
+pub fn spent_drill_vms(state: &State) -> impl Iterator<Item = &Vm> {
+    let has_ended = |id| state.operations.get(id).is_none_or(|operation| !operation.is_running());
+    let spent = state.vault.drill_vms.iter().filter(move |(_, operation)| has_ended(*operation));
+    spent.filter_map(|(vm, _)| state.vms.get(vm)).filter(|vm| vm.status != VmStatus::Deleting)
+}
+
+/// The age of the backups, for the top of this cluster.
+pub fn age(state: &State) -> Option<BackupAge> {
+    let needy =
+        state.vms.values().filter(|vm| covers(state, None, vm) && !vm.metadata.tags.contains(NO_BACKUP_TAG));
+    needy.fold(None, |age: Option<BackupAge>, vm| {
+        let mut age = age.unwrap_or_default();
+        match state.backups.get(&vm.id).map(|at| Timestamp(at.0 - at.0 % 60_000)) {
+            Some(at) => age.oldest_at = Some(age.oldest_at.map_or(at, |oldest| oldest.min(at))),
+            None => age.vms_without_backup += 1,
+        }
+        Some(age)
+    })
+}

@@ -1,0 +1,105 @@
+//! Texts about the backups that the cluster makes itself.
+
+pub const TEXTS: &[(&str, &str)] = &[
+    (
+        "too_many_repositories",
+        "a cluster can have at most {max} backup repositories. Remove one with `holm backup repository delete \
+         NAME`",
+    ),
+    (
+        "too_many_backup_schedules",
+        "a cluster can have at most {max} backup schedules. Delete one with `holm backup schedule delete NAME`",
+    ),
+    (
+        "too_many_backup_runs",
+        "{max} operations are already waiting for this repository. Wait for them, or cancel some with `holm \
+         operation cancel ID`",
+    ),
+    (
+        "too_many_backups",
+        "a cluster can list at most {max} backups. Delete some with `holm backup delete ID`",
+    ),
+    ("repository_known", "the cluster already has this repository under the name `{name}`"),
+    (
+        "repository_has_schedules",
+        "backup repository `{name}` is used by these schedules: {schedules}. Delete them first with `holm backup \
+         schedule delete NAME`",
+    ),
+    (
+        "repository_read_only",
+        "backup repository `{name}` is read-only, because another cluster may still write to it. If none does, run \
+         `holm backup repository take-over {name}`",
+    ),
+    (
+        "repository_of_versions",
+        "backup repository `{name}` shows earlier versions, which can only be read. Create a new repository for \
+         further backups",
+    ),
+    (
+        "backup_is_newest",
+        "{id} is the newest intact backup of its VM or cluster. To delete it anyway, add --force",
+    ),
+    (
+        "backup_of_state",
+        "backup {id} holds the cluster state, not a VM. Choose another one from `holm backup list`",
+    ),
+    (
+        "backup_schedule_running",
+        "backup schedule `{name}` is still running. Wait with `holm operation wait {operation}`",
+    ),
+    ("backup_setting_too_long", "must have at most {max} bytes"),
+    ("backup_rate_too_low", "must be at least 1 KiB per second"),
+    ("backup_window_empty", "must have two different times of day"),
+    ("backup_times", "must have between 1 and {max} times of day"),
+    ("backup_retention", "at least one number must be above 0, and none above {max}"),
+    ("omitted_tagged_vm", "VM {vm}, which has the tag {tag}"),
+    ("omitted_deleted_vms", "{count} of the schedule's VMs, which no longer exist"),
+    ("omitted_volume", "volume {volume}, which is not attached to a VM"),
+    ("omitted_cells", "the VMs of cells, because each cell makes its own backups"),
+    ("omitted_vm", "VM {vm}: {cause}"),
+    ("omitted_state", "the cluster state: {cause}"),
+    ("omitted_vm_for_store", "VM {vm}"),
+    ("omitted_state_for_store", "the cluster state"),
+    ("user_backup", "backup {backup}"),
+    ("omitted_part", "of VM {vm}, {part}"),
+    (
+        "alert_repository_read_only",
+        "no backups are made to repository {name}, because the cluster was restored or recovered. If no other \
+         cluster writes to it, run `holm backup repository take-over {name}`",
+    ),
+    (
+        "alert_backups_failed",
+        "backups to repository {name} are failing: {cause}. Run `holm backup repository show {name}`",
+    ),
+    (
+        "alert_prune_failed",
+        "repository {name} could not be pruned: {cause}. Run `holm backup prune --repository {name}` after you \
+         have fixed the cause",
+    ),
+    (
+        "alert_schedule_overdue",
+        "backup schedule {name} has not completed a run for two days. Run `holm backup schedule show {name}`",
+    ),
+    (
+        "alert_check_failed",
+        "the check of repository {name} failed: {cause}. Run `holm backup repository show {name}`",
+    ),
+    (
+        "alert_check_overdue",
+        "repository {name} has not been checked for three days. Run `holm backup check --repository {name}`",
+    ),
+    (
+        "alert_drill_overdue",
+        "the drill of backup schedule {name} is overdue. Run `holm backup schedule show {name}`",
+    ),
+    ("alert_drill_failed", "the drill of VM {vm} failed: {cause}. Repeat it with `holm backup drill {vm}`"),
+    (
+        "alert_vm_backup_failed",
+        "the backup of VM {vm} to repository {repository} failed: {cause}. Repeat it with `holm backup create {vm} \
+         --repository {repository}`",
+    ),
+    ("alert_repository_recovered", "this problem of backup repository {name} has cleared"),
+    ("alert_repository_deleted", "backup repository {name} was removed from the cluster"),
+    ("alert_backups_not_failing", "the backups of VM {vm} are no longer failing"),
+    ("alert_drills_not_failing", "VM {vm} has passed its drill"),
+];
