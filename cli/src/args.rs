@@ -6,6 +6,7 @@ pub mod access;
 pub mod aggregate;
 pub mod alert;
 pub mod backup;
+pub mod backups;
 pub mod candidates;
 pub mod cell;
 pub mod connect;
@@ -197,6 +198,9 @@ pub enum Noun {
     /// Show the disks that the nodes store.
     #[command(subcommand)]
     Disk(volume::DiskVerb),
+    /// Have the cluster back itself up, and restore VMs and files.
+    #[command(subcommand)]
+    Backup(backups::Verb),
     /// Restore or delete the disks in the trash.
     #[command(subcommand)]
     Trash(trash::Verb),
@@ -319,6 +323,7 @@ impl Noun {
             Self::Keypair(verb) => matches!(verb, keypair::Verb::List(_) | keypair::Verb::Show(_)),
             Self::Volume(verb) => matches!(verb, volume::Verb::List(_) | volume::Verb::Show(_)),
             Self::Disk(_) => true,
+            Self::Backup(verb) => verb.may_be_stale(),
             Self::Trash(verb) => matches!(verb, trash::Verb::List(_)),
             Self::Orphan(verb) => matches!(verb, trash::OrphanVerb::List),
             Self::Openstack(verb) => matches!(verb, openstack::Verb::Show),

@@ -37,6 +37,9 @@ use crate::error::Error;
 /// How long one request is tried before the command reports an error.
 const RETRY_LIMIT: Duration = Duration::from_secs(10);
 
+/// How long a node may take to read from a backup store over a slow link.
+const STORE_LIMIT: Duration = Duration::from_secs(3600);
+
 /// How long the client waits for a node's answer.
 #[derive(Clone, Copy)]
 struct Timeouts {
@@ -114,6 +117,24 @@ impl Client {
     /// The same client, but each request fails after `retry_limit`.
     pub fn with_retry_limit(self, retry_limit: Duration) -> Self {
         Self { retry_limit, ..self }
+    }
+
+    /// A client of the same cluster for the project `name`.
+    pub fn for_project(&self, name: Option<&str>) -> Self {
+        let current = AtomicUsize::new(self.current.load(Ordering::Relaxed));
+        Self {
+            current,
+            has_login_endpoints: self.has_login_endpoints,
+            ..Self::new(self.endpoints.clone()).with_project(name)
+        }
+    }
+
+    /// A client for requests that the node can answer only after it has used a backup store.
+    pub fn for_store(&self) -> Self {
+        Self {
+            timeouts: Timeouts { answer: STORE_LIMIT, ..TIMEOUTS },
+            ..self.for_project(self.project.as_deref())
+        }
     }
 
     /// The same client with shorter waits for nodes, so that tests with a hanging node are short.

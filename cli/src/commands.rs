@@ -6,6 +6,7 @@ mod addresses;
 mod aggregate;
 mod alert;
 mod az;
+mod backup;
 mod cell;
 mod check;
 mod cluster;
@@ -47,7 +48,7 @@ use serde::de::DeserializeOwned;
 use self::destination::Settings;
 use crate::args::backup::Backup;
 use crate::args::project::ListOfProject;
-use crate::args::{AzVerb, Cli, ClusterVerb, Format, Global, Noun};
+use crate::args::{AzVerb, Cli, ClusterVerb, Format, Global, Noun, backups};
 use crate::client::Client;
 use crate::error::Error;
 use crate::output::record::{DEFAULT_PROJECT, name_among_all};
@@ -134,6 +135,7 @@ pub async fn run(cli: Cli) -> Result<(), Error> {
         Noun::Login(typed) => Box::pin(login::run(&global, &typed)).await,
         Noun::Logout => login::logout(&global),
         Noun::Context(verb) => context::run(&global, &verb),
+        Noun::Backup(backups::Verb::Recover(typed)) => backup::recover::run(&global, &typed),
         Noun::Cluster(ClusterVerb::Backup(Backup { verb: Some(verb), .. })) => {
             cluster::backup::verify(&global, &verb)
         }
@@ -165,6 +167,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Image(verb) => image::run(cx, verb).boxed_local().await,
         Noun::Network(verb) => network::run(cx, verb).boxed_local().await,
         Noun::SecurityGroup(verb) => security_group::run(cx, verb).boxed_local().await,
+        Noun::Backup(verb) => backup::run(cx, verb).boxed_local().await,
         Noun::Trash(verb) => trash::run(cx, verb).boxed_local().await,
         Noun::Orphan(verb) => orphan::run(cx, verb).boxed_local().await,
         Noun::Keypair(verb) => keypair::run(cx, verb).boxed_local().await,

@@ -1,7 +1,7 @@
 //! `holm vm …`
 
 mod attach;
-mod backup;
+pub mod backup;
 mod console;
 mod copies;
 pub(super) mod copy;
@@ -17,12 +17,12 @@ mod move_to_cell;
 mod networks;
 pub mod pending;
 mod port_forward;
-mod power;
+pub mod power;
 mod rename;
 mod replay;
 mod rescue;
 mod resize;
-mod restore;
+pub mod restore;
 mod set;
 mod show;
 mod ssh;

@@ -4,6 +4,7 @@ mod access;
 mod aggregate;
 mod alert;
 pub mod backup;
+pub mod backups;
 mod candidates;
 mod catalog;
 mod cell;

@@ -105,7 +105,7 @@ pub fn verify(global: &Global, typed: &backup::BackupVerb) -> Result<(), Error> 
     Output::new(global.output).one(&Content::of(&content, file, bytes.len()))
 }
 
-fn ask(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
+pub fn ask(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
     passphrase::read(file, is_new).map_err(|error| {
         let hint = if let passphrase::Error::File(_, cause) = &error { file_hint(cause) } else { None };
         Error::Usage { detail: with_cause(&error), hint: hint.map(str::to_owned) }
@@ -121,7 +121,7 @@ fn with_cause(error: &dyn std::error::Error) -> String {
 }
 
 /// Puts `bytes` in the place of `file` when they are durable; only this user can read them.
-fn replace(file: &Path, bytes: &[u8]) -> Result<(), Error> {
+pub fn replace(file: &Path, bytes: &[u8]) -> Result<(), Error> {
     let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     let written = Directory::open(dir)?.create(&name, bytes.len() as u64).and_then(|mut upload| {

@@ -8,6 +8,7 @@ mod begin;
 mod choose;
 mod create;
 mod disk;
+mod fetch;
 mod fit;
 mod identity;
 mod images;
@@ -22,8 +23,8 @@ use holm_api::{Code, Vm, VmBackup, VmStatus};
 use hyper::Method;
 
 use self::begin::Begun;
-use self::source::Source;
-use super::backup::blocking;
+use self::source::Medium;
+pub use self::source::Source;
 use super::wait::{self, Goal};
 use crate::args::vm_backup::Restore;
 use crate::client::path;
@@ -35,9 +36,13 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     if let Some(vm) = &typed.abandon {
         return Box::pin(abandon::run(cx, vm)).await;
     }
+    let from = typed.from.as_deref().expect("the parser requires a backup without --abandon");
+    Box::pin(from_source(cx, typed, Source::open(cx, from).await?)).await
+}
+
+/// Restores as `typed` says, except that it reads `source`.
+pub async fn from_source(cx: &Context, typed: &Restore, source: Source) -> Result<(), Error> {
     let started = Instant::now();
-    let from = typed.from.clone().expect("the parser requires a backup without --abandon");
-    let source = blocking(move || Source::open(&from)).await?;
     check_project(cx, typed, source.newest())?;
     let begun = Box::pin(begin::run(cx, typed, &source)).await?;
     let backup = &begun.entry.kept.backup;
@@ -109,7 +114,10 @@ async fn give_disk(cx: &Context, typed: &Restore, source: &Source, begun: &Begun
     // The VM may have changed its node meanwhile, and then has another operation for the same backup.
     let restore = vm.restore.as_ref().filter(|restore| begin::is_of(restore, &kept.backup));
     let operation = restore.or(begun.vm.restore.as_ref()).map(|restore| restore.operation);
-    let sent = disk::send(cx, source, &begun.entry.folder, kept, &vm, operation).await;
+    let sent = match &source.medium {
+        Medium::Store { store, .. } => disk::send(cx, store, &begun.entry.folder, kept, &vm, operation).await,
+        Medium::Repository(backup) => fetch::run(cx, backup, &vm, operation).await,
+    };
     match (sent, reread(cx, &vm).await) {
         (Ok(()), now) => now,
         // Only the response was lost, or the upload of an interrupted command arrived first.

@@ -7,7 +7,8 @@ use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
 
 impl Record for Cell {
-    const COLUMNS: &'static [&'static str] = &["NAME", "STATUS", "NODES", "VMS", "FREE MEMORY", "JOINED"];
+    const COLUMNS: &'static [&'static str] =
+        &["NAME", "STATUS", "NODES", "VMS", "FREE MEMORY", "JOINED", "OLDEST BACKUP"];
     const SPARE: &'static [&'static str] = &["JOINED"];
 
     fn name(&self) -> String {
@@ -23,6 +24,7 @@ impl Record for Cell {
             self.vms.to_string(),
             text::bytes(free << 20),
             now.age(&self.joined_at),
+            backups(self, now),
         ]
     }
 
@@ -34,6 +36,7 @@ impl Record for Cell {
             optional("Drain waits", self.drain_waits_for.as_ref()),
             field("Nodes", nodes(self)),
             field("VMs", format!("{}, and {} being handed over", self.vms, self.vms_coming)),
+            field("Oldest backup", backups(self, now)),
             field("Joined", format!("{} ago ({})", now.age(&self.joined_at), self.joined_at)),
             field("Revision", self.revision),
         ]);
@@ -55,6 +58,16 @@ impl Record for Cell {
             ],
             false => Vec::new(),
         }
+    }
+}
+
+/// The age of the oldest of the VMs' latest backups.
+fn backups(cell: &Cell, now: Now) -> String {
+    match (&cell.oldest_backup_at, cell.vms_without_backup) {
+        (_, None) => "-".to_owned(),
+        (None, _) => "none".to_owned(),
+        (Some(at), Some(0)) => now.age(at),
+        (Some(at), Some(count)) => format!("{}, {count} without", now.age(at)),
     }
 }
 

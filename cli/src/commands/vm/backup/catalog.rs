@@ -42,6 +42,19 @@ pub struct Catalog {
 }
 
 impl Catalog {
+    /// The catalogue of a place that is itself a backup.
+    pub fn of_one(kept: BackupRecord) -> Self {
+        let only = Entry {
+            folder: String::new(),
+            kept,
+            damage: None,
+            is_order_guessed: false,
+            position: 0,
+            stored: None,
+        };
+        Self { backups: vec![only], ..Self::default() }
+    }
+
     /// Reads the backups directly in `group`. If `group` is itself a backup, it is the only entry.
     pub fn read(store: &dyn Store, group: &str) -> io::Result<Self> {
         let mut folders: BTreeMap<String, Vec<File>> = BTreeMap::new();
@@ -109,10 +122,10 @@ impl Catalog {
     /// The latest undamaged backup that `is_wanted`, and warnings about backups that may be newer.
     pub fn latest(
         &self,
-        store: &dyn Store,
+        show: &dyn Fn(&str) -> String,
         is_wanted: impl Fn(&Entry) -> bool,
     ) -> (Option<&Entry>, Vec<String>) {
-        let skipped = |folder: &str, why: &str| format!("skipped the backup {}: {why}", store.show(folder));
+        let skipped = |folder: &str, why: &str| format!("skipped the backup {}: {why}", show(folder));
         let unreadable = self.unreadable.iter();
         let mut warnings: Vec<_> = unreadable
             .map(|(folder, why)| skipped(folder, &format!("cannot read {RECORD}: {why}")))
@@ -133,7 +146,7 @@ impl Catalog {
             warnings.push(format!(
                 "an earlier release made the backup {}, and its date may be wrong. If it is the latest one, restore it by \
                  that name",
-                store.show(&other.folder)
+                show(&other.folder)
             ));
         }
         (Some(latest), warnings)

@@ -117,7 +117,7 @@ fn unnumbered_backups_keep_their_place_among_numbered_ones() {
     let share = Share::new();
     [2999, 2018, 2019].into_iter().for_each(|year| share.save_unnumbered(year));
     assert_eq!(share.years(), [2999, 2018, 2019]);
-    let (_, warnings) = share.catalog().latest(&share.store, |_| true);
+    let (_, warnings) = share.catalog().latest(&|folder| Store::show(&share.store, folder), |_| true);
     assert!(
         warnings.concat().contains("web/2999-01-01T020000.000Z, and its date may be wrong"),
         "{warnings:?}"
@@ -162,7 +162,7 @@ fn backups_that_cannot_be_restored_do_not_count() {
     fs::remove_file(share.dir.path().join(share.save(web(2013), 9)).join(DISK)).unwrap();
 
     let catalog = share.catalog();
-    let (latest, warnings) = catalog.latest(&share.store, |_| true);
+    let (latest, warnings) = catalog.latest(&|folder| Store::show(&share.store, folder), |_| true);
     assert_eq!(latest.unwrap().folder, "web/2011-01-01T020000.000Z");
     let reasons: Vec<_> = warnings.iter().map(|warning| warning.rsplit(": ").next().unwrap()).collect();
     assert_eq!(reasons, ["disk.raw.zst is missing", "disk.raw.zst has 2 bytes instead of 4"]);

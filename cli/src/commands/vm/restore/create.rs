@@ -124,7 +124,7 @@ async fn request(
     let backup = &entry.kept.backup;
     let mut images = Vec::new();
     for image in &backup.images {
-        images.push(images::ensure(cx, source.root.as_deref(), image).await?);
+        images.push(images::ensure(cx, &source.medium, image).await?);
     }
     let mut images = images.into_iter();
     let Some(image) = images.next() else {

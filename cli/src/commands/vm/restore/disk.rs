@@ -11,7 +11,6 @@ use holm_api::{Vm, header};
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
-use super::source::Source;
 use crate::client::path;
 use crate::client::upload::counted;
 use crate::commands::Context;
@@ -27,14 +26,14 @@ const AHEAD: usize = 32;
 
 pub async fn send(
     cx: &Context,
-    source: &Source,
+    store: &Arc<dyn Store>,
     folder: &str,
     kept: &BackupRecord,
     vm: &Vm,
     operation: Option<Uuid>,
 ) -> Result<(), Error> {
     let names: Vec<String> = kept.files().iter().map(|(name, _)| join(folder, name)).collect();
-    let (store, total_bytes) = (Arc::clone(&source.store), kept.packed_bytes().unwrap_or(0));
+    let (store, total_bytes) = (Arc::clone(store), kept.packed_bytes().unwrap_or(0));
     let failure = Arc::new(OnceLock::new());
     let sent = Arc::new(AtomicU64::new(0));
     let target = path::of("vms", &vm.id.to_string(), "/disk")?;

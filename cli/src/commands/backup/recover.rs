@@ -1,0 +1,102 @@
+//! `holm backup recover`: makes a file for `holmd init --restore` from a repository, without a cluster.
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use holm_backup::Backup;
+use holm_restic::{Folder, Id, Reader, Repository, STATE_FILE, STATE_TAG, Snapshot};
+use holm_store::{S3, Store};
+
+use crate::args::Global;
+use crate::args::backups::Recover;
+use crate::commands::cluster::backup::{ask, replace};
+use crate::error::Error;
+use crate::output::record::backup::Content;
+use crate::output::{self, Output};
+use crate::store;
+
+pub fn run(global: &Global, typed: &Recover) -> Result<(), Error> {
+    if typed.to.symlink_metadata().is_ok() {
+        return Err(Error::usage(
+            format!("{} already exists", typed.to.display()),
+            "give --to the name of a new file",
+        ));
+    }
+    let store: Arc<dyn Store> = match (typed.earlier_versions, typed.location.strip_prefix(S3)) {
+        (false, _) => store::open(&typed.location)?,
+        (true, Some(place)) => Arc::new(store::bucket(place)?.earlier_versions()),
+        (true, None) => {
+            return Err(Error::usage(
+                "--earlier-versions needs an S3 store",
+                "restore the directory from its server's snapshots",
+            ));
+        }
+    };
+    let passphrase = ask(typed.passphrase_file.as_deref(), false)?;
+    let failed = |error: holm_restic::Error| {
+        let may_be_deleted = !typed.earlier_versions
+            && typed.location.starts_with(S3)
+            && (error.is_damage() || matches!(error, holm_restic::Error::NoRepository(_)));
+        let hint = may_be_deleted
+            .then(|| "if objects were deleted from a versioned bucket, add --earlier-versions".to_owned());
+        Error::Failed { detail: error.to_string(), hint }
+    };
+    let (repository, _) = Repository::unlock(store, &passphrase).map_err(failed)?;
+    let mut last_error = None;
+    for (id, snapshot) in states(&repository, typed.backup.as_deref()).map_err(failed)? {
+        match Reader::new(&repository).and_then(|reader| reader.open(id, STATE_FILE)?.read_to_end()) {
+            Ok(state) => return save(global, typed, &state, &snapshot, &passphrase),
+            Err(error) if error.is_damage() => {
+                output::note(&format!(
+                    "warning: skipped backup {} from {}: {error}",
+                    id.short(),
+                    snapshot.time
+                ));
+                last_error = Some(failed(error));
+            }
+            Err(error) => return Err(failed(error)),
+        }
+    }
+    Err(last_error.unwrap_or_else(|| Error::Failed {
+        detail: format!("{} has no such backup of the cluster state", repository.place()),
+        hint: Some("create a new cluster, add the repository with `holm backup repository create --existing`, and run `holm backup restore --all`".to_owned()),
+    }))
+}
+
+/// The snapshots of the cluster state whose ids begin with `prefix`, newest first.
+fn states(repository: &Repository, prefix: Option<&str>) -> holm_restic::Result<Vec<(Id, Snapshot)>> {
+    let mut found = Vec::new();
+    for id in repository
+        .list(Folder::Snapshots)?
+        .into_keys()
+        .filter(|id| id.to_string().starts_with(prefix.unwrap_or("")))
+    {
+        match repository.snapshot(id) {
+            Ok(snapshot) => {
+                found.extend(snapshot.tags.iter().any(|tag| tag == STATE_TAG).then_some((id, snapshot)))
+            }
+            Err(error) if error.is_damage() => output::note(&format!("warning: skipped a snapshot: {error}")),
+            Err(error) => return Err(error),
+        }
+    }
+    found
+        .sort_by_key(|(_, snapshot)| std::cmp::Reverse(snapshot.holm.as_ref().map(|origin| origin.sequence)));
+    Ok(found)
+}
+
+fn save(
+    global: &Global,
+    typed: &Recover,
+    state: &[u8],
+    snapshot: &Snapshot,
+    passphrase: &str,
+) -> Result<(), Error> {
+    let taken_at = humantime::parse_rfc3339(&snapshot.time).unwrap_or(SystemTime::UNIX_EPOCH);
+    let (sealed, backup) =
+        Backup::seal(state, taken_at, passphrase).map_err(|error| Error::failed(error.to_string()))?;
+    replace(&typed.to, &sealed)?;
+    let (content, output) = (Content::of(&backup, &typed.to, sealed.len()), Output::new(global.output));
+    output.done(&content, &format!("saved {}", content.sentence()))?;
+    output.tell(&format!("Next, run `holmd init --restore {}` on the first new machine", typed.to.display()));
+    Ok(())
+}

@@ -1,0 +1,154 @@
+//! `holm backup repository …`
+
+use holm_api::backups::{
+    BackupRepository, BackupWindow, CreateBackupRepository, PatchBackupRepository, S3Settings,
+};
+use holm_api::{Cluster, Deleted, ListQuery, Operation};
+use holm_store::S3;
+use hyper::Method;
+
+use super::{begin, time_zone};
+use crate::args::Format;
+use crate::args::backups::repository::{Create, Limits, Set, Verb};
+use crate::client::path;
+use crate::commands::Context;
+use crate::commands::cluster::backup::ask;
+use crate::commands::operation::wait::until_succeeded;
+use crate::error::Error;
+use crate::output::record::backups::{RecoverySheet, protection_warning};
+use crate::output::record::operation::summary;
+use crate::output::{self, Record};
+use crate::store;
+
+const COLLECTION: &str = "backup-repositories";
+const LOOK: &str = "holm backup repository list";
+
+pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
+    match verb {
+        Verb::Create(typed) => Box::pin(create(cx, &typed)).await,
+        Verb::List => cx.output.list(
+            &cx.client.list::<BackupRepository>("/v1/backup-repositories", &ListQuery::default()).await?,
+        ),
+        Verb::Show { repository } => {
+            cx.output.one(&cx.client.get::<BackupRepository>(&path::of(COLLECTION, &repository, "")?).await?)
+        }
+        Verb::Set(typed) => Box::pin(set(cx, &typed)).await,
+        Verb::Scan(typed) => {
+            begin(cx, &path::of(COLLECTION, &typed.repository, "/scan")?, &(), typed.wait).await
+        }
+        Verb::TakeOver(typed) => {
+            begin(cx, &path::of(COLLECTION, &typed.repository, "/take-over")?, &(), typed.wait).await
+        }
+        Verb::Delete { repository } => {
+            let deleted: Deleted =
+                cx.client.write(Method::DELETE, &path::of(COLLECTION, &repository, "")?, &(), LOOK).await?;
+            cx.output.done(
+                &deleted,
+                &format!("repository {repository} removed from the cluster. Its files stay in the store"),
+            )
+        }
+    }
+}
+
+async fn create(cx: &Context, typed: &Create) -> Result<(), Error> {
+    let s3 = typed.location.starts_with(S3).then(s3_settings).transpose()?;
+    let is_generated = !typed.existing && typed.passphrase_file.is_none();
+    let body = CreateBackupRepository {
+        name: typed.name.clone(),
+        location: typed.location.clone(),
+        passphrase: if is_generated {
+            holm_restic::new_passphrase()
+        } else {
+            ask(typed.passphrase_file.as_deref(), false)?
+        },
+        s3,
+        existing: typed.existing,
+        earlier_versions: typed.earlier_versions,
+        bandwidth_bytes_per_s: typed.limits.bandwidth,
+        window: window(&typed.limits),
+    };
+    let cluster: Cluster = cx.client.get("/v1/cluster").await?;
+    let created = cx
+        .client
+        .for_store()
+        .write::<BackupRepository>(Method::POST, "/v1/backup-repositories", &body, LOOK)
+        .await;
+    let repository = created.inspect_err(|error| {
+        if is_generated && matches!(error, Error::OutcomeUnknown { .. }) {
+            output::note(&format!("If the repository was created, its passphrase is {}", body.passphrase));
+        }
+    })?;
+    if typed.existing {
+        return add_backups(cx, &repository).await;
+    }
+    let sheet = RecoverySheet {
+        repository,
+        cluster: cluster.name,
+        passphrase: is_generated.then_some(body.passphrase),
+    };
+    if cx.output.format == Format::Name {
+        output::note(&sheet.detail(cx.output.now));
+    }
+    cx.output.one(&sheet)?;
+    output::warn(protection_warning(&sheet.repository).as_slice());
+    Ok(())
+}
+
+async fn add_backups(cx: &Context, repository: &BackupRepository) -> Result<(), Error> {
+    let (name, record) = (&repository.name, path::of(COLLECTION, &repository.name, "")?);
+    let begun: Operation =
+        cx.client.write(Method::POST, &format!("{record}/scan"), &(), "holm operation list").await?;
+    let scanned = until_succeeded(cx, begun, std::time::Duration::MAX).await;
+    let scanned = scanned.map_err(|error| {
+        error.about(&format!("repository {name} was added, but needs `holm backup repository scan {name}`"))
+    })?;
+    cx.output.tell(&summary(&scanned));
+    cx.output.done(
+        &cx.client.get::<BackupRepository>(&record).await?,
+        &format!("repository {name} added, read-only"),
+    )
+}
+
+async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
+    let body = PatchBackupRepository {
+        location: typed.location.clone(),
+        s3: typed.credentials.then(s3_settings).transpose()?,
+        passphrase: typed
+            .test_passphrase
+            .then(|| ask(typed.passphrase_file.as_deref(), false))
+            .transpose()?,
+        bandwidth_bytes_per_s: typed.limits.bandwidth.or(typed.no_bandwidth.then_some(0)),
+        window: window(&typed.limits),
+        remove_window: typed.no_window,
+    };
+    let target = path::of(COLLECTION, &typed.repository, "")?;
+    let changed: BackupRepository = cx.client.for_store().write(Method::PATCH, &target, &body, LOOK).await?;
+    if typed.credentials {
+        output::warn(protection_warning(&changed).as_slice());
+    }
+    let result = if typed.test_passphrase { "opens with this passphrase" } else { "changed" };
+    cx.output.done(&changed, &format!("repository {} {result}", changed.name))
+}
+
+fn window(typed: &Limits) -> Option<BackupWindow> {
+    typed.window.clone().map(|(from, to)| BackupWindow {
+        from,
+        to,
+        time_zone: time_zone(typed.time_zone.as_ref()),
+    })
+}
+
+fn s3_settings() -> Result<S3Settings, Error> {
+    let settings = store::bucket_settings()?;
+    if settings.session_token.is_some() {
+        let hint = "create a permanent access key for the backups, and unset AWS_SESSION_TOKEN";
+        return Err(Error::usage("temporary credentials would expire, and the backups would stop", hint));
+    }
+    Ok(S3Settings {
+        ca_bundle: settings.authorities.filter(|_| !settings.endpoint.starts_with("http:")),
+        endpoint: settings.endpoint,
+        region: Some(settings.region),
+        access_key_id: settings.key,
+        secret_access_key: settings.secret,
+    })
+}

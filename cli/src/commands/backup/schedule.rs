@@ -1,0 +1,70 @@
+//! `holm backup schedule …`
+
+use holm_api::backups::{BackupSchedule, CreateBackupSchedule, Retention};
+use holm_api::{Deleted, ListQuery, Operation};
+use hyper::Method;
+
+use super::{begin, time_zone};
+use crate::args::backups::schedule::{Create, Verb};
+use crate::client::path;
+use crate::commands::Context;
+use crate::commands::vm::power::seconds;
+use crate::error::Error;
+use crate::output::record::backups::{kept, times};
+use crate::output::record::operation::summary;
+
+const COLLECTION: &str = "backup-schedules";
+const LOOK: &str = "holm backup schedule list";
+
+pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
+    match verb {
+        Verb::Create(typed) => create(cx, typed).await,
+        Verb::List => cx
+            .output
+            .list(&cx.client.list::<BackupSchedule>("/v1/backup-schedules", &ListQuery::default()).await?),
+        Verb::Show { schedule } => show(cx, &schedule).await,
+        Verb::Run { schedule, wait } => begin(cx, &path::of(COLLECTION, &schedule, "/run")?, &(), wait).await,
+        Verb::Delete { schedule } => {
+            let deleted: Deleted =
+                cx.client.write(Method::DELETE, &path::of(COLLECTION, &schedule, "")?, &(), LOOK).await?;
+            cx.output.done(
+                &deleted,
+                &format!("schedule {schedule} deleted. Its backups stay until you delete them"),
+            )
+        }
+    }
+}
+
+async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
+    let [last, daily, weekly, monthly] =
+        [typed.keep_last, typed.keep_daily, typed.keep_weekly, typed.keep_monthly]
+            .map(Option::unwrap_or_default);
+    let drill_every_s = typed.drill_every.map(|time| seconds("--drill-every", time)).transpose()?;
+    let body = CreateBackupSchedule {
+        name: typed.name,
+        repository: typed.repository,
+        at: typed.at,
+        time_zone: time_zone(typed.time_zone.as_ref()),
+        project: typed.only_project,
+        vms: typed.vms,
+        keep: Some(Retention { last, daily, weekly, monthly }).filter(|keep| *keep != Retention::default()),
+        max_pause_s: typed.max_pause.map(|time| seconds("--max-pause", time)).transpose()?,
+        check_bytes: typed.check_read,
+        drill_every_s: drill_every_s.or(typed.no_drills.then_some(0)),
+        replace: typed.replace,
+    };
+    let it: BackupSchedule = cx.client.write(Method::POST, "/v1/backup-schedules", &body, LOOK).await?;
+    let (name, at, keep) = (&it.name, times(&it), kept(it.keep));
+    cx.output.done(&it, &format!("schedule {name} runs at {at}, and keeps {keep}. To run it now, use `holm backup schedule run {name}`"))
+}
+
+async fn show(cx: &Context, name: &str) -> Result<(), Error> {
+    let schedule: BackupSchedule = cx.client.get(&path::of(COLLECTION, name, "")?).await?;
+    cx.output.one(&schedule)?;
+    if let Some(id) = schedule.last_run
+        && let Some(run) = cx.client.find::<Operation>(&path::of("operations", &id.to_string(), "")?).await?
+    {
+        cx.output.tell(&summary(&run));
+    }
+    Ok(())
+}
