@@ -73,7 +73,12 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
         Some(_) => "create a token with `holm node token create` and run `holmd join` on each".to_owned(),
         None => format!("run `holmd join --seed {peer_addr}` on each"),
     };
-    let images = match state.images.is_empty() {
+    let has_backups = state.vault.catalog.values().any(|backup| backup.vm().is_some());
+    let rebuild = match has_backups {
+        true => "Then `holm backup restore --all` restores the VMs with their images",
+        false => "Then `holm vm start VM` rebuilds each VM from its image",
+    };
+    let images = match state.images.is_empty() || has_backups {
         true => "",
         false => {
             "\nThe backup does not contain images. Import the same files under the same names with `holm image import`."
@@ -88,7 +93,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
          hosts as new nodes, {admit}.{images}\nThe previous nodes ({}) and their VMs stay in the cluster state. Holm \
          does not start these VMs on other nodes automatically. For each previous node:\n  If it still runs, run \
          `holmd recover --follow {peer_addr}` on it. It then returns with its VMs.\n  If it is permanently off, run \
-         `holm node remove NODE --confirm-node-off`. Then `holm vm start VM` rebuilds each VM from its image.\n  If it \
+         `holm node remove NODE --confirm-node-off`. {rebuild}.\n  If it \
          was stolen, remove it. Then run `holm access rotate` to revoke its keys.\nNo VM starts on another node until \
          all previous nodes have returned or were removed. `holm check` lists the remaining steps.{in_doubt}",
             config.name,
