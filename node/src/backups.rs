@@ -15,7 +15,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use holm_model::OperationId;
 use holm_model::backup::Task;
-use holm_model::backups::next_turn;
+use holm_model::backups::next_turns;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -33,7 +33,7 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
     stop.run_until_cancelled(work.boxed()).await;
 }
 
-/// Takes each turn that is this node's, one at a time for each repository.
+/// Takes each turn that is this node's, one at a time for each repository and for its drills.
 async fn take_turns(app: &Shared, images: &Images) {
     let mut states = app.raft.watch_part(|before, now| {
         now.vault.repositories.is_empty() || before.operations.ptr_eq(&now.operations)
@@ -43,14 +43,14 @@ async fn take_turns(app: &Shared, images: &Images) {
         let published = app.raft.state();
         for repository in published.state.vault.repositories.values().filter(|_| app.caught_up()) {
             let is_open = calendar::is_open(repository.limits.window.as_ref(), app.raft.now());
-            if let Some((operation, node)) = next_turn(&published.state, repository.id, is_open)
-                && node == app.raft.node_id()
-                && !running.values().any(|busy| *busy == repository.id)
-            {
-                running.insert(
-                    tasks.spawn(take_turn(app.clone(), images.clone(), operation.id).boxed()).id(),
-                    repository.id,
-                );
+            for (operation, node) in next_turns(&published.state, repository.id, is_open) {
+                let queue = (repository.id, operation.backup_run().is_some_and(|run| run.task.is_drill()));
+                if node == app.raft.node_id() && !running.values().any(|busy| *busy == queue) {
+                    running.insert(
+                        tasks.spawn(take_turn(app.clone(), images.clone(), operation.id).boxed()).id(),
+                        queue,
+                    );
+                }
             }
         }
         drop(published);

@@ -6,6 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use holm_model::{DiskId, VmId};
 
@@ -16,6 +17,9 @@ use crate::{durable, host};
 const FOLDER: &str = "backup-baselines";
 /// A baseline holds the blocks that the guest has overwritten since. It gives way well before the trash does.
 const FREE_PERCENT_MIN: u64 = 15;
+
+/// Backups to several repositories can run at once, and a note must stay with its own data.
+static IN_USE: Mutex<()> = Mutex::new(());
 
 pub struct Baselines {
     root: PathBuf,
@@ -37,7 +41,7 @@ impl Baselines {
 
     /// Compares a captured disk with its baseline. None if that is not possible.
     pub fn compare(&self, vm: VmId, disk: DiskId, captured: &File) -> Option<Difference> {
-        let (data, note) = self.paths(vm, disk);
+        let (_guard, (data, note)) = (lock(), self.paths(vm, disk));
         let (note, old) = (fs::read(note).ok()?, File::open(data).ok()?);
         let (old_meta, new_meta) = (old.metadata().ok()?, captured.metadata().ok()?);
         if !is_reflink(captured) || old_meta.dev() != new_meta.dev() {
@@ -55,7 +59,7 @@ impl Baselines {
 
     /// Makes a captured disk the baseline, if its file system allows that.
     pub fn keep(&self, vm: VmId, disk: DiskId, captured: &File, note: &[u8]) -> io::Result<()> {
-        let (data_path, note_path) = self.paths(vm, disk);
+        let (_guard, (data_path, note_path)) = (lock(), self.paths(vm, disk));
         if !is_reflink(captured) {
             return Ok(());
         }
@@ -78,7 +82,7 @@ impl Baselines {
 
     /// Removes the baselines that are no longer wanted, and all of them when space is short.
     pub fn sweep(&self, is_wanted: impl Fn(VmId, DiskId) -> bool) {
-        let is_short = self.is_short_of_space();
+        let (_guard, is_short) = (lock(), self.is_short_of_space());
         for vm in files::list_ids::<VmId>(&self.root, "").unwrap_or_default() {
             let dir = self.root.join(vm.to_string());
             for disk in files::list_ids::<DiskId>(&dir, ".raw").unwrap_or_default() {
@@ -101,6 +105,10 @@ impl Baselines {
         host::disk_space(&self.root)
             .is_ok_and(|space| space.free_bytes < space.total_bytes / 100 * FREE_PERCENT_MIN)
     }
+}
+
+fn lock() -> MutexGuard<'static, ()> {
+    IN_USE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A file with a name is the disk itself, which the guest will change.

@@ -4,6 +4,7 @@ mod access;
 mod alerts;
 mod audit;
 mod backup_mounts;
+mod backups;
 mod bad_values;
 mod catalog;
 mod check;

@@ -1,7 +1,7 @@
 //! Backups in a real S3 server with Object Lock, behind a proxy that injects faults. Needs `minio` on the PATH.
 
-mod minio;
-mod proxy;
+pub mod minio;
+pub mod proxy;
 
 use std::fs;
 use std::io::Read;

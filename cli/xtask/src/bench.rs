@@ -21,6 +21,7 @@ mod migration;
 mod openstack;
 mod placement;
 mod report;
+mod repository;
 mod storage_file;
 mod tls;
 mod usage;
@@ -79,6 +80,8 @@ enum Part {
     Openstack,
     /// Backup and restore of a cluster with 10,000 VMs: time and size.
     Backup,
+    /// Processor time, uploads and memory of scheduled backups, compared with restic's.
+    Repository,
     /// A top with 50 cells and 500,000 VMs, beside one cell alone.
     Cells,
     /// Real guests and their shims.
@@ -253,6 +256,10 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
         prepare(programs, &cluster)?;
         report.add(openstack::measure(&cluster, extent.creates)?);
         cluster.down()?;
+    }
+    if arguments.wants(Part::Repository) {
+        eprintln!("backups of one disk to a repository, by Holm and by restic");
+        repository::measure(programs, parent, report)?;
     }
     if arguments.wants(Part::Backup) {
         eprintln!("one daemon with many VMs, and its backup");

@@ -7,6 +7,7 @@ mod execute;
 pub mod files;
 mod observe;
 mod plan;
+mod repository;
 mod setup;
 
 use std::path::PathBuf;
@@ -32,6 +33,8 @@ pub struct Clients {
     pub cli: Cli,
     /// The directory that has one directory for each backup.
     pub backups: PathBuf,
+    /// Held while the repository is created, taken over, pruned, or read by restic.
+    pub repository_lock: tokio::sync::Mutex<()>,
     pub recorder: Recorder<Call, Option<Saved>>,
 }
 

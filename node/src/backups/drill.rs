@@ -56,15 +56,9 @@ pub async fn run(turn: &Turn, drill: Drill) -> Ending {
     let vm = until(turn, drill.vm, PLACEMENT_LIMIT, None).await?;
     let vm =
         vm.ok_or_else(|| TurnEnd::Failed("no node has the capacity for a second copy of the VM".to_owned()))?;
-    if vm.claim.as_ref().is_some_and(|claim| claim.node != app.raft.node_id()) {
-        return match app
-            .raft
-            .state()
-            .state
-            .nodes
-            .get(&vm.claim.as_ref().expect("it was checked").node)
-            .is_some_and(|node| node.up)
-        {
+    if let Some(claim) = vm.claim.as_ref().filter(|claim| claim.node != app.raft.node_id()) {
+        let nodes = app.raft.state().state.nodes.clone();
+        return match nodes.get(&claim.node).is_some_and(|node| node.up) {
             true => Ok(TurnEnd::Yielded),
             false => Err(TurnEnd::Failed("the node of the temporary VM is down".to_owned())),
         };
@@ -72,6 +66,7 @@ pub async fn run(turn: &Turn, drill: Drill) -> Ending {
     if let Some(operation) = vm.operation {
         let shown = turn.clone();
         let report = move |now: holm_api::backups::FetchProgress| {
+            shown.wait_for_window();
             shown.show_progress(Step::ReceivingDisk, now.done_bytes, now.total_bytes)
         };
         fetch(app, &caller, drill.vm, operation, backup, true, report).await.map_err(failed)?;
@@ -104,9 +99,14 @@ async fn boot(turn: &Turn, drill: &Drill, backup: &Backup, record: &VmBackup) ->
     }
     let (id, name, took) = (backup.short_id(), &drill.source_name, text::short(begin.elapsed()));
     let guest = if is_simulated { "The guest was only simulated. Its" } else { "Its" };
+    let sign = if expected.is_empty() {
+        "state was ACTIVE".to_owned()
+    } else {
+        format!("console showed `{expected}`")
+    };
     Ok(TurnEnd::Drilled {
         summary: format!(
-            "Restored backup {id} of VM {name}, and started it without a network. {guest} console showed `{expected}` after {took}"
+            "Restored backup {id} of VM {name}, and started it without a network. {guest} {sign} after {took}"
         ),
     })
 }

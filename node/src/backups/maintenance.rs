@@ -3,18 +3,19 @@
 use holm_api::text;
 use holm_model::WriterId;
 use holm_model::backup::{Backup, Protection, SavedVms};
-use holm_model::command::{BackupReport, Checked, TurnEnd};
+use holm_model::command::{BackupChange, BackupReport, BackupRequest, Checked, TurnEnd};
 use holm_model::secret::Digest;
 use holm_restic::{Folder, Id, Log, Sample, Step};
 use holm_wording::Worded;
 
-use super::turn::{Ending, Turn, digests};
+use super::turn::{Ending, IDS_MAX, Turn, digests};
+use crate::ops::backups::command;
 use crate::ops::backups::layout::Description;
+use crate::propose::propose;
 
 /// A prune rewrites at most this much data of partly used packs.
 const REPACK_BYTES: u64 = 256 << 20;
-/// Reports stay below the size limit of the log with lists of this length, and with this many backups or reasons.
-const IDS_MAX: usize = 10_000;
+/// Reports stay below the size limit of the log with this many backups or reasons.
 const TEXTS_MAX: usize = 200;
 
 pub async fn check(turn: &Turn, read_bytes: u64, suspect: Option<Digest>) -> Ending {
@@ -33,8 +34,8 @@ pub async fn check(turn: &Turn, read_bytes: u64, suspect: Option<Digest>) -> End
         let checked = holm_restic::check(repository, &turn.records(), sample, rechecks, turn)?;
         // A full store cannot take the probe, and its backups report that.
         let protection = it.writer.and_then(|_| turn.connection.test_protection().ok()?);
-        let has_lost_protection = it.protection == Some(Protection::Protected)
-            && protection.is_some_and(|now| now != Protection::Protected);
+        let has_lost_protection =
+            it.expects_protection && protection.or(it.protection) != Some(Protection::Protected);
         let reason = |(at, (id, error)): (usize, (&Id, &holm_restic::Error))| {
             (Digest(id.0), if at < TEXTS_MAX { error.to_string() } else { "data is lost".to_owned() })
         };
@@ -43,8 +44,7 @@ pub async fn check(turn: &Turn, read_bytes: u64, suspect: Option<Digest>) -> End
             damaged_packs: digests(checked.damaged_files.iter().take(IDS_MAX / 2)),
             damaged_backups: checked.damaged_backups.iter().take(IDS_MAX).enumerate().map(reason).collect(),
             problem: problem(&checked, has_lost_protection, &it.name),
-            // The alert lasts until the protection is back, or an administrator accepts the new credentials.
-            protection: protection.filter(|_| !has_lost_protection),
+            protection,
             stored_bytes: checked.stored_bytes,
             summary: format!(
                 "Checked the list of files, and read {} of {}",
@@ -107,6 +107,15 @@ pub async fn prune(turn: &Turn) -> Ending {
                 text::count(pruned.foreign_snapshots, "snapshot")
             );
         }
+        // While a backup is marked as damaged, every check reads the trees.
+        if pruned.lacks_data
+            && turn.state().vault.in_repository(turn.run.repository).all(|it| it.damage.is_none())
+        {
+            let request = BackupRequest::Check { read_bytes: 0, suspect: None };
+            let check = command(BackupChange::BeginRun { repository: turn.run.repository, request });
+            turn.block_on(propose(&turn.app.raft, check))?;
+            summary += ". The store lacks data that a snapshot needs, so a check has begun";
+        }
         Ok(TurnEnd::Pruned {
             forgotten: digests(records.forgotten.iter().take(IDS_MAX)),
             dropped_packs: digests(records.damaged.intersection(&pruned.removed_files)),
@@ -121,7 +130,7 @@ pub async fn scan(turn: &Turn, writer: Option<WriterId>) -> Ending {
     let scanned = turn.on_thread(move |turn, repository| {
         let (records, listed) = (turn.records(), repository.list(Folder::Snapshots)?);
         let missing = digests(records.backups.iter().filter(|id| !listed.contains_key(id)).take(IDS_MAX));
-        if writer.is_some() && listed.is_empty() && !missing.is_empty() {
+        if listed.is_empty() && !missing.is_empty() {
             return Ok(Err(TurnEnd::Failed(
                 "the store has none of the listed backups. Check that it is complete".to_owned(),
             )));

@@ -255,8 +255,9 @@ fn finish(
 ) -> Result<TurnEnd, Error> {
     let id = writer.finish(|tree, Totals { data_bytes, read_bytes, uploaded_bytes }| {
         let (schedule, content) = (turn.run.schedule.clone(), std::mem::take(&mut description.content));
+        let cluster = turn.state().cluster.as_ref().map(|cluster| cluster.id);
         description.content =
-            Content { schedule, date: save.date, data_bytes, read_bytes, uploaded_bytes, ..content };
+            Content { cluster, schedule, date: save.date, data_bytes, read_bytes, uploaded_bytes, ..content };
         let (path, tags) = match &description.content.vm {
             Some(vm) => (
                 format!("/{}/{}", vm.project, vm.name),

@@ -1,7 +1,7 @@
 //! On the leader, begins the runs that are due and deletes the VMs of finished drills. Apply checks each step again.
 
 use holm_model::backup::Schedule;
-use holm_model::backups::spent_drill_vms;
+use holm_model::backups::{gives_way, running_run, spent_drill_vms};
 use holm_model::command::{BackupChange, PurgeVm, ScheduleCause};
 use holm_model::{Command, Reply, State, Timestamp};
 
@@ -37,8 +37,7 @@ pub async fn run(app: &App) {
 }
 
 fn due(state: &State, schedule: &Schedule, now: Timestamp) -> Option<Command> {
-    let is_running =
-        schedule.last_run.and_then(|id| state.operations.get(&id)).is_some_and(|it| it.is_running());
+    let is_running = running_run(state, schedule).is_some_and(|run| !gives_way(run, now));
     state.vault.repositories[&schedule.repository].writer.filter(|_| !is_running)?;
     let slot = calendar::latest_slot(&schedule.settings, now).filter(|slot| *slot > schedule.last_slot);
     let retry = schedule.retry.as_ref().filter(|retry| retry.at <= now);

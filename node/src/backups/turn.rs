@@ -23,6 +23,8 @@ use crate::ops::{Failure, READ_TIMEOUT, node_name};
 use crate::propose::propose;
 
 pub const BACKOFF: Duration = Duration::from_millis(250);
+/// Reports stay below the size limit of the log with lists of this length.
+pub const IDS_MAX: usize = 10_000;
 
 /// The end of a turn. The error ends it early.
 pub type Ending = Result<TurnEnd, TurnEnd>;
@@ -158,6 +160,14 @@ impl Turn {
         });
     }
 
+    /// Blocks the thread until the window is open, for work that would lose its progress if it ended its turn.
+    pub fn wait_for_window(&self) {
+        while self.is_outside_window() && !self.ended.is_cancelled() {
+            self.show_progress(Step::WaitingForRepository, 0, 0);
+            std::thread::sleep(BACKOFF);
+        }
+    }
+
     /// Whether scheduled work must stop, by the window that the repository has now.
     pub fn is_outside_window(&self) -> bool {
         let published = self.app.raft.state();
@@ -173,11 +183,15 @@ impl Turn {
 
 impl Log for Turn {
     fn accept(&self, added: &[Id], removed: &[Id]) -> Result<(), Error> {
-        let report = match (&self.run.task, added) {
-            (Task::Save(_), [index]) => BackupReport::Index(Digest(index.0)),
-            _ => BackupReport::ReplaceIndexes { added: digests(added), removed: digests(removed) },
-        };
-        self.block_on(self.report(report))?.map_err(|_| Error::Stopped)
+        let send = |report| self.block_on(self.report(report))?.map_err(|_| Error::Stopped);
+        if let (Task::Save(_), [index]) = (&self.run.task, added) {
+            return send(BackupReport::Index(Digest(index.0)));
+        }
+        // The new files come first, so every prefix of these reports leaves a complete index.
+        send(BackupReport::ReplaceIndexes { added: digests(added), removed: Vec::new() })?;
+        removed.chunks(IDS_MAX).try_for_each(|part| {
+            send(BackupReport::ReplaceIndexes { added: Vec::new(), removed: digests(part) })
+        })
     }
 
     fn progress(&self, step: holm_restic::Step, done_bytes: u64, total_bytes: u64) -> Result<(), Error> {

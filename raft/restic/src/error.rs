@@ -12,7 +12,7 @@ pub enum Error {
     Store { action: &'static str, place: String, cause: io::Error },
     #[error("the store is full, so {place} cannot be written ({cause}). Add space to the store")]
     Full { place: String, cause: io::Error },
-    #[error("there is no repository in {0}. Check the location, and that its disk or share is mounted")]
+    #[error("there is no repository in {0}. {advice}", advice = where_to_look(.0))]
     NoRepository(String),
     #[error("{0} is not empty. Choose an empty folder for a new repository")]
     NotEmpty(String),
@@ -57,5 +57,14 @@ impl Error {
     /// Whether the store responded, and its data is wrong or absent.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Missing { .. } | Self::Damaged { .. } | Self::NoChunk(_))
+    }
+}
+
+fn where_to_look(place: &str) -> &'static str {
+    match place.starts_with(holm_store::S3) {
+        true => {
+            "Check the location. If its objects were deleted, --earlier-versions reads them from a versioned bucket"
+        }
+        false => "Check the location, and that its disk or share is mounted",
     }
 }

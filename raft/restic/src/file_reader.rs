@@ -25,6 +25,7 @@ pub struct FileReader {
     /// The offset of each chunk, and the end.
     offsets: Vec<u64>,
     next: usize,
+    in_order: usize,
     recent: VecDeque<(usize, Piece)>,
 }
 
@@ -36,6 +37,7 @@ impl Reader {
             chunks: Vec::new(),
             offsets: vec![0],
             next: 0,
+            in_order: 0,
             recent: VecDeque::new(),
         };
         file.switch_to(snapshot, path).map(|()| file)
@@ -97,7 +99,12 @@ impl FileReader {
                 .and_then(|found| self.recent.remove(found))
             {
                 Some((_, piece)) => piece,
-                None => self.piece(at, AHEAD_AT_RANDOM)?,
+                None => {
+                    // The longer the reads have been in order, the more is fetched ahead.
+                    let is_next = self.recent.front().is_some_and(|(latest, _)| latest + 1 == at);
+                    self.in_order = if is_next { self.in_order + 1 } else { 0 };
+                    self.piece(at, self.in_order.clamp(AHEAD_AT_RANDOM, AHEAD))?
+                }
             };
             let length = (self.offsets[at + 1] - offset).min(buffer.len() as u64) as usize;
             let (part, rest) = buffer.split_at_mut(length);

@@ -30,6 +30,8 @@ pub struct Pruned {
     pub removed_snapshots: usize,
     /// The snapshots that the log does not know. They and their data stay.
     pub foreign_snapshots: usize,
+    /// Whether a snapshot needs data that the store lacks. The index no longer shows that, so a check must read the trees.
+    pub lacks_data: bool,
     pub removed_files: BTreeSet<Id>,
     pub freed_bytes: u64,
     pub stored_bytes: u64,
@@ -83,6 +85,7 @@ pub fn prune(repository: &Repository, records: &Records, repack_bytes: u64, log:
     Ok(Pruned {
         removed_snapshots: doomed_snapshots.len(),
         foreign_snapshots: roots.iter().filter(|(id, _)| !records.backups.contains(id)).count(),
+        lacks_data: !needs.is_complete,
         removed_files: packs.into_iter().chain(removed).collect(),
         freed_bytes: before_bytes.saturating_sub(stored_bytes),
         stored_bytes,
@@ -135,7 +138,7 @@ fn find_needs(
         Ok(needs)
     };
     match walk_all(reader, tick) {
-        Ok(needs) if needs.is_complete => return Ok((needs, BTreeSet::new())),
+        Ok(needs) if needs.is_complete && !needs.has_damage => return Ok((needs, BTreeSet::new())),
         Ok(_) | Err(Error::UnknownNeeds { .. }) => {}
         Err(error) => return Err(error),
     }
@@ -165,19 +168,26 @@ fn repack(
     for group in moving.chunk_by(|a, b| a.pack == b.pack) {
         tick(done_bytes, total_bytes)?;
         let ids: Vec<Id> = group.iter().map(|at| at.blob.id).collect();
-        // The second pass finds the download in memory.
-        for is_copying in [false, true] {
-            let mut blobs = group.iter().enumerate();
-            let read = blobs.try_for_each(|(n, at)| {
-                let plain = reader.blob(at.blob.kind, at.blob.id, &ids[n + 1..])?;
-                if is_copying { uploader.put(at.blob.kind, at.blob.id, &plain) } else { Ok(()) }
-            });
-            match read {
-                Err(error) if error.is_damage() => {
-                    fates[group[0].pack as usize] = Fate::Keep;
-                    break;
-                }
-                read => read?,
+        let mut is_readable = Vec::new();
+        for (n, at) in group.iter().enumerate() {
+            match reader.blob(at.blob.kind, at.blob.id, &ids[n + 1..]) {
+                Err(error) if error.is_damage() => is_readable.push(false),
+                read => is_readable.push(read.map(|_| true)?),
+            }
+        }
+        let stays = is_readable.contains(&false);
+        if stays {
+            fates[group[0].pack as usize] = Fate::Keep;
+        }
+        // This pass finds the download in memory.
+        for (n, at) in group.iter().enumerate().filter(|(n, _)| is_readable[*n]) {
+            // Another copy may be the only good one, and its pack is about to be deleted.
+            if !stays || reader.index.find(at.blob.kind, at.blob.id).len() > 1 {
+                uploader.put(
+                    at.blob.kind,
+                    at.blob.id,
+                    &reader.blob(at.blob.kind, at.blob.id, &ids[n + 1..])?,
+                )?;
             }
         }
         done_bytes += group.iter().map(|at| u64::from(at.blob.length)).sum::<u64>();

@@ -59,6 +59,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("omitted_vm", "VM {vm}: {cause}"),
     ("omitted_state", "the cluster state: {cause}"),
     ("omitted_vm_for_store", "VM {vm}"),
+    ("omitted_unfinished_vm", "VM {vm}, which needs more than a day. The next run continues with it"),
     ("omitted_state_for_store", "the cluster state"),
     ("user_backup", "backup {backup}"),
     ("omitted_part", "of VM {vm}, {part}"),
@@ -69,7 +70,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "alert_backups_failed",
-        "backups to repository {name} are failing: {cause}. Run `holm backup repository show {name}`",
+        "backups to repository {name} are failing: {cause}. After you have fixed the cause, test with `holm backup create --all \
+         --repository {name}`",
     ),
     (
         "alert_prune_failed",
@@ -82,7 +84,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "alert_check_failed",
-        "the check of repository {name} failed: {cause}. Run `holm backup repository show {name}`",
+        "the check of repository {name} failed: {cause}. After the repair, run `holm backup check --repository {name}`",
     ),
     (
         "alert_check_overdue",
@@ -92,7 +94,10 @@ pub const TEXTS: &[(&str, &str)] = &[
         "alert_drill_overdue",
         "the drill of backup schedule {name} is overdue. Run `holm backup schedule show {name}`",
     ),
-    ("alert_drill_failed", "the drill of VM {vm} failed: {cause}. Repeat it with `holm backup drill {vm}`"),
+    (
+        "alert_drill_failed",
+        "the drill of VM {vm} failed: {cause}. Repeat it with `holm backup drill {vm}`, or give the VM the tag no-drill",
+    ),
     (
         "alert_vm_backup_failed",
         "the backup of VM {vm} to repository {repository} failed: {cause}. Repeat it with `holm backup create {vm} \
@@ -101,5 +106,5 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("alert_repository_recovered", "this problem of backup repository {name} has cleared"),
     ("alert_repository_deleted", "backup repository {name} was removed from the cluster"),
     ("alert_backups_not_failing", "the backups of VM {vm} are no longer failing"),
-    ("alert_drills_not_failing", "VM {vm} has passed its drill"),
+    ("alert_drills_not_failing", "the drills of VM {vm} are no longer failing"),
 ];

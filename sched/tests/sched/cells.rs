@@ -34,6 +34,7 @@ fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> Report
         cell,
         up: true,
         summary: Some(CellSummary {
+            backups: None,
             nodes: 2,
             nodes_up: 2,
             zones: BTreeMap::from([("bow".into(), zone)]),

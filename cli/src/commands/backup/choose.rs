@@ -52,7 +52,8 @@ pub fn newest_intact(mut backups: Vec<Backup>) -> Result<Backup, Error> {
                 "all backups of this VM are damaged: {}",
                 backups[0].damage.as_deref().unwrap_or_default()
             ),
-            hint: Some("bring the lost files back, and run `holm backup check --read-all`".to_owned()),
+            hint: Some("if the VM still has the data, `holm backup create VM` uploads it again. Otherwise bring the lost files back. Then \
+                 run `holm backup check --read-all`".to_owned()),
         });
     };
     for skipped in backups

@@ -34,9 +34,7 @@ pub fn run(global: &Global, typed: &Recover) -> Result<(), Error> {
     };
     let passphrase = ask(typed.passphrase_file.as_deref(), false)?;
     let failed = |error: holm_restic::Error| {
-        let may_be_deleted = !typed.earlier_versions
-            && typed.location.starts_with(S3)
-            && (error.is_damage() || matches!(error, holm_restic::Error::NoRepository(_)));
+        let may_be_deleted = !typed.earlier_versions && typed.location.starts_with(S3) && error.is_damage();
         let hint = may_be_deleted
             .then(|| "if objects were deleted from a versioned bucket, add --earlier-versions".to_owned());
         Error::Failed { detail: error.to_string(), hint }
@@ -45,7 +43,10 @@ pub fn run(global: &Global, typed: &Recover) -> Result<(), Error> {
     let mut last_error = None;
     for (id, snapshot) in states(&repository, typed.backup.as_deref()).map_err(failed)? {
         match Reader::new(&repository).and_then(|reader| reader.open(id, STATE_FILE)?.read_to_end()) {
-            Ok(state) => return save(global, typed, &state, &snapshot, &passphrase),
+            Ok(state) => {
+                output::note(&format!("using backup {} of {}", id.short(), snapshot.time));
+                return save(global, typed, &state, &snapshot, &passphrase);
+            }
             Err(error) if error.is_damage() => {
                 output::note(&format!(
                     "warning: skipped backup {} from {}: {error}",

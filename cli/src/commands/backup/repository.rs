@@ -15,7 +15,7 @@ use crate::commands::Context;
 use crate::commands::cluster::backup::ask;
 use crate::commands::operation::wait::until_succeeded;
 use crate::error::Error;
-use crate::output::record::backups::{RecoverySheet, protection_warning};
+use crate::output::record::backups::{RecoverySheet, bandwidth, hours, protection_warning};
 use crate::output::record::operation::summary;
 use crate::output::{self, Record};
 use crate::store;
@@ -126,7 +126,10 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
     if typed.credentials {
         output::warn(protection_warning(&changed).as_slice());
     }
-    let result = if typed.test_passphrase { "opens with this passphrase" } else { "changed" };
+    let result = match typed.test_passphrase {
+        true => "opens with this passphrase".to_owned(),
+        false => format!("changed. Bandwidth: {}. Window: {}", bandwidth(&changed), hours(&changed)),
+    };
     cx.output.done(&changed, &format!("repository {} {result}", changed.name))
 }
 

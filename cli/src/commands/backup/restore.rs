@@ -74,6 +74,18 @@ async fn all(cx: &Context, typed: &Restore) -> Result<(), Error> {
             by_vm.entry(key).or_default().push(backup.clone());
         }
     }
+    let mut deleted = BTreeMap::new();
+    for backup in backups.iter().filter(|backup| backup.vm_was_deleted) {
+        let key = backup.project.clone().zip(backup.vm.clone()).unwrap_or_default();
+        if !by_vm.contains_key(&key) && !vms.iter().any(|vm| (&vm.project, &vm.name) == (&key.0, &key.1)) {
+            deleted.insert(name_among_all(&key.0, &key.1), key);
+        }
+    }
+    for (shown, (project, name)) in deleted {
+        output::note(&format!(
+            "warning: skipped VM {shown}, which was deleted. To get it back, run `holm backup restore {name} --project {project}`"
+        ));
+    }
     let (mut restored, mut failed) = (0, Vec::new());
     for vm in
         vms.iter().filter(|vm| is_lost(vm) && !by_vm.contains_key(&(vm.project.clone(), vm.name.clone())))
@@ -104,7 +116,7 @@ async fn all(cx: &Context, typed: &Restore) -> Result<(), Error> {
     }
     let done = format!("restored {}", text::count(restored, "VM"));
     if failed.is_empty() {
-        cx.output.tell(&format!("{done}. No other VM with a backup is missing"));
+        cx.output.tell(&format!("{done}. No other VM has lost its node"));
         return Ok(());
     }
     let hint = Some("fix the causes above, and repeat this command".to_owned());

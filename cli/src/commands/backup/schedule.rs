@@ -1,6 +1,6 @@
 //! `holm backup schedule …`
 
-use holm_api::backups::{BackupSchedule, CreateBackupSchedule, Retention};
+use holm_api::backups::{BackupRepository, BackupSchedule, CreateBackupSchedule, Retention};
 use holm_api::{Deleted, ListQuery, Operation};
 use hyper::Method;
 
@@ -10,7 +10,8 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::power::seconds;
 use crate::error::Error;
-use crate::output::record::backups::{kept, times};
+use crate::output;
+use crate::output::record::backups::{hours, kept, scope, times};
 use crate::output::record::operation::summary;
 
 const COLLECTION: &str = "backup-schedules";
@@ -53,9 +54,33 @@ async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
         drill_every_s: drill_every_s.or(typed.no_drills.then_some(0)),
         replace: typed.replace,
     };
+    let old: Option<BackupSchedule> = match body.replace {
+        true => cx.client.find(&path::of(COLLECTION, &body.name, "")?).await?,
+        false => None,
+    };
     let it: BackupSchedule = cx.client.write(Method::POST, "/v1/backup-schedules", &body, LOOK).await?;
-    let (name, at, keep) = (&it.name, times(&it), kept(it.keep));
-    cx.output.done(&it, &format!("schedule {name} runs at {at}, and keeps {keep}. To run it now, use `holm backup schedule run {name}`"))
+    if let Some(old) = old.filter(|old| keeps_less(it.keep, old.keep)) {
+        output::note(&format!(
+            "warning: the schedule kept {} before. The backups beyond the new numbers expire in its next run",
+            kept(old.keep)
+        ));
+    }
+    let repository: BackupRepository =
+        cx.client.get(&path::of("backup-repositories", &it.repository, "")?).await?;
+    let window = repository
+        .window
+        .as_ref()
+        .map(|_| format!(" It works only within the repository's window, {}.", hours(&repository)));
+    let (name, at, keep, vms, window) =
+        (&it.name, times(&it), kept(it.keep), scope(&it), window.unwrap_or_default());
+    cx.output.done(
+        &it,
+        &format!("schedule {name} runs at {at}, and keeps {keep}. VMs: {vms}.{window} To run it now, use `holm backup schedule run {name}`"),
+    )
+}
+
+fn keeps_less(new: Retention, old: Retention) -> bool {
+    new.last < old.last || new.daily < old.daily || new.weekly < old.weekly || new.monthly < old.monthly
 }
 
 async fn show(cx: &Context, name: &str) -> Result<(), Error> {

@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use holm_api::backups::{BackupRepository, BackupStatus};
 use holm_api::check::{NodeResponse, Observations};
 use holm_api::{
-    AccessMode, AccessStatus, Checkpoint, Cluster, Code, ListQuery, Node, ReadQuery, SchedulerPolicy, Vm,
-    VmListQuery,
+    AccessMode, AccessStatus, Checkpoint, Cluster, Code, ListQuery, Node, ProjectListQuery, ReadQuery,
+    SchedulerPolicy, Vm, VmListQuery,
 };
 use tokio::time::sleep;
 
@@ -57,8 +58,7 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         // Earlier releases have no cells, and a token of one project may not read them.
         cells: client.list("/v1/cells", &stale).await.unwrap_or_default(),
         alert_targets: client.list("/v1/alert-targets", &stale).await.unwrap_or_default(),
-        // The node reports these in its own check, which needs a quorum as backups do.
-        backup_problems: Vec::new(),
+        backup_problems: backup_problems(client).await,
     };
     // A node takes that long to report that it has no leader; repeating the question would not help.
     let once = Client::new(client.endpoints().to_vec()).with_retry_limit(LIMIT);
@@ -100,6 +100,24 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         .collect();
     observed.checkpoints = checkpoints(reachable).await;
     Ok(observed)
+}
+
+/// Earlier releases have no repositories.
+async fn backup_problems(client: &Client) -> Vec<String> {
+    let consistency = holm_api::Consistency::Stale;
+    let query = ListQuery { consistency, ..ListQuery::default() };
+    let repositories: Vec<BackupRepository> =
+        client.list("/v1/backup-repositories", &query).await.unwrap_or_default();
+    if repositories.is_empty() {
+        return Vec::new();
+    }
+    let query = ProjectListQuery { consistency, all_projects: true, ..ProjectListQuery::default() };
+    let vms: Vec<BackupStatus> = client.list("/v1/backup-status", &query).await.unwrap_or_default();
+    repositories
+        .into_iter()
+        .flat_map(|it| it.problems)
+        .chain(vms.into_iter().flat_map(|vm| vm.problems))
+        .collect()
 }
 
 /// Every node's own answer, by name.

@@ -29,8 +29,8 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let lost = match lost.as_slice() {
         [] => String::new(),
         names => format!(
-            ". These VMs lost their disks: {}. Use `holm vm start` to rebuild a VM from its image, or `holm \
-             vm restore` to restore a backup",
+            ". These VMs lost their disks: {}. Use `holm backup restore --all` or `holm vm restore` to restore their \
+             backups, or `holm vm start` to rebuild a VM from its image",
             names.join(", ")
         ),
     };

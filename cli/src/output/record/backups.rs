@@ -33,6 +33,7 @@ impl Record for Backup {
     fn row(&self, _: Now) -> Vec<String> {
         let status = match (&self.damage, self.left_out.is_empty()) {
             (Some(_), _) => "damaged",
+            (None, _) if self.store_unreadable => "unknown",
             (None, false) => "partial",
             (None, true) => "ok",
         };
@@ -68,9 +69,14 @@ impl Record for Backup {
 
     fn footer(backups: &[Self]) -> Vec<String> {
         let is_marked = backups.iter().any(|backup| backup.damage.is_some() || !backup.left_out.is_empty());
-        Vec::from_iter(
-            is_marked.then(|| "`holm backup show ID` explains why a backup is partial or damaged".to_owned()),
-        )
+        let hints = [
+            (is_marked, "`holm backup show ID` explains why a backup is partial or damaged"),
+            (
+                backups.iter().any(|backup| backup.store_unreadable),
+                "The latest check could not read a repository. `holm backup repository list` has the cause",
+            ),
+        ];
+        hints.into_iter().filter(|(applies, _)| *applies).map(|(_, hint)| hint.to_owned()).collect()
     }
 }
 
@@ -115,6 +121,19 @@ fn access(repository: &BackupRepository) -> &'static str {
     }
 }
 
+pub fn bandwidth(repository: &BackupRepository) -> String {
+    repository.bandwidth_bytes_per_s.map_or_else(|| "unlimited".to_owned(), text::rate)
+}
+
+/// The repository's window.
+pub fn hours(repository: &BackupRepository) -> String {
+    let window = repository.window.as_ref();
+    window.map_or_else(
+        || "any time".to_owned(),
+        |it| format!("{}-{} {}", it.from, it.to, it.time_zone.as_deref().unwrap_or("UTC")),
+    )
+}
+
 /// Why a thief of the credentials could destroy the backups.
 pub fn protection_warning(repository: &BackupRepository) -> Option<String> {
     let cause = match repository.protection? {
@@ -151,10 +170,6 @@ impl Record for BackupRepository {
         let mut fields = vec![field("Name", &self.name), field("Location", &self.location)];
         fields.extend(self.endpoint.iter().map(|endpoint| field("Endpoint", endpoint)));
         fields.extend(self.region.iter().map(|region| field("Region", region)));
-        let window = self
-            .window
-            .as_ref()
-            .map(|it| format!("{}-{} {}", it.from, it.to, it.time_zone.as_deref().unwrap_or("UTC")));
         let protection = match self.protection {
             Some(Protection::Protected) => "the credentials cannot delete versions",
             Some(Protection::NotVersioned) => "none, because the bucket has no versioning",
@@ -164,8 +179,8 @@ impl Record for BackupRepository {
         fields.extend([
             field("Access", access(self)),
             field("Protection", protection),
-            field("Bandwidth", self.bandwidth_bytes_per_s.map_or_else(|| "unlimited".to_owned(), text::rate)),
-            field("Window", window.as_deref().unwrap_or("any time")),
+            field("Bandwidth", bandwidth(self)),
+            field("Window", hours(self)),
             field("Backups", format!("{}, of which {} damaged", self.backups, self.damaged_backups)),
             field("Size", or_dash(self.stored_bytes.map(text::bytes))),
             field("Checked", ago(now, self.checked_at.as_ref())),
@@ -217,12 +232,18 @@ impl Record for RecoverySheet {
                 "  export AWS_ENDPOINT_URL={endpoint} AWS_REGION={region}\n  export AWS_ACCESS_KEY_ID=KEY AWS_SECRET_ACCESS_KEY=SECRET\n"
             );
         }
+        let versions = if endpoint.is_some() {
+            "\nIf the objects were deleted, add --earlier-versions to the first `holm` command.\n"
+        } else {
+            ""
+        };
         fields.push(field("Passphrase", self.passphrase.as_deref().unwrap_or("the one in your file")));
         format!(
             "Holm recovery sheet\n\n{}\nPrint this sheet, and keep it away from the site. Holm cannot show the passphrase again.\n\
              After the loss of all nodes, install Holm on a new machine, and run:\n\n\
              {variables}  holm backup recover {} --to cluster.holm\n  holmd init --restore cluster.holm --name NEW_NAME --address ADDRESS --start\n  \
-             holm node remove OLD_NODE --confirm-node-off    # for each old node\n  holm backup restore --all\n  holm backup repository take-over {name}\n",
+             holm node token create                          # for each further machine\n  \
+             holm node remove OLD_NODE --confirm-node-off    # for each old node\n  holm backup restore --all\n  holm backup repository take-over {name}\n{versions}",
             table::fields(&fields),
             shell_word(location),
         )
@@ -243,7 +264,7 @@ pub fn kept(Retention { last, daily, weekly, monthly }: Retention) -> String {
         .join(", ")
 }
 
-fn scope(schedule: &BackupSchedule) -> String {
+pub fn scope(schedule: &BackupSchedule) -> String {
     match (&schedule.vms[..], &schedule.project) {
         ([], None) => "all".to_owned(),
         ([], Some(project)) => format!("all of project {project}"),

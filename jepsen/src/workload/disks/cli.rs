@@ -19,11 +19,18 @@ impl Cli {
     /// # Errors
     /// The command's error output, if it does not exit with 0.
     pub async fn run(&self, words: &[impl AsRef<str>]) -> Result<(), String> {
+        self.output(words).await.map(drop)
+    }
+
+    /// As [`Cli::run`], and returns the standard output.
+    pub(super) async fn output(&self, words: &[impl AsRef<str>]) -> Result<String, String> {
         let mut command = Command::new(&self.program);
         command.args(words.iter().map(AsRef::as_ref)).env("HOLM_ENDPOINTS", &self.endpoints);
         command.env_remove("HOLM_PROJECT").stdin(Stdio::null()).kill_on_drop(true);
         match tokio::time::timeout(LIMIT, command.output()).await {
-            Ok(Ok(output)) if output.status.success() => Ok(()),
+            Ok(Ok(output)) if output.status.success() => {
+                Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+            }
             Ok(Ok(output)) => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
             Ok(Err(error)) => Err(format!("cannot run holm: {error}")),
             Err(_) => Err(format!("holm did not end within {} s", LIMIT.as_secs())),

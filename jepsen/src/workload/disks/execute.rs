@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::{Clients, files};
+use super::{Clients, files, repository};
 use crate::harness::Client;
 use crate::harness::client::Call as Request;
 use crate::history::Outcome;
@@ -97,6 +97,11 @@ async fn back_up(clients: &Clients, vm: &str, backup: &str) -> Outcome<Option<Sa
     if let Err(error) = std::fs::create_dir_all(&place) {
         return failure("not_sent", error.to_string());
     }
+    if repository::takes(backup).await {
+        return repository::back_up(clients, vm, &place)
+            .await
+            .map_or_else(|detail| failure("failed", detail), Outcome::Ok);
+    }
     match clients.cli.run(&["vm", "backup", vm, "--to", &place.to_string_lossy()]).await {
         Ok(()) => {
             Outcome::Ok(files::read_backup(&place).inspect_err(|error| eprintln!("{backup}: {error:#}")).ok())
@@ -165,12 +170,19 @@ impl Session<'_> {
 
     /// A restore that fails may have replaced the disks first. It is abandoned, as the manual advises.
     async fn restore(&mut self, backup: &str, vm: &str, options: &[&str]) -> Outcome<Option<Saved>> {
-        let folder = match files::backup_folder(&self.clients.backups.join(backup)) {
-            Ok(folder) => folder.to_string_lossy().into_owned(),
-            Err(error) => return failure("not_sent", format!("{error:#}")),
+        let place = self.clients.backups.join(backup);
+        let source = match repository::id_in(self.clients, &place).await {
+            Some(id) => id.map(|id| ("backup", id)),
+            None => files::backup_folder(&place)
+                .map(|folder| ("vm", folder.to_string_lossy().into_owned()))
+                .map_err(|error| format!("{error:#}")),
+        };
+        let (noun, source) = match source {
+            Ok(source) => source,
+            Err(detail) => return failure("not_sent", detail),
         };
         let result =
-            self.clients.cli.run(&[&["vm", "restore", &folder, "--name", vm], options].concat()).await;
+            self.clients.cli.run(&[&[noun, "restore", &source, "--name", vm], options].concat()).await;
         let Err(detail) = result else { return Outcome::Ok(None) };
         let began = Instant::now();
         while began.elapsed() < LIMIT {

@@ -30,7 +30,9 @@ impl Storage {
 
     /// The names and sizes of all files.
     pub fn list(&self) -> Vec<(String, u64)> {
-        self.0.iter().flat_map(|(node, dir)| list(dir, node)).collect()
+        let files = self.0.iter().flat_map(|(node, dir)| list(dir, node));
+        // A node removes these caches by itself, some seconds after their disks.
+        files.filter(|(file, _)| !file.contains("/backup-baselines/")).collect()
     }
 
     /// All disk files with their contents, by name.
@@ -123,6 +125,21 @@ pub(super) fn read_backup(place: &Path) -> Result<Saved> {
     for (number, volume) in (1..).zip(record["volumes"].as_array().into_iter().flatten()) {
         let serial = volume["serial"].as_str().context("a volume has no serial number")?;
         saved.volumes.insert(serial.to_owned(), unpack(&folder.join(format!("volume-{number}.raw.zst")))?);
+    }
+    Ok(saved)
+}
+
+/// Reads a snapshot that restic has restored to `folder`.
+pub(super) fn read_snapshot(folder: &Path) -> Result<Saved> {
+    let record: Value = serde_json::from_slice(&fs::read(folder.join("vm.json"))?)?;
+    let disk = |name: &str| {
+        let path = folder.join("disks").join(name);
+        anyhow::Ok(Disk::new(path.metadata()?.len() / GIB, Some(read_disk(&path)?)))
+    };
+    let mut saved = Saved { root: disk("root.raw")?, ..Saved::default() };
+    for (number, volume) in (1..).zip(record["volumes"].as_array().into_iter().flatten()) {
+        let serial = volume["serial"].as_str().context("a volume has no serial number")?;
+        saved.volumes.insert(serial.to_owned(), disk(&format!("volume-{number}.raw"))?);
     }
     Ok(saved)
 }

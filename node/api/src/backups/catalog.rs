@@ -34,6 +34,8 @@ pub struct Backup {
     pub left_out: Vec<String>,
     /// Why the latest check found that it cannot be restored.
     pub damage: Option<String>,
+    /// Whether the latest check could not read the repository, so that the state of the backup is unknown.
+    pub store_unreadable: bool,
 }
 
 impl Backup {

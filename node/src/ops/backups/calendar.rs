@@ -16,7 +16,7 @@ pub fn parse_minute(field: &str, text: &str) -> Result<u16> {
         .map(|(hour, minute)| (number(hour), number(minute).filter(|_| minute.len() == 2)))
     {
         Some((Some(hour @ 0..24), Some(minute @ 0..60))) => Ok(hour * 60 + minute),
-        _ => Err(Failure::invalid(field, "must be a time of day from 00:00 to 23:59")),
+        _ => Err(Failure::invalid(field, "must be a time of day in the form HH:MM, from 00:00 to 23:59")),
     }
 }
 

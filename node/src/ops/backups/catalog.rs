@@ -29,7 +29,7 @@ pub fn find<'a>(state: &'a State, project: &Project, reference: &str) -> Result<
     let matches = state.vault.catalog.values().filter(|backup| {
         prefix.len() >= PREFIX_MIN
             && repository.is_none_or(|id| id == Some(backup.repository))
-            && is_visible(project, backup)
+            && is_visible(state, project, backup)
             && backup.id.to_string().starts_with(&prefix)
     });
     let matches: Vec<_> = matches.collect();
@@ -47,8 +47,11 @@ pub fn find<'a>(state: &'a State, project: &Project, reference: &str) -> Result<
     best.ok_or_else(|| Failure::not_found(Kind::Backup, reference))
 }
 
-fn is_visible(project: &Project, backup: &Backup) -> bool {
-    !project.is_only() || backup.content.vm.as_ref().is_some_and(|vm| vm.project == project.name())
+/// Another cluster's project of the same name belongs to other people.
+fn is_visible(state: &State, project: &Project, backup: &Backup) -> bool {
+    let is_local = backup.content.cluster == state.cluster.as_ref().map(|cluster| cluster.id);
+    !project.is_only()
+        || is_local && backup.content.vm.as_ref().is_some_and(|vm| vm.project == project.name())
 }
 
 /// The backups that match `query`. A VM's name also matches its backups from before a rename or a restore.
@@ -78,7 +81,7 @@ pub fn list<'a>(state: &'a State, project: &Project, query: &BackupListQuery) ->
     };
     let matches = state.vault.catalog.values().filter(|backup| {
         repository.is_none_or(|it| it.id == backup.repository)
-            && is_visible(project, backup)
+            && is_visible(state, project, backup)
             && backup.content.vm.as_ref().map_or(query.all_projects && query.vm.is_none(), is_wanted)
     });
     Ok(matches.collect())

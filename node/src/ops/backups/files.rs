@@ -1,16 +1,18 @@
 //! Reads parts of a backup for a client: the VM's settings, its images, and single files of its guest.
 
+use std::cell::Cell;
 use std::io::{self, Read};
+use std::rc::Rc;
 
 use bytes::Bytes;
-use futures::{FutureExt, StreamExt};
+use futures::StreamExt;
 use holm_api::backups::BackupFileQuery;
 use holm_api::{Code, VmBackup};
 use holm_model::access::AccessRole;
 use holm_model::backup::Backup;
 use holm_model::{Kind, codes, limits};
-use holm_restic::{Error, FileReader, Id, Piece, Reader};
-use holm_vmm::disk_image::guest_files::{self, Found};
+use holm_restic::{Error, Id, Reader};
+use holm_vmm::disk_image::guest_files::{self, Found, ReadAt};
 use holm_wording::Worded;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
@@ -61,9 +63,8 @@ pub async fn record(app: &App, backup: &Backup) -> Result<VmBackup> {
 }
 
 pub async fn image(app: &Shared, backup: &Backup, sha256: &str) -> Result<Download> {
-    download(app, backup, layout::image(sha256), |file| {
-        let bytes = file.file_bytes();
-        Ok(Found::File { bytes, content: Box::new(Sequential { file, rest: io::Cursor::default() }) })
+    download(app, backup, layout::image(sha256), |bytes, read_at| {
+        Ok(Found::File { bytes, content: Box::new(Sequential { read_at, offset: 0 }) })
     })
     .await
 }
@@ -91,12 +92,11 @@ pub async fn guest_file(app: &Shared, backup: &Backup, query: &BackupFileQuery) 
         backup.short_id(),
         record.vm.name
     );
-    download(app, backup, disk, move |mut file| {
-        let disk_bytes = file.file_bytes();
-        let read_at = Box::new(move |offset, buffer: &mut [u8]| file.read_at(offset, buffer).map_err(io::Error::other));
+    download(app, backup, disk, move |disk_bytes, read_at| {
         guest_files::find(read_at, disk_bytes, &path, &scratch).map_err(|error| match error {
             guest_files::Error::NotFound => Failure::new(Code::NotFound, format!("{path}: {error}")).hint(format!(
-                "give the path within its own file system, and add --volume for a volume. For LVM and other file systems, {copy}"
+                "check the spelling, or give a directory to list it. A path counts from the root of its own file system, and a volume needs \
+                 --volume. For LVM and other file systems, {copy}"
             )),
             error => Failure::new(Code::WrongState, error.to_string()).hint(copy),
         })
@@ -104,89 +104,88 @@ pub async fn guest_file(app: &Shared, backup: &Backup, query: &BackupFileQuery) 
     .await
 }
 
-/// Opens the file `path` of the snapshot on a thread, and streams what `choose` makes of it.
+/// Opens the file `path` of the snapshot on a thread, and streams what `choose` makes of its size and its bytes.
 async fn download(
     app: &Shared,
     backup: &Backup,
     path: String,
-    choose: impl FnOnce(FileReader) -> Result<Found> + Send + 'static,
+    choose: impl FnOnce(u64, ReadAt) -> Result<Found> + Send + 'static,
 ) -> Result<Download> {
     let busy = |_| {
         Failure::new(Code::WrongState, "this node is already reading four backups for clients")
             .hint("try again later")
     };
     let permit = READERS.try_acquire().map_err(busy)?;
-    let (connection, id) =
-        (Connection::of(app, &app.raft.state().state, backup.repository, false)?, Id(backup.id.0));
-    let cancel = connection.cancel_on_drop();
+    let (app, repository, id) = (app.clone(), backup.repository, Id(backup.id.0));
+    let connection = Connection::of(&app, &app.raft.state().state, repository, false)?;
+    let (cancel, stopping) = (connection.cancel_on_drop(), app.stopping.clone().cancelled_owned());
     let ((head_sender, head), (parts, mut receiver)) = (oneshot::channel(), mpsc::channel(4));
     let reading = on_thread(move || {
-        let _permit = permit;
-        let (is_directory, bytes, content): (_, _, Box<dyn Read>) =
-            match choose(Reader::new(&connection.open()?)?.open(id, &path)?) {
-                Ok(Found::File { bytes, content }) => (false, bytes, content),
-                Ok(Found::Directory(names)) => {
-                    let text: String = names.into_iter().map(|name| name + "\n").collect();
-                    (true, text.len() as u64, Box::new(io::Cursor::new(text)))
-                }
-                Err(failure) => return Ok(Some(failure)),
-            };
-        if head_sender.send((is_directory, bytes)).is_ok() {
-            send(content.take(bytes), &parts);
-        }
-        Ok::<_, Error>(None)
+        let (_permit, mut file) = (permit, Reader::new(&connection.open()?)?.open(id, &path)?);
+        // The file system's reader keeps only the text of an error.
+        let (bytes, cause) = (file.file_bytes(), Rc::new(Cell::new(None)));
+        let kept = Rc::clone(&cause);
+        let read_at = move |offset, buffer: &mut [u8]| {
+            file.read_at(offset, buffer).map_err(|error| {
+                let text = error.to_string();
+                kept.set(Some(error));
+                io::Error::other(text)
+            })
+        };
+        let sent = choose(bytes, Box::new(read_at)).map(|found| send(found, head_sender, &parts));
+        cause.take().map_or(Ok(sent), Err)
     });
-    // A short file may be read completely before its head is received.
-    let mut reading =
-        Box::pin(reading.map(|ended| Some(ended).filter(|ended| !matches!(ended, Ok(Ok(None))))));
-    let (is_directory, bytes) = tokio::select! {
-        Ok(head) = head => head,
-        Some(ended) = &mut reading => return Err(match ended? {
-            Ok(failure) => failure.unwrap_or_else(|| Failure::new(Code::Internal, "the file was not opened")),
-            Err(error @ Error::NoFile(_)) => Failure::new(Code::NotFound, error.to_string()),
-            Err(error) => report_damage(app, backup.repository, &error).await,
-        }),
+    // It outlives the response, so that damage in the middle of a file is reported too.
+    let ended = holm_vmm::task::spawn(async move {
+        match reading.await? {
+            Ok(sent) => sent,
+            Err(error @ Error::NoFile(_)) => Err(Failure::new(Code::NotFound, error.to_string())),
+            Err(error) => Err(report_damage(&app, repository, &error).await),
+        }
+    });
+    let Ok((is_directory, bytes)) = head.await else {
+        let failure = ended.await.ok().and_then(Result::err);
+        return Err(failure.unwrap_or_else(|| Failure::new(Code::Internal, "the file was not opened")));
     };
     let content = futures::stream::poll_fn(move |cx| {
         let _ = &cancel;
         receiver.poll_recv(cx)
     });
-    Ok(Download {
-        is_directory,
-        bytes,
-        content: content.take_until(app.stopping.clone().cancelled_owned()).boxed(),
-    })
+    Ok(Download { is_directory, bytes, content: content.take_until(stopping).boxed() })
 }
 
-fn send(mut content: impl Read, parts: &mpsc::Sender<io::Result<Bytes>>) {
-    loop {
+/// Sends whether it is a directory and its size, and then its content.
+fn send(found: Found, head: oneshot::Sender<(bool, u64)>, parts: &mpsc::Sender<io::Result<Bytes>>) {
+    let (is_directory, bytes, content): (_, _, Box<dyn Read>) = match found {
+        Found::File { bytes, content } => (false, bytes, content),
+        Found::Directory(names) => {
+            let text: String = names.into_iter().map(|name| name + "\n").collect();
+            (true, text.len() as u64, Box::new(io::Cursor::new(text)))
+        }
+    };
+    let (mut content, mut is_wanted) = (content.take(bytes), head.send((is_directory, bytes)).is_ok());
+    while is_wanted {
         let mut part = Vec::new();
-        match content.by_ref().take(PART_BYTES).read_to_end(&mut part) {
-            Ok(0) => return,
-            Ok(_) if parts.blocking_send(Ok(part.into())).is_ok() => {}
-            Ok(_) => return,
+        is_wanted = match content.by_ref().take(PART_BYTES).read_to_end(&mut part) {
+            Ok(length) => length > 0 && parts.blocking_send(Ok(part.into())).is_ok(),
             Err(error) => {
                 tracing::warn!(%error, "a file could not be read from a backup");
                 return drop(parts.blocking_send(Err(error)));
             }
-        }
+        };
     }
 }
 
+/// Reads on beyond the end of the file, so the caller must limit it.
 struct Sequential {
-    file: FileReader,
-    rest: io::Cursor<Vec<u8>>,
+    read_at: ReadAt,
+    offset: u64,
 }
 
 impl Read for Sequential {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.rest.position() == self.rest.get_ref().len() as u64 {
-            self.rest = io::Cursor::new(match self.file.next_piece().map_err(io::Error::other)? {
-                Some(Piece::Data(bytes)) => bytes,
-                Some(Piece::Zeros(length)) => vec![0; length as usize],
-                None => Vec::new(),
-            });
-        }
-        self.rest.read(buffer)
+        (self.read_at)(self.offset, buffer)?;
+        self.offset += buffer.len() as u64;
+        Ok(buffer.len())
     }
 }

@@ -81,6 +81,7 @@ pub fn backup(state: &State, it: &Backup) -> api::Backup {
         uploaded_bytes: content.uploaded_bytes,
         left_out: content.left_out.clone(),
         damage: it.damage.clone(),
+        store_unreadable: repository.problems.is_unreadable,
     }
 }
 
@@ -100,7 +101,7 @@ pub fn status(state: &State, vm: &Vm) -> api::BackupStatus {
     }
 }
 
-/// The problems that raise alerts, for `holm check` in a cluster without an alert target too.
+/// The problems that raise alerts, for the health check of a cluster without an alert target too.
 pub fn all_problems(state: &State, now: Timestamp) -> Vec<String> {
     let of_vms = state.vault.results.keys().flat_map(|vm| vm_problems(state, &state.vms[vm]));
     state

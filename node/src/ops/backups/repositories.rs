@@ -5,11 +5,11 @@ use holm_api::backups::{
     BackupWindow, CreateBackupRepository, PASSPHRASE_MIN, PatchBackupRepository, S3Settings,
 };
 use holm_model::access::AccessRole;
-use holm_model::backup::{Bucket, Limits, Location, TimeWindow};
-use holm_model::command::{BackupChange, BackupRequest, NewRepository};
+use holm_model::backup::{Bucket, Limits, Location, TimeWindow, VERSION};
+use holm_model::command::{BackupChange, BackupRequest, NewRepository, RaiseVersion};
 use holm_model::reply::Kind;
 use holm_model::secret::{Digest, Secret};
-use holm_model::{Reply, RepositoryId, WriterId, limits};
+use holm_model::{Command, Reply, RepositoryId, WriterId, limits};
 use holm_restic::{Error, Folder, Repository};
 use holm_store::S3;
 use uuid::Uuid;
@@ -56,6 +56,12 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackupRepository) -
         holm_model::Proposal { key: None, seen: state.revision, actor: intent.actor(), command: change };
     if let Reply::Rejected(reason) = holm_model::apply_hypothetically(&mut state, app.raft.now(), proposal) {
         return Err(reason.into());
+    }
+    if published.state.version() < VERSION {
+        // The leader refuses this while a node is unreachable or has an earlier release.
+        let raise = Command::RaiseVersion(RaiseVersion { to: VERSION });
+        let unkeyed = Intent::new(intent.caller.clone(), intent.project.clone(), &[]);
+        perform(&app.raft, &unkeyed, Basis::Local, |_| Ok(raise.clone())).await?;
     }
     let cluster = state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default();
     let known_keys: Vec<Secret> =

@@ -14,11 +14,20 @@ use crate::ops::{Accepted, Basis, Failure, Intent, Result, checked_name, perform
 
 const KEEP: Retention = Retention { last: 0, daily: 14, weekly: 0, monthly: 6 };
 const DRILL_EVERY_S: u32 = 7 * 86_400;
+const DRILL_EVERY_S_MIN: u32 = 3_600;
+const CHECK_BYTES_MIN: u64 = 1 << 20;
 
 pub async fn create(app: &App, intent: &Intent, body: &CreateBackupSchedule) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     checked_name(&body.name)?;
+    // A number without its unit gives such values.
+    if body.drill_every_s.is_some_and(|time| (1..DRILL_EVERY_S_MIN).contains(&time)) {
+        return Err(Failure::invalid("drill_every_s", "must be at least an hour"));
+    }
+    if body.check_bytes.is_some_and(|bytes| bytes < CHECK_BYTES_MIN) {
+        return Err(Failure::invalid("check_bytes", "must be at least 1 MiB"));
+    }
     let created = perform(&app.raft, intent, Basis::Fresh, |state| {
         if let Some(name) = body.project.as_ref().filter(|name| !state.has_project(name)) {
             return Err(Failure::unknown_reference("project", Kind::Project, name));

@@ -1,5 +1,6 @@
 //! The backups that the cluster makes itself.
 
+mod expiry;
 mod repository;
 mod run;
 mod schedule;
@@ -7,15 +8,17 @@ mod turn;
 
 use crate::apply::context::{Cx, check_expected, not_found};
 use crate::command::{BackupChange, DeleteVolume};
-use crate::records::backup::{Drill, Repository, VmResults};
+use crate::records::backup::{Drill, Protection, Repository, VmResults};
 use crate::records::operation::OperationResult;
 use crate::records::vm::Vm;
-use crate::rules::backups::runs;
+use crate::rules::backups::{is_backup_of, runs};
 use crate::values::id::{RepositoryId, Timestamp, VmId};
 use crate::values::reply::{Kind, Outcome, Reason};
 
 /// A smaller step of the clock cannot skip a day.
-const DOUBTFUL_STEP_MS: u64 = 3_600_000;
+const DOUBTFUL_STEP_BACK_MS: i64 = 3_600_000;
+/// The clock also steps forward after all nodes were off, which many sites are every night or weekend.
+const DOUBTFUL_STEP_FORWARD_MS: i64 = 14 * 86_400_000;
 
 impl Cx<'_> {
     pub(super) fn change_backups(&mut self, change: &BackupChange) -> Result<Outcome, Reason> {
@@ -27,7 +30,10 @@ impl Cx<'_> {
                 repository.location = location.clone().unwrap_or(repository.location);
                 repository.key_file = key_file.unwrap_or(repository.key_file);
                 repository.limits = limits.clone().unwrap_or(repository.limits);
-                repository.protection = protection.or(repository.protection);
+                if let Some(accepted) = *protection {
+                    repository.protection = Some(accepted);
+                    repository.expects_protection = accepted == Protection::Protected;
+                }
                 self.put_repository(repository, "changed")
             }
             BackupChange::DeleteRepository { id, expected } => self.delete_repository(*id, *expected),
@@ -66,10 +72,20 @@ impl Cx<'_> {
         }
     }
 
+    /// Lets the backups from which a VM was restored count as its latest one.
+    pub(super) fn inherit_backups(&mut self, vm: &Vm) {
+        let own = self.state.vault.catalog.values().filter(|it| is_backup_of(self.state, it, vm));
+        if let Some(at) = own.map(|it| it.content.taken_at.min(self.at)).max()
+            && self.state.vms.contains_key(&vm.id)
+        {
+            self.state.backups.entry(vm.id).or_insert(at);
+        }
+    }
+
     /// Keeps the schedules running after the clock has moved by `by_ms`, to `now`.
-    pub(super) fn step_backup_clock(&mut self, now: Timestamp, by_ms: u64) {
+    pub(super) fn step_backup_clock(&mut self, now: Timestamp, by_ms: i64) {
         for mut schedule in self.state.vault.schedules.values().cloned().collect::<Vec<_>>() {
-            schedule.doubts_clock |= by_ms >= DOUBTFUL_STEP_MS;
+            schedule.doubts_clock |= by_ms <= -DOUBTFUL_STEP_BACK_MS || by_ms >= DOUBTFUL_STEP_FORWARD_MS;
             let retry = schedule.retry.as_mut().map(|retry| &mut retry.at);
             let times = [&mut schedule.last_slot, &mut schedule.created_at].into_iter().chain(retry);
             times
@@ -113,6 +129,13 @@ impl Cx<'_> {
             .repositories
             .get_mut(&id)
             .expect("schedules and running operations have a repository")
+    }
+
+    /// Clears the failures of single VMs in a repository.
+    fn clear_vm_failures(&mut self, repository: RepositoryId) {
+        for vm in self.state.vault.results.keys().copied().collect::<Vec<_>>() {
+            self.change_results(vm, |results| drop(results.failures.remove(&repository)));
+        }
     }
 
     /// Changes the results of a VM, if it still exists.

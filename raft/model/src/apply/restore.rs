@@ -74,6 +74,7 @@ impl Cx<'_> {
         let root = restore.request.disk_sha256.as_ref().map(|_| vm.id.into());
         let written: Vec<DiskId> = filled.map(|volume| volume.id.into()).chain(root).collect();
         self.confirm_disks(vm, written);
+        self.inherit_backups(vm);
         self.finish_restored_volumes(vm, &volumes);
         self.end_operation(vm, OperationResult::Succeeded);
         self.event(Kind::Vm, vm.id, &vm.name, "restored", "");

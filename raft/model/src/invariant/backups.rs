@@ -15,7 +15,10 @@ pub fn check(state: &State) -> Result<(), String> {
     }
     for repository in vault.repositories.values() {
         let (id, name) = (repository.id, &repository.name);
-        if runs(state, id).filter(|(_, run)| run.turn.is_some()).count() > 1 {
+        let turns = |is_drill| {
+            runs(state, id).filter(|(_, run)| run.turn.is_some() && run.task.is_drill() == is_drill).count()
+        };
+        if turns(false) > 1 || turns(true) > 1 {
             return Err(format!("repository {name} has several turns"));
         }
         if repository.writer.is_none() && runs(state, id).any(|(_, run)| run.task.needs_writer()) {

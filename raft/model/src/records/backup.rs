@@ -15,14 +15,14 @@ pub use self::repository::{
 };
 pub use self::run::{Drill, Item, Omission, Run, Save, Task, Turn};
 pub use self::schedule::{Retention, Retry, Schedule, ScheduleSettings};
-use crate::values::id::{DiskId, RepositoryId, Timestamp, VmId};
+use crate::values::id::{ClusterId, DiskId, RepositoryId, Timestamp, VmId};
 use crate::values::secret::Digest;
 
 /// The cluster version that introduced these records.
 pub const VERSION: u32 = 7;
 pub const REPOSITORIES_MAX: usize = 16;
 pub const SCHEDULES_MAX: usize = 64;
-/// Most backups in all repositories together.
+/// Most backups in all repositories together. Schedules and scans may exceed it.
 pub const BACKUPS_MAX: usize = 50_000;
 /// Most running operations on one repository.
 pub const RUNS_MAX: usize = 100;
@@ -56,6 +56,8 @@ pub struct Backup {
 /// The description of a backup. Its snapshot holds a copy in JSON, so fields can only be added, with defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Content {
+    /// The cluster that made it.
+    pub cluster: Option<ClusterId>,
     /// None for the cluster state.
     pub vm: Option<SavedVm>,
     /// None for a backup on request, which retention never removes.
@@ -97,6 +99,8 @@ pub struct VmResults {
     pub failures: BTreeMap<RepositoryId, String>,
     pub drill_attempted_at: Option<Timestamp>,
     pub drill_passed_at: Option<Timestamp>,
+    /// The backup of that drill.
+    pub proved_backup: Option<Digest>,
     /// Why its latest drill failed.
     pub drill_failure: Option<String>,
 }

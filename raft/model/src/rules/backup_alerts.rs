@@ -1,7 +1,7 @@
 //! The problems of repositories, and of the backups and drills of VMs.
 
-use crate::records::alert::{AlertKey, AlertKind, Subject};
-use crate::records::backup::{DAY_MS, Repository, Schedule};
+use crate::records::alert::{AlertKey, AlertKind, NO_BACKUP_TAG, Subject};
+use crate::records::backup::{DAY_MS, NO_DRILL_TAG, Repository, Schedule};
 use crate::records::vm::Vm;
 use crate::rules::backups::drill_candidate;
 use crate::rules::names::qualified_name;
@@ -65,7 +65,12 @@ pub fn of_repository(state: &State, now: Timestamp, kind: AlertKind, id: Reposit
 pub fn of_vm(state: &State, kind: AlertKind, vm: &Vm) -> Option<Message> {
     let (results, name) = (state.vault.results.get(&vm.id)?, qualified_name(&vm.project, &vm.name));
     if kind == AlertKind::DrillFailed {
-        return results.drill_failure.as_ref().map(|cause| codes::alert_drill_failed(&name, cause));
+        let cause = results.drill_failure.as_ref().filter(|_| !vm.metadata.tags.contains(NO_DRILL_TAG))?;
+        return Some(codes::alert_drill_failed(&name, cause));
+    }
+    let is_named = state.vault.schedules.values().any(|it| it.settings.vms.contains(&vm.id));
+    if vm.metadata.tags.contains(NO_BACKUP_TAG) && !is_named {
+        return None;
     }
     results.failures.iter().find_map(|(id, cause)| {
         Some(codes::alert_vm_backup_failed(&name, &state.vault.repositories.get(id)?.name, cause))

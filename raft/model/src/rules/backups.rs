@@ -1,5 +1,7 @@
 //! Decides which VMs a schedule covers, and which node works on a repository next.
 
+use std::collections::BTreeSet;
+
 use crate::records::alert::NO_BACKUP_TAG;
 use crate::records::backup::{Backup, NO_DRILL_TAG, Run, Schedule, ScheduleSettings, Task};
 use crate::records::cell::BackupAge;
@@ -7,6 +9,9 @@ use crate::records::operation::Operation;
 use crate::records::vm::{Vm, VmStatus};
 use crate::state::replicated::State;
 use crate::values::id::{NodeId, RepositoryId, Timestamp, VmId};
+
+/// A run that has lasted this long gives way to the next planned one.
+const RUN_MS_MAX: u64 = 23 * 3_600_000;
 
 /// The running operations on a repository.
 pub fn runs(state: &State, repository: RepositoryId) -> impl Iterator<Item = (&Operation, &Run)> {
@@ -16,20 +21,44 @@ pub fn runs(state: &State, repository: RepositoryId) -> impl Iterator<Item = (&O
         .filter(move |(_, run)| run.repository == repository)
 }
 
-/// The operation that has the turn or gets the next one, and its node. A turn passes on only when its node is down.
-pub fn next_turn(
+/// The running run of a schedule.
+pub fn running_run<'a>(state: &'a State, schedule: &Schedule) -> Option<&'a Operation> {
+    state.operations.get(&schedule.last_run?).filter(|operation| operation.is_running())
+}
+
+/// Whether a planned time may end this run of its schedule. One large VM must not keep the others from their daily backups.
+pub fn gives_way(run: &Operation, now: Timestamp) -> bool {
+    now.since_ms(run.started_at) >= RUN_MS_MAX
+}
+
+/// The operations that have a turn or get the next one, with their nodes. The drill comes last.
+pub fn next_turns(
     state: &State,
     repository: RepositoryId,
     is_window_open: bool,
+) -> impl Iterator<Item = (&Operation, NodeId)> {
+    [false, true]
+        .into_iter()
+        .filter_map(move |is_drill| next_turn(state, repository, is_window_open, is_drill))
+}
+
+/// A turn passes on only when its node is down.
+fn next_turn(
+    state: &State,
+    repository: RepositoryId,
+    is_window_open: bool,
+    is_drill: bool,
 ) -> Option<(&Operation, NodeId)> {
+    let queue = || runs(state, repository).filter(|(_, run)| run.task.is_drill() == is_drill);
     if let Some((operation, run, turn)) =
-        runs(state, repository).find_map(|(operation, run)| Some((operation, run, run.turn?)))
+        queue().find_map(|(operation, run)| Some((operation, run, run.turn?)))
     {
         return Some((operation, if is_up(state, turn.node) { turn.node } else { worker(state, run)? }));
     }
-    let ready = runs(state, repository).filter(|(_, run)| run.is_requested || is_window_open);
-    let (operation, run) =
-        ready.min_by_key(|(operation, run)| (!run.is_requested, operation.began, run.task != Task::Prune))?;
+    let ready = queue().filter(|(_, run)| run.is_requested || is_window_open);
+    let (operation, run) = ready.min_by_key(|(operation, run)| {
+        (!run.is_requested, operation.began, matches!(run.task, Task::Save(_)))
+    })?;
     Some((operation, worker(state, run)?))
 }
 
@@ -75,9 +104,34 @@ pub fn covers(state: &State, settings: Option<&ScheduleSettings>, vm: &Vm) -> bo
 
 /// A VM, and the deleted VMs from whose backups it was restored.
 pub fn lineage(state: &State, vm: VmId) -> impl Iterator<Item = VmId> {
-    let origin = state.vms.get(&vm).and_then(|vm| vm.origin.as_deref());
-    let earlier = origin.into_iter().flat_map(|origin| &origin.predecessors).map(|earlier| earlier.vm);
-    std::iter::once(vm).chain(earlier.filter(|id| !state.vms.contains_key(id)))
+    std::iter::once(vm).chain(state.vms.get(&vm).into_iter().flat_map(|vm| predecessors(state, vm)))
+}
+
+fn predecessors(state: &State, vm: &Vm) -> impl Iterator<Item = VmId> {
+    let earlier = vm.origin.iter().flat_map(|origin| &origin.predecessors).map(|earlier| earlier.vm);
+    earlier.filter(|id| !state.vms.contains_key(id))
+}
+
+/// Whether a backup counts as one of `vm`. Clients name the predecessors, so those of other projects do not count.
+pub fn is_backup_of(state: &State, backup: &Backup, vm: &Vm) -> bool {
+    backup.content.vm.as_ref().is_some_and(|saved| {
+        saved.id == vm.id || saved.project == vm.project && predecessors(state, vm).any(|id| id == saved.id)
+    })
+}
+
+/// The ids of the backups that running restores and drills read, in hexadecimal.
+pub fn in_use(state: &State) -> BTreeSet<String> {
+    let mut ids = BTreeSet::new();
+    for operation in state.operations.values().filter(|operation| operation.is_running()) {
+        if let Some(restore) = operation.restore() {
+            ids.extend(restore.request.disk_sha256.clone());
+            ids.extend(restore.request.volumes.iter().map(|volume| volume.sha256.clone()));
+        }
+        if let Some(Task::Drill(drill)) = operation.backup_run().map(|run| &run.task) {
+            ids.insert(drill.backup.to_string());
+        }
+    }
+    ids
 }
 
 /// The newest backup of the schedule's VM that has waited longest for a drill.

@@ -2,6 +2,7 @@
 //!
 //! Sequence numbers give the order, and no rule depends on the present time. Dates only group neighbours into days, weeks and
 //! months. A backup whose date is missing or out of order takes no place, so a wrong clock keeps more backups instead of fewer.
+//! Backups without a date get as many places again, so that a clock that always jumps does not fill the store.
 
 use std::collections::BTreeSet;
 
@@ -11,9 +12,11 @@ use crate::values::secret::Digest;
 /// The backups to forget. The newest intact one is never among them, and a damaged one takes no place.
 pub fn expired(mut backups: Vec<&Backup>, keep: Retention) -> Vec<Digest> {
     backups.sort_by_key(|backup| std::cmp::Reverse(backup.sequence));
-    let intact: Vec<&Backup> = backups.iter().copied().filter(|backup| backup.damage.is_none()).collect();
+    let mut intact: Vec<&Backup> = backups.iter().copied().filter(|backup| backup.damage.is_none()).collect();
     let mut kept: BTreeSet<Digest> =
         intact.iter().take(keep.last.max(1) as usize).map(|backup| backup.id).collect();
+    let mut undated_places = 0..keep.daily.saturating_add(keep.weekly).saturating_add(keep.monthly);
+    intact.retain(|it| it.content.date.is_some() || undated_places.next().is_some() || kept.contains(&it.id));
     keep_periods(&intact, keep.daily, |date| date.day, &mut kept);
     // 1 January 1970 was a Thursday.
     keep_periods(&intact, keep.weekly, |date| date.day.saturating_add(3) / 7, &mut kept);
@@ -100,6 +103,11 @@ mod tests {
             [0, 1, 2, 3, 4, 5],
             "the clock jumped before each run"
         );
+    }
+
+    #[test]
+    fn backups_without_dates_do_not_pile_up() {
+        assert_eq!(kept(&[100, 101, 0, 0, 0, 0, 0], DAILY), [0, 1, 4, 5, 6]);
     }
 
     #[test]

@@ -89,6 +89,7 @@ pub fn commands() -> Vec<Command> {
             cell: cell(),
             up: true,
             summary: Some(CellSummary {
+                backups: None,
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),

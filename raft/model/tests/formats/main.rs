@@ -3,6 +3,7 @@
 
 mod access;
 mod alerts;
+mod backups;
 mod cell_moves;
 mod cells;
 mod clock;
@@ -181,6 +182,7 @@ fn snapshots_are_read_and_written_unchanged() {
         security_groups::commands(),
         openstack::commands(),
         trash::commands(),
+        backups::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

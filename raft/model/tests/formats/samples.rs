@@ -144,6 +144,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::security_groups::commands());
     samples.extend(super::openstack::commands());
     samples.extend(super::trash::commands());
+    samples.extend(super::backups::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -155,6 +156,7 @@ pub fn samples() -> Vec<Command> {
     for sample in &samples {
         match sample {
             Command::InitCluster(_)
+            | Command::ChangeBackups(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)
             | Command::RestoreTrash(_)

@@ -100,6 +100,7 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
         Step::Copy(step) => crate::copies::command(*step, state),
         Step::Mirror(step) => crate::mirrors::command(*step, state, crate::time_of(n)),
         Step::Snapshot(step) => crate::snapshots::command(*step, state, n),
+        Step::Backup(step) => crate::backups::command(*step, state, n),
         Step::Trash(step) => crate::trash::command(*step, state, n),
         Step::Place { node, vms, atomic } => Command::PlaceVms(PlaceVms {
             leadership: state.leadership.map(|l| l.revision).unwrap_or_default(),

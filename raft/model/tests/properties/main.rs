@@ -3,6 +3,7 @@
 
 mod access;
 mod alerts;
+mod backups;
 mod cells;
 mod commands;
 mod copies;
@@ -170,7 +171,7 @@ proptest! {
 
     #[test]
     fn any_history_keeps_the_invariants(
-        steps in proptest::collection::vec(prop_oneof![12 => step(), 1 => steps::security(), 3 => trash::step().prop_map(steps::Step::Trash)], 1..200)
+        steps in proptest::collection::vec(prop_oneof![12 => step(), 1 => steps::security(), 3 => trash::step().prop_map(steps::Step::Trash), 5 => backups::step().prop_map(steps::Step::Backup)], 1..200)
     ) {
         let mut state = begin();
         let mut other = state.clone();

@@ -32,6 +32,7 @@ pub enum Step {
         flag: bool,
     },
     Command(Command),
+    Backup(crate::backups::BackupStep),
     Copy(crate::copies::CopyStep),
     Migration(crate::migrations::MigrationStep),
     Mirror(crate::mirrors::MirrorStep),

@@ -23,6 +23,8 @@ pub struct Needs {
     pub is_needed: Vec<bool>,
     /// Whether the store has every needed blob.
     pub is_complete: bool,
+    /// Whether one of them is in a damaged pack.
+    pub has_damage: bool,
     /// For each pack, lower for the one to prefer. None if the store lacks it.
     ranks: Vec<Option<(bool, bool)>>,
 }
@@ -37,6 +39,7 @@ impl Needs {
         Self {
             is_needed: vec![false; index.locations.len()],
             is_complete: true,
+            has_damage: false,
             ranks: index.packs.iter().zip(is_accepted).map(rank).collect(),
         }
     }
@@ -46,7 +49,10 @@ impl Needs {
             .positions_of(kind, id)
             .filter_map(|at| Some((self.ranks[index.locations[at].pack as usize]?, at)));
         match ranked.min() {
-            Some((_, at)) => self.is_needed[at] = true,
+            Some(((_, is_damaged), at)) => {
+                self.is_needed[at] = true;
+                self.has_damage |= is_damaged;
+            }
             None => self.is_complete = false,
         }
     }

@@ -62,9 +62,9 @@ fn pack_that_was_missing_during_a_prune_counts_again_when_it_returns() {
     let pack = site.files("data").remove(0);
     let bytes = fs::read(&pack).unwrap();
     remove(&pack);
-    site.turn().prune().unwrap();
+    assert!(site.turn().prune().unwrap().lacks_data);
     fs::write(&pack, bytes).unwrap();
-    site.turn().prune().unwrap();
+    assert!(!site.turn().prune().unwrap().lacks_data);
     site.assert_all_restore();
 }
 
@@ -122,4 +122,22 @@ fn lost_key_file_is_reported() {
     assert!(!site.check(None, 0).has_lost_key);
     flip_bit(&site.files("keys")[0]);
     assert!(site.check(None, 0).has_lost_key);
+}
+
+#[test]
+fn prune_keeps_the_good_copy_whose_index_is_lost() {
+    let site = Site::new();
+    site.back_up(&disk(1..9));
+    let (pack, earlier_indexes) = (site.files("data").remove(0), site.files("index"));
+    let mut bytes = fs::read(&pack).unwrap();
+    [100, 400_000].into_iter().for_each(|at| bytes[at] ^= 1);
+    fs::write(&pack, bytes).unwrap();
+    site.check(None, u64::MAX);
+    // This repairs only one of the two damaged chunks, so the damaged pack stays.
+    let repaired = site.back_up(&disk(1..3));
+    site.files("index").iter().filter(|file| !earlier_indexes.contains(file)).for_each(|file| remove(file));
+    for _ in 0..2 {
+        site.turn().prune().unwrap();
+        assert!(site.read(repaired).unwrap() == disk(1..3));
+    }
 }

@@ -151,7 +151,8 @@ impl World {
                     (&mut doomed.indexes, indexes),
                     (&mut doomed.packs, packs),
                 ];
-                match in_order.into_iter().find(|(doomed, _)| **doomed != 0) {
+                let next = in_order.into_iter().find(|(doomed, _)| **doomed != 0);
+                match next {
                     Some((doomed_files, stored)) => {
                         let file = lowest(*doomed_files);
                         (*doomed_files, *stored) = (*doomed_files & !file, *stored & !file);

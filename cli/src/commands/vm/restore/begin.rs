@@ -258,7 +258,7 @@ fn taken(vm: &Vm, typed: &Restore) -> Error {
         ),
         (None, Some(_)) => format!(
             "use --name to give the new VM another name. To overwrite the disk of `{name}` instead, stop the VM and add \
-             --replace-disk. Its current disk is then lost"
+             --replace-disk. Its current disk then moves to the trash"
         ),
     };
     Error::Failed { detail: format!("there is a VM `{name}` already"), hint: Some(hint) }

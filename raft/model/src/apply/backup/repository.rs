@@ -2,7 +2,9 @@
 
 use crate::apply::context::{Cx, check_expected, invalid, not_found, some_names, wrong_state};
 use crate::command::NewRepository;
-use crate::records::backup::{AUTHORITIES_MAX, Location, RATE_BYTES_PER_S_MIN, REPOSITORIES_MAX, Repository};
+use crate::records::backup::{
+    AUTHORITIES_MAX, Location, Protection, RATE_BYTES_PER_S_MIN, REPOSITORIES_MAX, Repository,
+};
 use crate::records::operation::OperationResult;
 use crate::values::id::{RepositoryId, Revision};
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -37,6 +39,7 @@ impl Cx<'_> {
             key_file,
             limits,
             protection,
+            expects_protection: protection == Some(Protection::Protected),
             last_sequence: 0,
             indexes: Default::default(),
             forgotten: Default::default(),
@@ -78,9 +81,7 @@ impl Cx<'_> {
         for backup in self.state.vault.in_repository(id).map(|backup| backup.id).collect::<Vec<_>>() {
             self.state.vault.catalog.remove(&(id, backup));
         }
-        for vm in self.state.vault.results.keys().copied().collect::<Vec<_>>() {
-            self.change_results(vm, |results| drop(results.failures.remove(&id)));
-        }
+        self.clear_vm_failures(id);
         self.state.vault.repositories.remove(&id);
         self.event(Kind::Repository, id, &name, "deleted", "");
         Ok(Outcome::Repository(id))

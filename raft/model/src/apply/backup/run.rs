@@ -12,7 +12,7 @@ use crate::records::backup::{
 };
 use crate::records::operation::{End, Operation, OperationResult, Target, Work};
 use crate::records::project::DEFAULT;
-use crate::rules::backups::{covers, runs};
+use crate::rules::backups::{covers, is_backup_of, runs};
 use crate::rules::names::qualified_name;
 use crate::values::codes;
 use crate::values::id::{OperationId, RepositoryId, VmId};
@@ -26,7 +26,12 @@ impl Cx<'_> {
         request: &BackupRequest,
     ) -> Result<Outcome, Reason> {
         let (task, project) = self.requested_task(repository, request)?;
-        self.check_may_begin(repository, task.needs_writer())?;
+        if task.needs_writer() {
+            self.check_writable(repository)?;
+        }
+        if runs(self.state, repository).count() >= RUNS_MAX {
+            return Err(Reason::Limit { message: codes::too_many_backup_runs(&RUNS_MAX) });
+        }
         let is_cluster_wide = project.is_none();
         let run = Run {
             repository,
@@ -83,7 +88,9 @@ impl Cx<'_> {
                 let vm = VmId(Operation::id_for(source.id.0, self.revision).0);
                 let source_name = qualified_name(&source.project, &source.name);
                 let project = Some(source.project.clone()).filter(|project| self.state.has_project(project));
-                (Task::Drill(Drill { backup, source: source.id, source_name, vm }), project)
+                let heir = self.state.vms.values().find(|vm| is_backup_of(self.state, found, vm));
+                let source = heir.map_or(source.id, |vm| vm.id);
+                (Task::Drill(Drill { backup, source, source_name, vm }), project)
             }
             BackupRequest::Scan { writer: Some(_) } if repository.location.reads_earlier_versions() => {
                 return Err(wrong_state(codes::repository_of_versions(&repository.name)));
@@ -126,19 +133,9 @@ impl Cx<'_> {
         save
     }
 
-    pub(super) fn check_may_begin(&self, repository: RepositoryId, needs_writer: bool) -> Result<(), Reason> {
-        if needs_writer {
-            self.check_writable(repository)?;
-        }
-        match runs(self.state, repository).count() {
-            RUNS_MAX.. => Err(Reason::Limit { message: codes::too_many_backup_runs(&RUNS_MAX) }),
-            _ => Ok(()),
-        }
-    }
-
     pub(super) fn begin_backup_run(&mut self, run: Run, project: Option<String>) -> OperationId {
-        // One entry can begin a prune and a drill.
-        let salt = u128::from(run.task == Task::Prune);
+        // One entry can begin a prune and a drill, or a check and a backup.
+        let salt = u128::from(matches!(run.task, Task::Prune | Task::Check { .. }));
         let id = Operation::id_for(Uuid::from_u128(run.repository.0.as_u128() ^ salt), self.revision);
         if let Task::Drill(drill) = &run.task {
             let state = &*self.state;

@@ -1,15 +1,18 @@
 //! Schedules: their settings, their runs, and the work that follows a run.
 
+use std::collections::BTreeMap;
+
 use super::repository::MINUTES_OF_DAY;
+use super::run::omit;
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::command::{BackupRequest, ScheduleCause};
 use crate::records::backup::{
-    Date, KEEP_MAX, NAMED_VMS_MAX, Retention, Retry, Run, SCHEDULES_MAX, Save, Schedule, ScheduleSettings,
-    TIMES_MAX, Task,
+    Date, Item, KEEP_MAX, NAMED_VMS_MAX, Retention, Retry, Run, SCHEDULES_MAX, Save, Schedule,
+    ScheduleSettings, TIMES_MAX, Task,
 };
-use crate::rules::backups::{drill_candidate, lineage, runs};
-use crate::rules::retention::expired;
-use crate::values::id::{RepositoryId, Revision, VmId};
+use crate::records::operation::{OperationResult, Work};
+use crate::rules::backups::{drill_candidate, gives_way, running_run, runs};
+use crate::values::id::{OperationId, RepositoryId, Revision};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::{codes, limits};
 
@@ -75,7 +78,13 @@ impl Cx<'_> {
         let schedule =
             self.state.vault.schedules.get(name).ok_or_else(|| not_found(Kind::BackupSchedule, name))?;
         check_expected(expected, schedule.revision)?;
+        let repository = schedule.repository;
         self.state.vault.schedules.remove(name);
+        // No later run would clear them.
+        if self.state.vault.schedules_of(repository).next().is_none() {
+            self.repository_mut(repository).problems.backup = None;
+            self.clear_vm_failures(repository);
+        }
         self.event(Kind::BackupSchedule, name, name, "deleted", "");
         Ok(Outcome::BackupSchedule(name.to_owned()))
     }
@@ -89,12 +98,13 @@ impl Cx<'_> {
         let schedule =
             self.state.vault.schedules.get(name).ok_or_else(|| not_found(Kind::BackupSchedule, name))?;
         let mut schedule = schedule.clone();
-        self.check_may_begin(schedule.repository, true)?;
-        if let Some(running) =
-            schedule.last_run.filter(|id| self.state.operations.get(id).is_some_and(|it| it.is_running()))
-        {
-            return Err(wrong_state(codes::backup_schedule_running(&name, &running)));
+        self.check_writable(schedule.repository)?;
+        let running = running_run(self.state, &schedule);
+        let is_slot = matches!(cause, ScheduleCause::Slot(_));
+        if let Some(running) = running.filter(|run| !(is_slot && gives_way(run, self.at))) {
+            return Err(wrong_state(codes::backup_schedule_running(&name, &running.id)));
         }
+        let running = running.map(|operation| operation.id);
         let mut save = match (cause, schedule.retry.take()) {
             (ScheduleCause::Slot(slot), _) if schedule.last_slot < slot && slot <= self.at => {
                 schedule.last_slot = slot;
@@ -106,12 +116,37 @@ impl Cx<'_> {
             }
             (ScheduleCause::Slot(_) | ScheduleCause::Retry, _) => return Err(Reason::StaleReport),
         };
+        if let Some(id) = running {
+            self.take_over_run(id, &mut schedule, &mut save);
+        }
         save.date = Some(date).filter(|_| !std::mem::take(&mut schedule.doubts_clock));
         save.max_pause_s = schedule.settings.max_pause_s;
         let run = run_of(&schedule, cause == ScheduleCause::Request, Task::Save(save));
         let id = self.begin_backup_run(run, None);
         self.state.vault.schedules.insert(name.to_owned(), Schedule { last_run: Some(id), ..schedule });
         Ok(Outcome::Operation(id))
+    }
+
+    /// Ends a run that is still at work. Its remaining VMs come last in `next`, and keep the data that they have uploaded.
+    fn take_over_run(&mut self, id: OperationId, schedule: &mut Schedule, next: &mut Save) {
+        let Some(mut run) = self.state.operations[&id].backup_run().cloned() else { return };
+        let Task::Save(mut save) = run.task.clone() else { return };
+        let mut remaining: Vec<Item> = std::mem::take(&mut save.pending).into_iter().collect();
+        if run.turn.is_some() {
+            remaining.rotate_left(1);
+        }
+        for item in &remaining {
+            let omission = item.vm.map(|vm| codes::omitted_unfinished_vm(&self.name_of_saved(vm)));
+            omit(&mut save, omission.unwrap_or_else(codes::omitted_state_for_store), true);
+        }
+        let places: BTreeMap<_, usize> = remaining.iter().filter_map(|item| item.vm).zip(1..).collect();
+        let mut pending: Vec<Item> = next.pending.iter().copied().collect();
+        pending.sort_by_key(|item| item.vm.and_then(|vm| places.get(&vm)));
+        next.pending = pending.into();
+        self.check_after(schedule, run.is_requested, &save);
+        run.task = Task::Save(save);
+        self.change_operation(id).work = Work::Backup(Box::new(run));
+        self.end_backup_run(id, OperationResult::Failed { reason: String::new() });
     }
 
     /// The schedule of a run, unless it was deleted or moved to another repository.
@@ -124,18 +159,6 @@ impl Cx<'_> {
             .cloned()
     }
 
-    /// Applies the retention of the run's schedule to one VM, or to the cluster state.
-    pub(super) fn expire_backups(&mut self, run: &Run, vm: Option<VmId>) {
-        let Some(schedule) = self.schedule_of(run) else { return };
-        let vms: Vec<Option<VmId>> = vm.map_or(vec![None], |vm| lineage(self.state, vm).map(Some).collect());
-        let backups = self.state.vault.in_repository(run.repository);
-        let series =
-            backups.filter(|it| it.content.schedule == run.schedule && vms.contains(&it.vm())).collect();
-        for id in expired(series, schedule.settings.keep) {
-            self.forget_backup(run.repository, id, "expired");
-        }
-    }
-
     /// Plans a retry if the run has left work, and a check if it has reached the store.
     pub(super) fn after_scheduled_save(&mut self, run: &Run, save: &Save) {
         let Some(mut schedule) = self.schedule_of(run) else { return };
@@ -144,19 +167,24 @@ impl Cx<'_> {
             let failures = save.earlier_failures.saturating_add(1);
             schedule.retry = Some(Retry { vms: save.failed.iter().copied().collect(), at, failures });
         }
+        self.check_after(&mut schedule, run.is_requested, save);
+        self.state.vault.schedules.insert(schedule.name.clone(), schedule);
+    }
+
+    fn check_after(&mut self, schedule: &mut Schedule, is_requested: bool, save: &Save) {
         if save.has_saved_state {
             schedule.completed_at = Some(self.at);
             if save.earlier_failures == 0 || save.saved_vms > 0 {
                 let check = Task::Check { read_bytes: schedule.settings.check_bytes, suspect: None };
-                self.follow_up(run_of(&schedule, run.is_requested, check));
+                self.follow_up(run_of(schedule, is_requested, check), None);
             }
         }
-        self.state.vault.schedules.insert(schedule.name.clone(), schedule);
     }
 
-    /// Begins the prune and the drill that are due.
+    /// Applies the retention, and begins the prune and the drill that are due.
     pub(super) fn after_scheduled_check(&mut self, run: &Run) {
         let Some(mut schedule) = self.schedule_of(run) else { return };
+        self.expire_backups(&schedule);
         let it = self.repository_mut(run.repository);
         let has_problem = it.problems.check.is_some() || it.problems.prune.is_some();
         if has_problem
@@ -164,7 +192,7 @@ impl Cx<'_> {
             || !it.damaged_packs.is_empty()
             || it.indexes.len() > INDEXES_MANY
         {
-            self.follow_up(run_of(&schedule, run.is_requested, Task::Prune));
+            self.follow_up(run_of(&schedule, run.is_requested, Task::Prune), None);
         }
         let every_ms = u64::from(schedule.settings.drill_every_s) * 1_000;
         let is_due = every_ms > 0
@@ -173,19 +201,20 @@ impl Cx<'_> {
         else {
             return;
         };
-        if let Ok((task, _)) = self.requested_task(run.repository, &BackupRequest::Drill { backup }) {
-            self.follow_up(run_of(&schedule, run.is_requested, task));
+        if let Ok((task, project)) = self.requested_task(run.repository, &BackupRequest::Drill { backup }) {
+            self.follow_up(run_of(&schedule, run.is_requested, task), project);
             schedule.drilled_at = Some(self.at);
             self.state.vault.schedules.insert(schedule.name.clone(), schedule);
         }
     }
 
-    /// Begins `run`, unless work of its kind is already waiting.
-    fn follow_up(&mut self, run: Run) {
-        let is_waiting =
-            runs(self.state, run.repository).any(|(_, other)| other.task.kind() == run.task.kind());
-        if !is_waiting && self.check_may_begin(run.repository, true).is_ok() {
-            self.begin_backup_run(run, None);
+    /// Begins `run`, unless such work of its schedule is already waiting.
+    fn follow_up(&mut self, run: Run, project: Option<String>) {
+        let is_same = |other: &Run| other.task.kind() == run.task.kind() && other.schedule == run.schedule;
+        if !runs(self.state, run.repository).any(|(_, other)| is_same(other))
+            && self.check_writable(run.repository).is_ok()
+        {
+            self.begin_backup_run(Run { is_cluster_wide: project.is_none(), ..run }, project);
         }
     }
 }

@@ -5,18 +5,17 @@ use std::collections::BTreeMap;
 use super::run::omit;
 use crate::apply::context::Cx;
 use crate::command::{BackupReport, Checked, TurnEnd};
-use crate::records::backup::{BACKUPS_MAX, Backup, Content, Item, Run, Save, SavedVms, Task, Turn};
+use crate::records::backup::{
+    BACKUPS_MAX, Backup, Content, Item, Protection, Run, Save, SavedVms, Task, Turn,
+};
 use crate::records::operation::{OperationResult, Work};
-use crate::rules::backups::{next_turn, node_for};
+use crate::rules::backups::{next_turns, node_for};
 use crate::rules::names::qualified_name;
 use crate::values::codes;
 use crate::values::id::{NodeId, OperationId, VmId};
 use crate::values::limits::clip;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Digest;
-
-/// The damage of a backup whose snapshot a scan did not find.
-const MISSING: &str = "its snapshot is not in the store";
 
 /// The end of the operation, if the turn was its last.
 type Ending = Option<Result<(), String>>;
@@ -26,7 +25,7 @@ impl Cx<'_> {
         let mut run = self.running_backup(id)?;
         // Only the proposer knows whether the window is open.
         let is_next = |is_open| {
-            next_turn(self.state, run.repository, is_open).is_some_and(|(it, at)| (it.id, at) == (id, node))
+            next_turns(self.state, run.repository, is_open).any(|(it, at)| (it.id, at) == (id, node))
         };
         if !is_next(true) && !is_next(false) {
             return Err(Reason::StaleReport);
@@ -190,7 +189,7 @@ impl Cx<'_> {
         Ok(Some(if has_succeeded { Ok(()) } else { Err(save.problem.clone().unwrap_or_default()) }))
     }
 
-    fn name_of_saved(&self, vm: VmId) -> String {
+    pub(super) fn name_of_saved(&self, vm: VmId) -> String {
         self.state.vms.get(&vm).map_or_else(|| vm.to_string(), |vm| qualified_name(&vm.project, &vm.name))
     }
 
@@ -205,7 +204,7 @@ impl Cx<'_> {
             Backup { id, repository: run.repository, sequence, content: content.clone(), damage: None };
         // A schedule must be able to replace its oldest backup.
         if run.schedule.is_none() {
-            self.check_catalog_fits(1)?;
+            self.check_catalog_fits(1, BACKUPS_MAX)?;
         }
         let vm = backup.vm();
         self.event(Kind::Backup, id, &backup.short_id(), "created", "");
@@ -224,13 +223,12 @@ impl Cx<'_> {
             self.state.backups.insert(vm, content.taken_at.min(self.at));
             self.event(Kind::Vm, vm, &name, "backed-up", "");
         }
-        self.expire_backups(run, vm);
         Ok(())
     }
 
-    fn check_catalog_fits(&self, more: usize) -> Result<(), Reason> {
-        match self.state.vault.catalog.len() + more > BACKUPS_MAX {
-            true => Err(Reason::Limit { message: codes::too_many_backups(&BACKUPS_MAX) }),
+    fn check_catalog_fits(&self, more: usize, max: usize) -> Result<(), Reason> {
+        match self.state.vault.catalog.len() + more > max {
+            true => Err(Reason::Limit { message: codes::too_many_backups(&max) }),
             false => Ok(()),
         }
     }
@@ -242,7 +240,10 @@ impl Cx<'_> {
             (task, TurnEnd::Failed(cause) | TurnEnd::StoreFailed(cause)) => {
                 let problem = Some(clip(cause));
                 match task {
-                    Task::Check { .. } => self.repository_mut(id).problems.check = problem,
+                    Task::Check { .. } => {
+                        let problems = &mut self.repository_mut(id).problems;
+                        (problems.check, problems.is_unreadable) = (problem, true);
+                    }
                     Task::Prune => self.repository_mut(id).problems.prune = problem,
                     Task::Drill(drill) => self.change_results(drill.source, |it| {
                         (it.drill_attempted_at, it.drill_failure) = (Some(at), problem)
@@ -265,19 +266,15 @@ impl Cx<'_> {
             }
             (Task::Drill(drill), TurnEnd::Drilled { summary }) => {
                 self.change_results(drill.source, |it| {
-                    (it.drill_attempted_at, it.drill_passed_at, it.drill_failure) = (Some(at), Some(at), None)
+                    (it.drill_attempted_at, it.drill_passed_at, it.drill_failure) =
+                        (Some(at), Some(at), None);
+                    it.proved_backup = Some(drill.backup);
                 });
                 (summary, Ok(()))
             }
             (Task::Scan { writer }, TurnEnd::Scanned { indexes, missing, summary }) => {
-                for backup in missing {
-                    // The former owner has pruned it since the state was saved. Removing the record deletes no snapshot.
-                    if writer.is_some() {
-                        self.state.vault.catalog.remove(&(id, *backup));
-                    } else if let Some(backup) = self.state.vault.catalog.get_mut(&(id, *backup)) {
-                        backup.damage = Some(MISSING.to_owned());
-                    }
-                }
+                // Their owner has pruned them. Removing a record deletes no snapshot, and a later scan would find it again.
+                missing.iter().for_each(|backup| _ = self.state.vault.catalog.remove(&(id, *backup)));
                 if writer.is_some() {
                     let repository = self.repository_mut(id);
                     (repository.writer, repository.problems) = (*writer, Default::default());
@@ -299,7 +296,9 @@ impl Cx<'_> {
         repository.damaged_packs = checked.damaged_packs.iter().copied().collect();
         (repository.check_cursor, repository.checked_at) = (checked.cursor, Some(at));
         repository.problems.check = checked.problem.as_deref().map(clip);
+        repository.problems.is_unreadable = false;
         repository.protection = checked.protection.or(repository.protection);
+        repository.expects_protection |= checked.protection == Some(Protection::Protected);
         repository.stored_bytes = Some(checked.stored_bytes);
         let damaged: BTreeMap<Digest, &String> =
             checked.damaged_backups.iter().map(|(id, why)| (*id, why)).collect();
@@ -320,7 +319,8 @@ impl Cx<'_> {
         backups: &[Backup],
         saved_vms: Option<&SavedVms>,
     ) -> Result<(), Reason> {
-        self.check_catalog_fits(backups.len())?;
+        // A full catalogue must not prevent the recovery of a site.
+        self.check_catalog_fits(backups.len(), 4 * BACKUPS_MAX)?;
         for backup in backups {
             let repository = self.repository_mut(run.repository);
             repository.last_sequence = repository.last_sequence.max(backup.sequence);

@@ -20,6 +20,8 @@ pub struct Repository {
     pub limits: Limits,
     /// The result of the latest test. None for a directory.
     pub protection: Option<Protection>,
+    /// Whether it was protected, and no administrator has accepted anything less since.
+    pub expects_protection: bool,
     /// Each turn takes the next number.
     pub last_sequence: u64,
     /// The index files that a backup may rely on. Those of an unfinished backup name its VM, and a prune keeps their data.
@@ -102,6 +104,8 @@ pub struct Problems {
     pub backup: Option<String>,
     pub check: Option<String>,
     pub prune: Option<String>,
+    /// Whether the latest check could not read the store, so that the state of its backups is unknown.
+    pub is_unreadable: bool,
 }
 
 impl Location {

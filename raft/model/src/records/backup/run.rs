@@ -1,4 +1,5 @@
-//! The operations on a repository. They advance in turns, and a repository has one turn at a time.
+//! The operations on a repository. They advance in turns, and a repository has one turn at a time. Drills only read and
+//! can take days, so they have a turn of their own.
 //!
 //! A turn is one node's attempt at one step, such as the backup of one VM. Only reports with the turn's sequence number
 //! count, which fences a node that has lost its turn.
@@ -105,6 +106,10 @@ impl Task {
             Self::Drill(_) => "backup-drill",
             Self::Scan { .. } => "backup-scan",
         }
+    }
+
+    pub fn is_drill(&self) -> bool {
+        matches!(self, Self::Drill(_))
     }
 
     pub fn needs_writer(&self) -> bool {

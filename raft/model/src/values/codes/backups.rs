@@ -24,6 +24,7 @@ codes! {
     omitted_vm(vm, cause);
     omitted_state(cause);
     omitted_vm_for_store(vm);
+    omitted_unfinished_vm(vm);
     omitted_state_for_store();
     user_backup(backup);
     omitted_part(vm, part);

@@ -1,0 +1,142 @@
+//! The loss of all nodes, and of the objects in the bucket.
+
+use std::fs;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+
+use holm_store::{Bucket, BucketSettings, Store};
+
+use super::{Site, succeeded, used};
+use crate::alerts::receivers::until;
+use crate::s3::minio::Minio;
+
+struct NewNode(Child);
+
+impl Drop for NewNode {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Restores the cluster from the file `state`, and directs the site's commands to it.
+fn new_node(site: &mut Site) -> NewNode {
+    let addresses = holm_harness::address::pick(1).unwrap()[0];
+    let holmd = |words: &str| {
+        let mut holmd = Command::new(site.dev.holm.with_file_name("holmd"));
+        holmd
+            .args(words.split(' '))
+            .arg("--data-dir")
+            .arg(site.path("new"))
+            .arg("--run-dir")
+            .arg(site.path("run"));
+        holmd.env("HOLMD_NETWORKS", "false").envs(site.variables.clone()).current_dir(site.dir.path());
+        holmd
+    };
+    let init = format!(
+        "init --restore state --name new1 --api-listen {} --peer-listen {}",
+        addresses.api, addresses.peer
+    );
+    assert!(succeeded(&init, holmd(&init).output().unwrap()).contains("holm backup restore --all"));
+    let node = NewNode(holmd("run --hypervisor simulated").stderr(Stdio::null()).spawn().unwrap());
+    site.variables.push(("HOLM_ENDPOINTS", addresses.api.to_string()));
+    until("the new node is up", || {
+        site.command("node show new1 -o json")
+            .output()
+            .ok()
+            .filter(|it| String::from_utf8_lossy(&it.stdout).contains("\"up\": true"))
+    });
+    node
+}
+
+fn assert_disk(site: &Site, vm: &str, expected: &[u8]) {
+    let vm = site.json(&format!("vm show {vm}"));
+    assert_eq!(vm["status"], "ACTIVE");
+    assert!(used(&site.path(&format!("new/vms/{}/root.img", vm["id"].as_str().unwrap()))) == expected);
+}
+
+#[test]
+fn site_returns_on_a_new_machine_and_writes_only_after_the_takeover() {
+    let Some(mut site) = Site::new(1) else { return };
+    site.use_directory();
+    for line in [
+        "project create shop",
+        "volume create data --size 1G",
+        "vm attach db data",
+        "backup schedule create nightly --at 02:00 --no-drills",
+    ] {
+        site.good(line);
+    }
+    site.create_vm("till --project shop");
+    site.create_vm("retired");
+    let till = site.write("shop/till", 2 << 20, 5000);
+    site.good("backup schedule run nightly");
+    site.good("vm delete retired");
+    until("the VM is gone", || (!site.good("vm list").contains("retired")).then_some(()));
+    site.good("backup schedule run nightly");
+    site.until_idle();
+    // The saved state does not list this backup.
+    let (db, address) = (site.write("db", 2 << 20, 5000), site.json("vm show db")["ports"].clone());
+    site.good("backup create db");
+
+    site.good("backup recover @/nas --to @/state");
+    let _node = new_node(&mut site);
+    site.bad("backup restore --all", &["holm node remove n1 --confirm-node-off"]);
+    site.good("node remove n1 --confirm-node-off");
+    site.good("backup restore --all");
+    assert_disk(&site, "db", &db);
+    assert_disk(&site, "shop/till", &till);
+    assert_eq!(site.json("vm show db")["ports"][0]["mac"], address[0]["mac"]);
+    assert_eq!(
+        (site.list("vm list --all-projects").len(), site.good("volume list -o name")),
+        (2, "data\n".to_owned())
+    );
+    assert!(site.list("backup status")[0]["last_backup_at"].is_string());
+    let again = site.command("backup restore --all").output().unwrap();
+    assert!(String::from_utf8_lossy(&again.stderr).contains("skipped VM retired, which was deleted"));
+    assert!(succeeded("the repeated restore", again).contains("restored 0 VMs"));
+    for line in ["backup schedule run nightly", "backup prune", "backup create db"] {
+        site.bad(line, &["read-only", "holm backup repository take-over nas"]);
+    }
+    site.good("backup repository take-over nas");
+    site.good("backup schedule run nightly");
+    site.until_idle();
+    assert_eq!(site.json("backup repository show nas")["problems"], serde_json::json!([]));
+    site.variables.pop();
+    site.bad("backup prune", &["has taken the repository over"]);
+}
+
+#[test]
+fn earlier_versions_restore_the_site_after_everything_was_deleted() {
+    let Some(minio) = Minio::start("earlier_versions_restore_the_site_after_everything_was_deleted") else {
+        return;
+    };
+    let Some(mut site) = Site::new(1) else { return };
+    site.use_bucket(minio.address);
+    let disk = site.write("db", 2 << 20, 5 << 20);
+    site.good("backup create --all");
+    let variable =
+        |name: &str| site.variables.iter().find(|(key, _)| *key == name).map(|(_, value)| value.clone());
+    let bucket =
+        Bucket::open("backups/berlin", &BucketSettings::from_variables(&variable).unwrap(), Arc::default())
+            .unwrap();
+    for file in bucket.list("").unwrap() {
+        bucket.create(&file.name, 0).unwrap().finish().unwrap();
+    }
+    bucket.delete("").unwrap();
+    assert_eq!(bucket.list("").unwrap(), []);
+    site.good("dev down");
+
+    site.bad(
+        "backup recover s3://backups/berlin --to @/state",
+        &["there is no repository", "--earlier-versions"],
+    );
+    assert!(!fs::exists(site.path("state")).unwrap());
+    site.good("backup recover s3://backups/berlin --to @/state --earlier-versions");
+    let _node = new_node(&mut site);
+    site.good("node remove n1 --confirm-node-off");
+    site.good("backup repository create rescue s3://backups/berlin --existing --earlier-versions");
+    site.good("backup restore --all --repository rescue");
+    assert_disk(&site, "db", &disk);
+    site.bad("backup repository take-over rescue", &["can only be read"]);
+}

@@ -1,0 +1,45 @@
+//! Applies the retention of a schedule. It follows a check, so that only verified backups replace older ones.
+
+use std::collections::BTreeMap;
+
+use crate::apply::context::Cx;
+use crate::records::backup::{Backup, NO_DRILL_TAG, Schedule};
+use crate::rules::backups::{in_use, is_backup_of, lineage};
+use crate::rules::retention::expired;
+use crate::state::replicated::State;
+use crate::values::id::VmId;
+use crate::values::secret::Digest;
+
+impl Cx<'_> {
+    pub(super) fn expire_backups(&mut self, schedule: &Schedule) {
+        for id in doomed(self.state, schedule) {
+            self.forget_backup(schedule.repository, id, "expired");
+        }
+    }
+}
+
+/// The backups of deleted VMs are in no series, and stay.
+fn doomed(state: &State, schedule: &Schedule) -> Vec<Digest> {
+    let mut by_vm: BTreeMap<Option<VmId>, Vec<&Backup>> = BTreeMap::new();
+    for backup in state.vault.in_repository(schedule.repository) {
+        if backup.content.schedule.as_ref() == Some(&schedule.name) {
+            by_vm.entry(backup.vm()).or_default().push(backup);
+        }
+    }
+    let keep = schedule.settings.keep;
+    let mut ids = expired(by_vm.remove(&None).unwrap_or_default(), keep);
+    for vm in state.vms.values().filter(|vm| by_vm.contains_key(&Some(vm.id))) {
+        let series = lineage(state, vm.id).filter_map(|id| by_vm.get(&Some(id))).flatten().copied();
+        let mut series: Vec<_> = series.filter(|backup| is_backup_of(state, backup, vm)).collect();
+        // A client can name a predecessor twice.
+        series.sort_by_key(|backup| backup.id);
+        series.dedup_by_key(|backup| backup.id);
+        // Without further drills, nothing would ever replace this backup.
+        let is_drilled = schedule.settings.drill_every_s > 0 && !vm.metadata.tags.contains(NO_DRILL_TAG);
+        let proved = state.vault.results.get(&vm.id).and_then(|it| it.proved_backup).filter(|_| is_drilled);
+        ids.extend(expired(series, keep).into_iter().filter(|id| Some(*id) != proved));
+    }
+    let in_use = in_use(state);
+    ids.retain(|id| !in_use.contains(&id.to_string()));
+    ids
+}
