@@ -28,8 +28,10 @@ pub mod quota;
 pub mod rebalance;
 pub mod reboot;
 pub mod resize;
+pub mod rollout;
 pub mod scheduler;
 pub mod security_group;
+pub mod site;
 pub mod snapshot;
 pub mod trash;
 pub mod ui;
@@ -201,6 +203,20 @@ pub enum Noun {
     /// Have the cluster back itself up, and restore VMs and files.
     #[command(subcommand)]
     Backup(backups::Verb),
+    /// Print the project as a site file.
+    Export(site::Export),
+    /// Show how the cluster differs from a site file.
+    Diff(site::Diff),
+    /// Make the cluster match a site file.
+    ///
+    /// The whole file is checked before anything changes. The cluster then continues without this command.
+    Apply(site::Apply),
+    /// Show the site files that were applied, and print their schema.
+    #[command(subcommand)]
+    Site(site::Verb),
+    /// Release a site file to many cells, in waves.
+    #[command(subcommand)]
+    Rollout(rollout::Verb),
     /// Restore or delete the disks in the trash.
     #[command(subcommand)]
     Trash(trash::Verb),
@@ -324,6 +340,8 @@ impl Noun {
             Self::Volume(verb) => matches!(verb, volume::Verb::List(_) | volume::Verb::Show(_)),
             Self::Disk(_) => true,
             Self::Backup(verb) => verb.may_be_stale(),
+            Self::Site(verb) => matches!(verb, site::Verb::List | site::Verb::Show(_)),
+            Self::Rollout(verb) => matches!(verb, rollout::Verb::List | rollout::Verb::Status(_)),
             Self::Trash(verb) => matches!(verb, trash::Verb::List(_)),
             Self::Orphan(verb) => matches!(verb, trash::OrphanVerb::List),
             Self::Openstack(verb) => matches!(verb, openstack::Verb::Show),
@@ -392,6 +410,8 @@ pub enum ClusterVerb {
     /// Show or change how soon failover begins after a node loses contact.
     #[command(subcommand)]
     Policy(policy::Verb),
+    /// Show or limit the use of the site's link by backups and by images from the top.
+    Link(site::Link),
     /// Plan moves that spread the VMs more evenly over the nodes.
     ///
     /// The plan shows the gain of each move, measured by the Cpu, Ram and Disk weighers of the scheduler policy. Only

@@ -296,6 +296,18 @@ impl Client {
         self.parse(&self.exchange(Call { is_preview, ..call }).await?)
     }
 
+    /// Posts a question that changes nothing, and keeps it out of the audit log.
+    ///
+    /// # Errors
+    /// As [`Client::write`].
+    pub async fn preview<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T, Error> {
+        self.parse(
+            &self
+                .exchange(Call { is_preview: true, ..write_call(Method::POST, path, body, "holm check") })
+                .await?,
+        )
+    }
+
     fn parse<T: DeserializeOwned>(&self, answer: &ApiResponse) -> Result<T, Error> {
         let ApiResponse::Whole { endpoint, bytes } = answer else {
             unreachable!("only opened calls leave the body unread");

@@ -30,8 +30,10 @@ mod operation;
 mod orphan;
 mod project;
 mod quota;
+mod rollout;
 mod scheduler;
 mod security_group;
+mod site;
 mod snapshot;
 mod ssh_keys;
 mod trash;
@@ -135,6 +137,7 @@ pub async fn run(cli: Cli) -> Result<(), Error> {
         Noun::Login(typed) => Box::pin(login::run(&global, &typed)).await,
         Noun::Logout => login::logout(&global),
         Noun::Context(verb) => context::run(&global, &verb),
+        Noun::Site(crate::args::site::Verb::Schema) => site::schema(),
         Noun::Backup(backups::Verb::Recover(typed)) => backup::recover::run(&global, &typed),
         Noun::Cluster(ClusterVerb::Backup(Backup { verb: Some(verb), .. })) => {
             cluster::backup::verify(&global, &verb)
@@ -168,6 +171,12 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Network(verb) => network::run(cx, verb).boxed_local().await,
         Noun::SecurityGroup(verb) => security_group::run(cx, verb).boxed_local().await,
         Noun::Backup(verb) => backup::run(cx, verb).boxed_local().await,
+        Noun::Export(typed) => site::export(cx, typed).boxed_local().await,
+        Noun::Diff(typed) => site::diff(cx, &typed).boxed_local().await,
+        Noun::Apply(typed) => site::apply(cx, &typed).boxed_local().await,
+        Noun::Site(verb) => site::run(cx, verb).boxed_local().await,
+        Noun::Rollout(verb) => rollout::run(cx, verb).boxed_local().await,
+        Noun::Cluster(ClusterVerb::Link(typed)) => site::link(cx, typed).boxed_local().await,
         Noun::Trash(verb) => trash::run(cx, verb).boxed_local().await,
         Noun::Orphan(verb) => orphan::run(cx, verb).boxed_local().await,
         Noun::Keypair(verb) => keypair::run(cx, verb).boxed_local().await,

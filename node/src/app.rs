@@ -2,6 +2,7 @@
 
 pub mod backup_fetches;
 pub mod checks;
+pub mod fetches;
 pub mod imports;
 pub mod mirrored_files;
 pub mod mirrors;
@@ -11,7 +12,6 @@ pub mod replication_links;
 pub mod storage;
 pub mod transfers;
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,6 +22,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use self::backup_fetches::BackupFetches;
+use self::fetches::Fetches;
 use self::imports::Imports;
 use self::mirrors::Mirrors;
 use self::networks::HostNetworks;
@@ -69,8 +70,8 @@ pub struct App {
     pub usage: Usage,
     /// Connections that the cells of this cluster have opened to this node.
     pub links: Arc<Links>,
-    /// Images that this node fetches from the top, by digest: the bytes received so far, or an error that was not reported yet.
-    pub fetches: Mutex<BTreeMap<String, Result<u64, String>>>,
+    /// Images that this node fetches from the top.
+    pub fetches: Mutex<Fetches>,
     /// How fast each address on the network makes requests.
     pub requests: Mutex<RateLimiter>,
     /// Cancelled when the daemon stops, which ends endless answers.

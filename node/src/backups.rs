@@ -42,7 +42,10 @@ async fn take_turns(app: &Shared, images: &Images) {
     loop {
         let published = app.raft.state();
         for repository in published.state.vault.repositories.values().filter(|_| app.caught_up()) {
-            let is_open = calendar::is_open(repository.limits.window.as_ref(), app.raft.now());
+            let is_open = calendar::is_open(
+                holm_model::link::of_repository(&published.state, repository).window.as_ref(),
+                app.raft.now(),
+            );
             for (operation, node) in next_turns(&published.state, repository.id, is_open) {
                 let queue = (repository.id, operation.backup_run().is_some_and(|run| run.task.is_drill()));
                 if node == app.raft.node_id() && !running.values().any(|busy| *busy == queue) {

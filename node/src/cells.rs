@@ -10,6 +10,7 @@ pub mod exchange;
 pub mod fetch;
 pub mod moving;
 pub mod outcome;
+pub mod prefetch;
 pub mod shared_records;
 pub mod supervisor;
 pub mod take_back;

@@ -63,6 +63,8 @@ fn log(event: &Event) {
         | Kind::Repository
         | Kind::BackupSchedule
         | Kind::Backup
+        | Kind::Site
+        | Kind::Rollout
         | Kind::Cell => true,
         Kind::Vm => what == "error" || what == "waiting" || what == "disk-missing",
         Kind::Flavor | Kind::Image | Kind::Group | Kind::Zone | Kind::Label => false,

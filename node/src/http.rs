@@ -18,9 +18,11 @@ mod openstack;
 mod operations;
 mod orphans;
 mod placement;
+mod rollouts;
 #[cfg(test)]
 mod route_tests;
 mod server;
+mod sites;
 mod trash;
 mod usage;
 mod vms;
@@ -102,6 +104,8 @@ fn routes() -> Vec<Route> {
         usage::routes(),
         alerts::routes(),
         backups::routes(),
+        sites::routes(),
+        rollouts::routes(),
         access::routes(),
         cells::routes(),
         openstack::routes(),

@@ -10,5 +10,5 @@ pub mod links;
 
 pub use self::client::{Peer, Timeouts, read_body};
 pub use self::health::read_health;
-pub use self::image::open_image;
+pub use self::image::{REFUSED, open_distant_image, open_image};
 pub use self::json::read_json;

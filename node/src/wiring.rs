@@ -101,6 +101,9 @@ pub async fn serve(
     essential(&tasks, &stop, "leader", leader::run(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "connections to the top", cells::dial::run(app.clone(), router, stop.clone()));
     essential(&tasks, &stop, "cells", cells::supervisor::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "images of cells", cells::prefetch::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "site files", crate::sites::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "rollouts", crate::rollouts::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "alerts", alerts::run(app.clone(), data_dir.to_owned()));
     essential(&tasks, &stop, "audit log", app.audit.clone().follow(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "event log", event_log::run(app.raft.clone(), stop.clone()));

@@ -22,7 +22,7 @@ pub use decide::{
 };
 pub use questions::advice::{Advice, advise};
 pub use questions::explain::{Explanation, at_its_turn, explain, explain_request};
-pub use questions::forecast::{Forecast, forecast};
+pub use questions::forecast::{Forecast, forecast, n_plus_one_when_settled};
 pub use questions::rebalance::rebalance;
 pub use questions::what_if::{WhatIf, what_if};
 pub use questions::{cell_summary, explain, ignored, rebalance, what_if};

@@ -19,7 +19,9 @@ mod upload;
 
 pub use disk::DiskError;
 pub use interrupted::UploadLock;
-pub use pieces::{IncomingImage, MEDIA_TYPE as SPARSE, Piece, receive, send};
+pub use pieces::{
+    COMPRESSED_MEDIA_TYPE as SPARSE_ZSTD, IncomingImage, MEDIA_TYPE as SPARSE, Piece, compress, receive, send,
+};
 pub use upload::{Upload, VerifiedUpload};
 
 use std::fs::File;
@@ -59,7 +61,7 @@ pub struct StoredImage {
 pub struct ListedImage {
     pub sha256: String,
     pub size_bytes: u64,
-    /// Time since the image's last byte came.
+    /// Time since the image's last byte came, or since [`ImageStore::touch`].
     pub age: Duration,
 }
 
@@ -167,6 +169,30 @@ impl ImageStore {
             }
         }
         durable::sync_parent(&self.file(sha256)).map_err(io_error("cannot sync", &self.dir))
+    }
+
+    /// Removes the unfinished pulls that have not grown for `age`.
+    pub fn remove_partials_older_than(&self, age: Duration) {
+        for entry in self.entries().filter(|entry| entry.path().extension().is_some_and(|it| it == "partial"))
+        {
+            let idle =
+                entry.metadata().and_then(|meta| meta.modified()).ok().and_then(|at| at.elapsed().ok());
+            if idle.is_some_and(|idle| idle >= age) {
+                let _ = std::fs::remove_file(entry.path());
+            }
+        }
+    }
+
+    /// Notes that the image is needed now, which resets its age.
+    pub fn touch(&self, sha256: &str) {
+        let _ = self
+            .path(sha256)
+            .map(|path| File::open(path).and_then(|file| file.set_modified(SystemTime::now())));
+    }
+
+    /// Whether less than a tenth of the store's file system is free.
+    pub fn is_short_of_space(&self) -> bool {
+        crate::host::disk_space(&self.dir).is_ok_and(|space| space.free_bytes < space.total_bytes / 10)
     }
 
     fn partial(&self, sha256: &str) -> PathBuf {

@@ -25,6 +25,8 @@ pub enum Verb {
     List,
     /// Show a cell and its capacity for new VMs.
     Show(Target),
+    /// Set or remove the labels by which rollouts select a cell.
+    Label(Label),
     /// Allow new VMs in a cell again.
     Enable(Target),
     /// Stop placing new VMs in a cell. Its VMs keep running.
@@ -96,4 +98,13 @@ pub struct Remove {
     /// run twice if the cell returned.
     #[arg(long)]
     pub confirm_cell_gone: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct Label {
+    /// The name or id of the cell.
+    pub cell: String,
+    /// `KEY=VALUE` sets a label, and `KEY-` removes it.
+    #[arg(required = true, value_name = "CHANGE", value_parser = super::value::key_change)]
+    pub changes: Vec<(String, Option<String>)>,
 }

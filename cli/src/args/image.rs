@@ -30,6 +30,10 @@ pub enum Verb {
     ///
     /// This reserves the name and the id. `holm image import FILE --name NAME` adds the file.
     Queue(Queue),
+    /// Have cells fetch an image before they need it.
+    ///
+    /// Each cell keeps to the limits of its link. A cell that is away fetches the image when it returns.
+    Push(super::rollout::Push),
     /// Delete an image that no VM uses.
     Delete(Delete),
 }

@@ -21,6 +21,7 @@ const RENAMED: &[(&str, &str, &str)] = &[
     ("aggregate", "metadata.availability_zone", "properties"),
     ("aggregate", "remove_nodes", "nodes"),
     ("alert", "url", "url_file"),
+    ("cell label", "labels", "changes"),
     ("backup schedule create", "check_bytes", "check_read"),
     ("backup schedule create", "project", "only_project"),
     ("group", "max_server_per_host", "max_per_host"),

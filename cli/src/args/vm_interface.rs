@@ -1,6 +1,7 @@
 //! `holm vm interface …` as typed.
 
 use clap::{ArgGroup, Args, Subcommand};
+use holm_api::quantity::bits_per_s;
 
 use super::value::BoundedWait;
 
@@ -95,28 +96,6 @@ impl SecurityGroups {
     pub fn request(&self) -> Option<Vec<String>> {
         (self.no_security_groups || !self.security_groups.is_empty()).then(|| self.security_groups.clone())
     }
-}
-
-/// Reads a rate such as `100Mbit`, `1.5 Gbit/s` or `500kbps`. `none` becomes 0. The unit must name bits, because
-/// `100M` means bytes in the other options of `holm`.
-fn bits_per_s(text: &str) -> Result<u64, String> {
-    let text = text.trim();
-    if text == "none" || text == "0" {
-        return Ok(0);
-    }
-    let forms =
-        || "use a rate in bits per second, such as `500kbit`, `100Mbit` or `1.5Gbit`, or `none`".to_owned();
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or_else(forms)?);
-    let prefix = ["bit/s", "bit", "Bit/s", "Bit", "bps"].iter().find_map(|suffix| unit.strip_suffix(suffix));
-    let factor = match prefix.ok_or_else(forms)? {
-        "" => 1.0,
-        "k" | "K" => 1e3,
-        "m" | "M" => 1e6,
-        "g" | "G" => 1e9,
-        _ => return Err(forms()),
-    };
-    let rate = number.trim().parse::<f64>().map_err(|_| forms())? * factor;
-    if rate >= 1.0 { Ok(rate.round() as u64) } else { Err(forms()) }
 }
 
 #[cfg(test)]

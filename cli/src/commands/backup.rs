@@ -110,7 +110,7 @@ async fn begin(cx: &Context, target: &str, body: &impl Serialize, wait: Wait) ->
 }
 
 /// The time zone that the user typed, or else that of this machine.
-fn time_zone(typed: Option<&String>) -> Option<String> {
+pub fn time_zone(typed: Option<&String>) -> Option<String> {
     let variable = || {
         std::env::var("TZ")
             .ok()

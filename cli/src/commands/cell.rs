@@ -3,13 +3,16 @@
 mod join;
 mod token;
 
+use holm_api::rollout::LabelCell;
 use holm_api::{Cell, Deleted, LeaveTopQuery, ListQuery, PatchCell, RemoveCellQuery, Top};
 use hyper::Method;
 
 use super::Context;
-use crate::args::cell::{Leave, Remove, Target, Verb};
+use crate::args::cell::{Label, Leave, Remove, Target, Verb};
+use crate::args::value::once;
 use crate::client::path;
 use crate::error::Error;
+use crate::output::record::cell_labels;
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
@@ -24,11 +27,24 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Show(typed) => {
             cx.output.one(&cx.client.get::<Cell>(&path::of("cells", &typed.cell, "")?).await?)
         }
+        Verb::Label(typed) => label(cx, typed).await,
         Verb::Enable(typed) => set(cx, &typed, PatchCell { enabled: true, drain: false }).await,
         Verb::Disable(typed) => set(cx, &typed, PatchCell { enabled: false, drain: false }).await,
         Verb::Drain(typed) => set(cx, &typed, PatchCell { enabled: false, drain: true }).await,
         Verb::Remove(typed) => remove(cx, &typed).await,
     }
+}
+
+async fn label(cx: &Context, typed: Label) -> Result<(), Error> {
+    let (target, body) =
+        (path::of("cells", &typed.cell, "/labels")?, LabelCell { labels: once(typed.changes)? });
+    let cell: Cell = cx.client.write(Method::PATCH, &target, &body, "holm cell list").await?;
+    let labels = if cell.labels.is_empty() {
+        "no labels".to_owned()
+    } else {
+        format!("the labels {}", cell_labels(&cell))
+    };
+    cx.output.done(&cell, &format!("cell {} has {labels}", cell.name))
 }
 
 async fn set(cx: &Context, typed: &Target, body: PatchCell) -> Result<(), Error> {

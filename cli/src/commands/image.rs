@@ -9,13 +9,14 @@ mod download;
 mod import;
 mod kind;
 mod list;
+mod push;
 mod queued;
 mod set;
 mod show;
 mod source;
 
 pub use self::checksum::Expected;
-pub use self::import::{import, is_held};
+pub use self::import::{download_and_import, import, is_held};
 pub use self::source::Source;
 use super::{Context, named};
 use crate::args::image::Verb;
@@ -30,6 +31,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Show(typed) => show::run(cx, &typed).await,
         Verb::Set(typed) => set::run(cx, typed).await,
         Verb::Queue(typed) => queued::create(cx, typed).await,
+        Verb::Push(typed) => push::run(cx, typed).await,
         Verb::Delete(typed) => named::delete(cx, "images", "image", &typed).await,
     }
 }

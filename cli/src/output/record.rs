@@ -31,8 +31,10 @@ mod quota;
 mod rebalance;
 mod reboot;
 pub mod replication;
+pub mod rollout;
 mod scheduler;
 pub mod security_group;
+pub mod site;
 pub mod snapshot;
 pub mod trash;
 pub mod usage;
@@ -42,6 +44,7 @@ mod volume;
 mod what_if;
 mod zone;
 
+pub use self::cell::labels as cell_labels;
 pub use self::image::queued_status;
 use std::collections::{BTreeMap, BTreeSet};
 

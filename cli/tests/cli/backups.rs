@@ -6,26 +6,17 @@ mod schedules;
 mod site_loss;
 
 use std::fs::{self, File};
-use std::io::{Read, Write};
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
-
-use serde_json::Value;
+use std::path::Path;
+use std::process::Command;
 
 use crate::alerts::receivers::until;
-use crate::dev::Dev;
+use crate::cluster::{Cluster as Site, noise, skip, succeeded};
 use crate::s3::minio::{self, Minio};
 
 const PASSPHRASE: &str = "the passphrase of the sheet";
 /// The tests write only this much of each disk.
 const USED_BYTES: usize = 16 << 20;
-
-struct Site {
-    dev: Dev,
-    dir: tempfile::TempDir,
-    variables: Vec<(&'static str, String)>,
-}
 
 impl Site {
     /// A cluster with the VM `db` on its last node. Its daemons do not repeat a failed request to a store.
@@ -37,7 +28,7 @@ impl Site {
     fn with(nodes: u8, prepare: impl FnOnce(&Self)) -> Option<Self> {
         let variables =
             vec![("HOLM_S3_RETRY_FOR", "0s".to_owned()), ("HOLM_BACKUP_PASSPHRASE", PASSPHRASE.to_owned())];
-        let site = Self { dev: Dev::new()?, dir: tempfile::tempdir().unwrap(), variables };
+        let site = Self { variables, ..Self::down()? };
         site.good(&format!("dev up --nodes {nodes} --hypervisor simulated"));
         prepare(&site);
         fs::write(site.path("debian.raw"), vec![7; 1 << 20]).unwrap();
@@ -67,40 +58,6 @@ impl Site {
         self.good("backup repository create offsite s3://backups/berlin --passphrase-file @/passphrase");
     }
 
-    fn path(&self, name: &str) -> PathBuf {
-        self.dir.path().join(name)
-    }
-
-    /// `@` stands for the test's directory.
-    fn command(&self, line: &str) -> Command {
-        let line = line.replace("@/", &format!("{}/", self.dir.path().display()));
-        let mut command = self.dev.command(&line.split(' ').collect::<Vec<_>>(), &[]);
-        command.envs(self.variables.clone());
-        command
-    }
-
-    fn good(&self, line: &str) -> String {
-        succeeded(line, self.command(line).output().unwrap())
-    }
-
-    fn bad(&self, line: &str, expected: &[&str]) {
-        let output = self.command(line).output().unwrap();
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(
-            !output.status.success() && expected.iter().all(|part| errors.contains(part)),
-            "{line}: {errors}"
-        );
-    }
-
-    fn json(&self, line: &str) -> Value {
-        serde_json::from_str(&self.good(&format!("{line} -o json"))).unwrap()
-    }
-
-    fn list(&self, line: &str) -> Vec<Value> {
-        let list = self.json(line);
-        list.as_array().or(list["items"].as_array()).unwrap().clone()
-    }
-
     /// The ids of the backups of `vm`, newest first.
     fn backups(&self, vm: &str) -> Vec<String> {
         self.good(&format!("backup list --vm {vm} -o name")).lines().map(str::to_owned).collect()
@@ -110,18 +67,6 @@ impl Site {
         until("the operations have ended", || {
             self.good("operation list --state running -o name").is_empty().then_some(())
         });
-    }
-
-    fn data_dir(&self, node: &Value) -> PathBuf {
-        self.dev.nodes().into_iter().find(|it| it["name"] == *node).unwrap()["data_dir"]
-            .as_str()
-            .unwrap()
-            .into()
-    }
-
-    fn disk(&self, vm: &str) -> PathBuf {
-        let vm = self.json(&format!("vm show {vm}"));
-        self.data_dir(&vm["node"]).join("vms").join(vm["id"].as_str().unwrap()).join("root.img")
     }
 
     /// Writes random bytes to a disk, and returns its data.
@@ -161,22 +106,6 @@ impl Site {
             .ok()
             .map(|output| succeeded(words, output))
     }
-}
-
-fn succeeded(what: &str, output: Output) -> String {
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.success(), "{what}: {text}{}", String::from_utf8_lossy(&output.stderr));
-    text
-}
-
-fn skip(name: &str, reason: &dyn std::fmt::Display) {
-    writeln!(std::io::stderr(), "SKIPPED: {name}: {reason}").unwrap();
-}
-
-fn noise(length: usize) -> Vec<u8> {
-    let mut bytes = vec![0; length];
-    File::open("/dev/urandom").unwrap().read_exact(&mut bytes).unwrap();
-    bytes
 }
 
 /// The beginning of a disk of 1 GiB.

@@ -60,6 +60,31 @@ pub fn amount(class: &str, text: &str) -> Result<u64, ShortFormError> {
     }
 }
 
+/// Reads a rate such as `100Mbit`, `1.5 Gbit/s` or `500kbps`. `none` becomes 0. The unit must name bits, because
+/// `100M` means bytes in the other options of `holm`.
+///
+/// # Errors
+/// A sentence that names the accepted forms.
+pub fn bits_per_s(text: &str) -> Result<u64, String> {
+    let text = text.trim();
+    if text == "none" || text == "0" {
+        return Ok(0);
+    }
+    let forms =
+        || "use a rate in bits per second, such as `500kbit`, `100Mbit` or `1.5Gbit`, or `none`".to_owned();
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or_else(forms)?);
+    let prefix = ["bit/s", "bit", "Bit/s", "Bit", "bps"].iter().find_map(|suffix| unit.strip_suffix(suffix));
+    let factor = match prefix.ok_or_else(forms)? {
+        "" => 1.0,
+        "k" | "K" => 1e3,
+        "m" | "M" => 1e6,
+        "g" | "G" => 1e9,
+        _ => return Err(forms()),
+    };
+    let rate = number.trim().parse::<f64>().map_err(|_| forms())? * factor;
+    if rate >= 1.0 { Ok(rate.round() as u64) } else { Err(forms()) }
+}
+
 /// Splits `text` into its leading number, the word behind it, and the rest.
 fn leading(text: &str) -> (&str, &str, &str) {
     let split = |text: &'_ str, belongs: fn(char) -> bool| text.find(|c| !belongs(c)).unwrap_or(text.len());

@@ -143,6 +143,15 @@ fn leading_key(text: &str) -> (&str, &str) {
     (&text[..end], text[end..].trim_start())
 }
 
+impl Requirement {
+    /// Whether `labels` meet the requirement.
+    pub fn holds(&self, labels: &std::collections::BTreeMap<String, String>) -> bool {
+        let Self { key, operator, values } = self.clone();
+        holm_model::scheduling::Requirement { key, operator, values: values.into_iter().collect() }
+            .holds(labels)
+    }
+}
+
 impl FromStr for Requirement {
     type Err = ShortFormError;
 

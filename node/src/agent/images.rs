@@ -1,15 +1,16 @@
-//! Keeps the image store of this node in step with the image records: every node copies every image and makes its raw
-//! disk, so that images survive the loss of any minority, and removes bytes that no record names. Images that a VM
-//! needs now go first; VMs that need the same image share one transfer.
+//! Keeps the image store of this node in step with the image records. It copies the images that this node must hold and makes
+//! their raw disks, evicts the others, and removes bytes that no record names. Images that a VM needs now go first, and VMs
+//! that need the same image share one transfer.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use holm_model::command::{Command, ReportImage};
+use holm_model::command::{Command, FleetChange, ReportImage};
 use holm_model::image::Image;
-use holm_model::{ImageId, NodeId, State};
+use holm_model::image_holders::{may_evict, needed_on};
+use holm_model::{ImageId, NodeId, Reply, State};
 use holm_vmm::disk_image::Refusal;
 use holm_vmm::image_store::DiskError;
 use parking_lot::Mutex;
@@ -28,6 +29,8 @@ const PERIOD: Duration = Duration::from_secs(30);
 const ORPHAN_AGE: Duration = Duration::from_secs(600);
 /// How long an upload whose connection was lost may be continued.
 const INTERRUPTED_AGE: Duration = Duration::from_secs(3600);
+/// An image that this node need not hold, and an unfinished transfer, stay for this long after their last use.
+const UNUSED_AGE: Duration = Duration::from_secs(7 * 86_400);
 /// How often a VM that waits for an image reports the progress of the transfer.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 
@@ -232,13 +235,17 @@ pub async fn run(images: Images, stop: CancellationToken) {
 
 async fn compare(images: &Images, state: &State, stop: &CancellationToken) {
     let me = images.app.raft.node_id();
+    let needed = needed_on(state, me);
     for image in state.images.values() {
         if stop.is_cancelled() {
             return;
         }
-        let here = match images.ensure(image, |_| async {}).await {
-            Err(Error::Deleted(_)) => continue,
-            ensured => ensured.is_ok(),
+        let here = match needed.contains(&image.id) {
+            true => match images.ensure(image, |_| async {}).await {
+                Err(Error::Deleted(_)) => continue,
+                ensured => ensured.is_ok(),
+            },
+            false => images.app.images.contains(&image.sha256),
         };
         if here != image.holders.contains(&me) {
             let command = Command::ReportImage(ReportImage { node: me, image: image.id, held: here });
@@ -246,7 +253,55 @@ async fn compare(images: &Images, state: &State, stop: &CancellationToken) {
         }
     }
     images.app.images.abandon_older_than(INTERRUPTED_AGE);
+    images.app.images.remove_partials_older_than(UNUSED_AGE);
+    evict(images).await;
     drop_orphans(images);
+}
+
+/// Gives up the copies that this node does not need. The log accepts each loss first, so two nodes never drop the last copies.
+async fn evict(images: &Images) {
+    let (app, me) = (&images.app, images.app.raft.node_id());
+    let published = app.raft.state();
+    let (state, needed) = (&published.state, needed_on(&published.state, me));
+    let is_urgent = state.nodes.get(&me).is_some_and(|node| node.witness) || app.images.is_short_of_space();
+    for stored in app.images.list().into_iter().filter(|_| app.caught_up()) {
+        let named: Vec<&Image> =
+            state.images.values().filter(|image| image.sha256 == stored.sha256).collect();
+        if named.iter().any(|image| needed.contains(&image.id)) {
+            if stored.age > UNUSED_AGE / 7 {
+                app.images.touch(&stored.sha256);
+            }
+            continue;
+        }
+        let mut is_released = !named.is_empty()
+            && (is_urgent || stored.age >= UNUSED_AGE)
+            && named.iter().all(|image| may_evict(state, image, me));
+        for image in &named {
+            let command =
+                Command::ChangeFleet(Box::new(FleetChange::EvictImage { image: image.id, node: me }));
+            is_released = is_released && matches!(propose(&app.raft, command).await, Some(Reply::Done(_)));
+        }
+        if is_released {
+            remove_evicted(images, &stored.sha256);
+        }
+    }
+}
+
+/// A VM, an import or another image may have begun to need the bytes since.
+fn remove_evicted(images: &Images, sha256: &str) {
+    let (app, me) = (&images.app, images.app.raft.node_id());
+    let (importing, published) = (app.imports.counts(), app.raft.state());
+    let needed = needed_on(&published.state, me);
+    let mut named = published.state.images.values().filter(|image| image.sha256 == sha256);
+    if importing.contains_key(sha256)
+        || named.any(|image| needed.contains(&image.id) || image.holders.contains(&me))
+    {
+        return;
+    }
+    match app.images.remove(sha256) {
+        Ok(()) => tracing::info!(sha256, "evicted an image that other nodes hold"),
+        Err(error) => tracing::warn!(error = %chain(&error), "cannot evict an image"),
+    }
 }
 
 /// Removes bytes that no record names any more. Needs a replica that has caught up, since a lagging one does not know

@@ -71,7 +71,7 @@ fn problem(checked: &holm_restic::Checked, has_lost_protection: bool, name: &str
         problems.push(match checked.damaged_backups.len() {
             0 => format!("{first}{more}. All backups can still be restored, and `holm backup prune` cleans up"),
             count => format!(
-                "{first}{more}. {} cannot be restored. The next backup uploads the lost data again if the VM still has it",
+                "{first}{more}. {} cannot be restored. The next backup uploads the lost data again if the VM still has it. Delete the backups that stay damaged",
                 text::count(count, "backup")
             ),
         });

@@ -12,6 +12,7 @@ use std::time::Duration;
 use holm_api::backup::FORMAT_WITH_INTERFACE_OPTIONS;
 use holm_model::backup::{Content, Item, Save, SavedVm};
 use holm_model::command::TurnEnd;
+use holm_model::link::of_repository;
 use holm_model::operation::Step;
 use holm_model::secret::Digest;
 use holm_model::vm::VmStatus;
@@ -134,7 +135,12 @@ fn save_vm(
     mut left_out: Vec<String>,
 ) -> Result<Ending, Error> {
     let records = turn.records();
-    let mut writer = Writer::begin(repository, &records, turn, turn.repository().limits.bytes_per_s)?;
+    let mut writer = Writer::begin(
+        repository,
+        &records,
+        turn,
+        of_repository(turn.state(), turn.repository()).bytes_per_s,
+    )?;
     let (Source { record, .. }, captured) = match turn.block_on(capture(turn, save, item))? {
         Ok(captured) => captured,
         Err(end) => return Ok(Err(end)),
@@ -236,7 +242,12 @@ fn add_images(turn: &Turn, writer: &mut Writer<'_>, images: &[(String, File)]) -
 
 fn save_state(turn: &Turn, repository: &holm_restic::Repository, save: &Save) -> Result<TurnEnd, Error> {
     let (records, state): (_, &State) = (turn.records(), turn.state());
-    let mut writer = Writer::begin(repository, &records, turn, turn.repository().limits.bytes_per_s)?;
+    let mut writer = Writer::begin(
+        repository,
+        &records,
+        turn,
+        of_repository(turn.state(), turn.repository()).bytes_per_s,
+    )?;
     writer.add_bytes(STATE_FILE, &snapshot::encode(state))?;
     let content = Content { taken_at: turn.app.raft.now(), ..Content::default() };
     finish(

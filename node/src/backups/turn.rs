@@ -176,8 +176,8 @@ impl Turn {
             .vault
             .repositories
             .get(&self.run.repository)
-            .and_then(|it| it.limits.window.as_ref());
-        !self.run.is_requested && !calendar::is_open(window, self.app.raft.now())
+            .and_then(|it| holm_model::link::of_repository(&published.state, it).window);
+        !self.run.is_requested && !calendar::is_open(window.as_ref(), self.app.raft.now())
     }
 }
 

@@ -16,6 +16,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::exchange::{IMAGE, ImageState, WantedImage};
+use crate::app::App;
 use crate::peer::links::Links;
 use crate::peer::read_body;
 
@@ -53,6 +54,34 @@ pub enum RequestError {
 }
 
 impl CellClient {
+    pub fn new(app: &App, cell: ClusterId) -> Self {
+        let top = app.raft.state().state.cluster.as_ref().map(|top| top.name.clone()).unwrap_or_default();
+        Self {
+            links: app.links.clone(),
+            cell,
+            name: format!("top/{top}"),
+            copied: Arc::default(),
+            image_turn: Arc::default(),
+        }
+    }
+
+    /// Posts `body` as the top itself, for a project.
+    pub async fn post_for<T: DeserializeOwned>(
+        &self,
+        project: &str,
+        path: &str,
+        body: &impl Serialize,
+        timeout: Duration,
+    ) -> Result<T, RequestError> {
+        // The cell leaves a call out of its audit log if it has changed nothing.
+        let headers = [
+            (holm::PROJECT, project.to_owned()),
+            (holm::CALLER, self.caller()),
+            (holm::PREVIEW, "true".to_owned()),
+        ];
+        self.request(Method::POST, path, &headers, Some(body), timeout).await
+    }
+
     /// A client for `cell` with its own progress counter.
     pub fn to(&self, cell: ClusterId) -> Self {
         let (links, name, image_turn) = (self.links.clone(), self.name.clone(), self.image_turn.clone());
@@ -61,8 +90,7 @@ impl CellClient {
 
     /// Has the cell hold the image, and says how far it is.
     pub(super) async fn fetch_image(&self, wanted: &WantedImage) -> Result<ImageState, RequestError> {
-        let headers = [(holm::PROJECT, wanted.project.clone()), (holm::CALLER, self.caller())];
-        self.request(Method::POST, IMAGE, &headers, Some(wanted), TIMEOUT).await
+        self.post_for(&wanted.project, IMAGE, wanted, TIMEOUT).await
     }
 
     pub(super) async fn find<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, RequestError> {
@@ -176,7 +204,7 @@ fn timed_out() -> RequestError {
 }
 
 /// Whether the same request would be refused again.
-pub(super) fn is_final(problem: &Problem) -> bool {
+pub fn is_final(problem: &Problem) -> bool {
     let is_ours = StatusCode::from_u16(problem.status).is_ok_and(|status| status.is_client_error());
     is_ours && !matches!(problem.code, Code::TooManyRequests | Code::Unauthenticated)
 }

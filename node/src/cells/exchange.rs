@@ -1,11 +1,14 @@
 //! What a top and its cells say to each other, as JSON. The two may be of different releases: fields are only added, with
 //! defaults.
 
+use holm_api::site::ApplySite;
+use holm_model::backup::TimeWindow;
 use holm_model::cell::{AsOf, CellSummary};
 use holm_model::cells::Tally;
 use holm_model::command::CellVmReport;
-use holm_model::image::{ImageDisk, ImageKind};
+use holm_model::image::{Image, ImageDisk, ImageKind};
 use holm_model::secret::Digest;
+use holm_model::site::Ticket;
 use holm_model::{ClusterId, ImageId, Revision, VmId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -20,6 +23,8 @@ pub const UPDATES: &str = "/v1/from-top/news";
 pub const IMAGE: &str = "/v1/from-top/image";
 pub const COMMON: &str = "/v1/from-top/common";
 pub const VM: &str = "/v1/from-top/vms";
+pub const SITE: &str = "/v1/from-top/site";
+pub const SITE_PLAN: &str = "/v1/from-top/site-plan";
 
 /// The header of a hand-over that names the top's generation: a request from before a recovery of the top comes too late.
 pub const GENERATION: &str = "holm-top-generation";
@@ -108,6 +113,46 @@ pub struct WantedImage {
     pub properties: BTreeMap<String, String>,
     #[serde(default)]
     pub disk: Option<ImageDisk>,
+    /// Whether no VM waits for it, so that the transfer keeps to the window of the cell's link.
+    #[serde(default)]
+    pub is_prefetch: bool,
+}
+
+impl WantedImage {
+    pub fn of(image: &Image) -> Self {
+        Self {
+            id: image.id,
+            project: image.project.clone(),
+            name: image.name.clone(),
+            kind: image.kind,
+            size_bytes: image.size_bytes,
+            sha256: image.sha256.clone(),
+            properties: image.properties.clone(),
+            disk: image.disk.clone(),
+            is_prefetch: false,
+        }
+    }
+}
+
+/// A site file for one cell.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct SiteOrder {
+    pub request: ApplySite,
+    pub images: Vec<WantedImage>,
+    /// An empty time zone stands for that of the cell's host.
+    pub window: Option<TimeWindow>,
+}
+
+/// Asks for a cell's progress with a ticket. The order comes only when the cell has asked for it.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct SiteCall {
+    pub ticket: Ticket,
+    pub site: String,
+    pub is_held: bool,
+    pub is_undo: bool,
+    /// Whether the cell must drop the order, unless it has begun.
+    pub is_replaced: bool,
+    pub order: Option<SiteOrder>,
 }
 
 /// How far a cell is with an image.
@@ -118,6 +163,8 @@ pub enum ImageState {
     Held(ImageId),
     /// It fetches the image, and has so many bytes.
     Fetching(u64),
+    /// The window of its link is closed. Only a prefetch gets this.
+    Waiting,
 }
 
 /// Asks a cell to have nothing of a VM, now and later.

@@ -1,17 +1,54 @@
-//! Images that a cell fetches from its top, because a VM needs them. An interrupted transfer goes on where it stopped.
+//! Images that a cell fetches from its top. A transfer continues after a cut for as long as the image is asked for.
 
+use std::io;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+use futures::FutureExt;
+use holm_model::backup::DAY_MS;
 use holm_model::cell::Top;
-use holm_model::command::{CreateImage, UpdateImage};
-use holm_model::{Actor, Command, Proposal, Reply};
+use holm_model::command::{CreateImage, FleetChange, UpdateImage};
+use holm_model::image::Image;
+use holm_model::{Actor, Command, ImageId, Proposal, Reply, link, site};
+use holm_vmm::image_store::Error;
 use holm_wording::Worded;
 
 use super::exchange::{ImageState, WantedImage};
 use crate::app::Shared;
+use crate::app::fetches::Fetch;
 use crate::error_chain::chain;
-use crate::peer::{Peer, open_image};
+use crate::peer::{Peer, REFUSED, open_distant_image};
+use crate::time_window::is_open;
 
 /// How long the record of a fetched image may take.
-const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
+/// A transfer ends when the image was not asked for during this time. Its bytes stay for a later one.
+const PATIENCE: Duration = Duration::from_secs(300);
+/// The pause after a broken transfer. It doubles while no byte arrives.
+const PAUSE: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// A transfer fails after this many refusals in a row, which take about five minutes.
+const REFUSALS_MAX: u32 = 15;
+
+/// As [`ensure`], and the image also gets its name here if the cluster holds its bytes under another one.
+///
+/// # Errors
+/// When another image has the name, or the transfer has failed.
+pub async fn ensure_named(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
+    let state = &app.raft.state().state;
+    match state.find_usable_image(&wanted.project, &wanted.name) {
+        Some(image) if image.sha256 == wanted.sha256 => {
+            return keep(app, wanted, image.id).await.map(|()| ImageState::Held(image.id));
+        }
+        Some(_) => return Err(format!("the cell has a different image named `{}`", wanted.name)),
+        None => {}
+    }
+    let holder =
+        |image: &Image| image.holders.iter().next().copied().filter(|_| image.sha256 == wanted.sha256);
+    let Some(holder) = state.images.values().find_map(holder) else { return transfer(app, wanted) };
+    let id = if state.images.contains_key(&wanted.id) { ImageId(uuid::Uuid::now_v7()) } else { wanted.id };
+    record(app, &WantedImage { id, ..wanted.clone() }, holder).await.map(|()| ImageState::Held(id))
+}
 
 /// Says whether the cluster holds the image, and begins to fetch it if not. An image that it holds gets the top's properties.
 ///
@@ -19,7 +56,7 @@ const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 /// Why the last transfer failed. The next call begins another.
 pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
     let state = &app.raft.state().state;
-    let is_it = |image: &&holm_model::image::Image| {
+    let is_it = |image: &&Image| {
         image.sha256 == wanted.sha256
             && image.is_usable_by(&wanted.project)
             && (image.id == wanted.id || image.properties == wanted.properties)
@@ -36,68 +73,170 @@ pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, St
             };
             propose(app, wanted, Command::UpdateImage(update)).await?;
         }
-        return Ok(ImageState::Held(image.id));
+        return keep(app, wanted, image.id).await.map(|()| ImageState::Held(image.id));
     }
-    let mut fetches = app.fetches.lock();
-    match fetches.remove(&wanted.sha256) {
-        Some(Ok(bytes)) => {
-            fetches.insert(wanted.sha256.clone(), Ok(bytes));
-            Ok(ImageState::Fetching(bytes))
+    transfer(app, wanted)
+}
+
+/// Postpones the eviction of an image that came from the top.
+async fn keep(app: &Shared, wanted: &WantedImage, id: ImageId) -> Result<(), String> {
+    let needed_at = app.raft.state().state.fleet.fetched.get(&id).copied();
+    match needed_at.is_some_and(|at| app.raft.now().since_ms(at) > DAY_MS) {
+        true => {
+            propose(app, wanted, Command::ChangeFleet(Box::new(FleetChange::KeepFetched(vec![id])))).await
         }
-        Some(Err(why)) => Err(why),
-        None => {
-            let Some(top) = state.top.clone() else { return Err("this cluster is not a cell".to_owned()) };
-            fetches.insert(wanted.sha256.clone(), Ok(0));
-            let (app, wanted) = (app.clone(), wanted.clone());
-            holm_vmm::task::spawn(async move {
-                let fetched = fetch(&app, &top, &wanted).await;
-                let mut fetches = app.fetches.lock();
-                fetches.remove(&wanted.sha256);
-                if let Err(why) = fetched {
-                    tracing::warn!(image = wanted.name, why, "cannot fetch an image from the top");
-                    fetches.insert(wanted.sha256, Err(why));
-                }
-            });
-            Ok(ImageState::Fetching(0))
-        }
+        false => Ok(()),
     }
 }
 
-async fn fetch(app: &Shared, top: &Top, wanted: &WantedImage) -> Result<(), String> {
+/// Begins the transfer unless it is running, and reports its state.
+fn transfer(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
+    let (mut fetches, now) = (app.fetches.lock(), Instant::now());
+    let needed_at = (!wanted.is_prefetch).then_some(now);
+    if let Some(fetch) = fetches.by_digest.get_mut(&wanted.sha256) {
+        (fetch.asked_at, fetch.needed_at) = (now, needed_at.or(fetch.needed_at));
+        let state = fetch.state.clone();
+        return state
+            .map(ImageState::Fetching)
+            .inspect_err(|_| drop(fetches.by_digest.remove(&wanted.sha256)));
+    }
+    if app.raft.state().state.top.is_none() {
+        return Err("this cluster is not a cell".to_owned());
+    }
+    if wanted.is_prefetch && !is_window_open(app) {
+        return Ok(ImageState::Waiting);
+    }
+    fetches.by_digest.insert(wanted.sha256.clone(), Fetch { state: Ok(0), asked_at: now, needed_at });
+    let (app, wanted) = (app.clone(), wanted.clone());
+    holm_vmm::task::spawn(async move {
+        let fetched = fetch(&app, &wanted).await;
+        let fetches = &mut app.fetches.lock().by_digest;
+        if let (Some(fetch), Err(why)) = (fetches.remove(&wanted.sha256), fetched) {
+            tracing::warn!(image = wanted.name, why, "cannot fetch an image from the top");
+            fetches.insert(wanted.sha256, Fetch { state: Err(why), ..fetch });
+        }
+    });
+    Ok(ImageState::Fetching(0))
+}
+
+fn is_window_open(app: &Shared) -> bool {
+    is_open(app.raft.state().state.fleet.link.window.as_ref(), app.raft.now())
+}
+
+/// A VM that waits for the image overrides the window.
+fn is_wanted(app: &Shared, sha256: &str) -> bool {
+    let times = app.fetches.lock().by_digest.get(sha256).map(|fetch| (fetch.asked_at, fetch.needed_at));
+    let is_recent = |at: Instant| at.elapsed() < PATIENCE;
+    times.is_some_and(|(asked_at, needed_at)| {
+        needed_at.is_some_and(is_recent) || is_recent(asked_at) && is_window_open(app)
+    })
+}
+
+async fn fetch(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
     // Keeps the bytes until their record is here.
     let _import = app.imports.begin(&wanted.sha256);
-    let mut last = "the top has no nodes".to_owned();
-    for address in &top.addresses {
-        match fetch_from(app, top, address, wanted).await {
-            Ok(()) => return record(app, wanted).await,
-            Err(why) => last = format!("{address}: {why}"),
+    let (mut pause, mut reached_bytes, refusals) = (PAUSE, 0, AtomicU32::new(0));
+    for attempt in 0.. {
+        let top = app
+            .raft
+            .state()
+            .state
+            .top
+            .clone()
+            .filter(|top| !top.addresses.is_empty() && is_wanted(app, &wanted.sha256));
+        let Some(top) = top else { break };
+        match fetch_from(app, &top, &top.addresses[attempt % top.addresses.len()], wanted, &refusals).await {
+            Ok(()) => return record(app, wanted, app.raft.node_id()).await,
+            Err(Error::Transfer { at_bytes, why }) if refusals.load(Relaxed) < REFUSALS_MAX => {
+                tracing::info!(
+                    image = wanted.name,
+                    at_bytes,
+                    why,
+                    "the transfer of an image from the top will continue"
+                );
+                pause = if at_bytes > reached_bytes { PAUSE } else { (pause * 2).min(PAUSE_MAX) };
+                reached_bytes = at_bytes;
+                tokio::time::sleep(pause).await;
+            }
+            Err(error) => {
+                return Err(format!(
+                    "image `{}` could not be fetched from the top: {}",
+                    wanted.name,
+                    chain(&error)
+                ));
+            }
         }
     }
-    Err(format!("image `{}` could not be fetched from the top: {last}", wanted.name))
+    Ok(())
 }
 
-async fn fetch_from(app: &Shared, top: &Top, address: &str, wanted: &WantedImage) -> Result<(), String> {
+async fn fetch_from(
+    app: &Shared,
+    top: &Top,
+    address: &str,
+    wanted: &WantedImage,
+    refusals: &AtomicU32,
+) -> Result<(), Error> {
     let path = format!("/v1/images/{}/data?consistency=stale", wanted.id);
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
-    let open = |offset| open_image(peer, &path, offset);
-    let progress = |bytes| drop(app.fetches.lock().insert(wanted.sha256.clone(), Ok(bytes)));
-    let pulled = app.images.pull(&wanted.sha256, wanted.size_bytes, open, progress);
-    pulled.await.map(drop).map_err(|error| chain(&error))
+    let open = |offset| {
+        let (app, sha256) = (app.clone(), wanted.sha256.clone());
+        open_distant_image(
+            peer,
+            &path,
+            offset,
+            Box::new(move |bytes| pace(app.clone(), sha256.clone(), bytes).boxed()),
+        )
+        .inspect(|opened| match opened {
+            Ok(_) => refusals.store(0, Relaxed),
+            Err(error) => _ = refusals.fetch_add(u32::from(error.kind() == REFUSED), Relaxed),
+        })
+    };
+    let progress = |bytes| {
+        app.fetches
+            .lock()
+            .by_digest
+            .get_mut(&wanted.sha256)
+            .into_iter()
+            .for_each(|fetch| fetch.state = Ok(bytes))
+    };
+    app.images.pull(&wanted.sha256, wanted.size_bytes, open, progress).await.map(drop)
 }
 
-async fn record(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
+/// Waits until the link's limit allows more bytes, or ends the transfer.
+async fn pace(app: Shared, sha256: String, bytes: usize) -> io::Result<()> {
+    if let Some(rate) = link::image_bytes_per_s(&app.raft.state().state) {
+        let until = app.fetches.lock().charge(bytes, rate);
+        tokio::time::sleep_until(until.into()).await;
+    }
+    if is_wanted(&app, &sha256) {
+        Ok(())
+    } else {
+        Err(io::Error::other("the window has closed, or the image is no longer wanted"))
+    }
+}
+
+async fn record(app: &Shared, wanted: &WantedImage, holder: holm_model::NodeId) -> Result<(), String> {
     let command = Command::CreateImage(CreateImage {
         id: wanted.id,
         name: wanted.name.clone(),
         kind: wanted.kind,
         size_bytes: wanted.size_bytes,
         sha256: wanted.sha256.clone(),
-        holder: app.raft.node_id(),
+        holder,
         properties: wanted.properties.clone(),
         disk: wanted.disk.clone(),
     });
-    propose(app, wanted, command).await
+    propose(app, wanted, command).await?;
+    // A fetch must not raise the cluster's version.
+    match app.raft.state().state.version() >= site::VERSION {
+        true => {
+            propose(app, wanted, Command::ChangeFleet(Box::new(FleetChange::KeepFetched(vec![wanted.id]))))
+                .await
+        }
+        false => Ok(()),
+    }
 }
 
 async fn propose(app: &Shared, wanted: &WantedImage, command: Command) -> Result<(), String> {

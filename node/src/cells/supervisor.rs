@@ -2,7 +2,6 @@
 //! so a new leader continues where this one stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -68,9 +67,7 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 
 /// Supervises one cell for as long as this process leads.
 async fn supervise(app: Shared, cell: ClusterId) {
-    let name = app.raft.state().state.cluster.as_ref().map(|top| top.name.clone()).unwrap_or_default();
-    let (links, name) = (app.links.clone(), format!("top/{name}"));
-    let client = CellClient { links, cell, name, copied: Arc::default(), image_turn: Arc::default() };
+    let client = CellClient::new(&app, cell);
     tokio::join!(poll_updates(&app, &client), run_tasks(&app, &client));
 }
 

@@ -4,7 +4,6 @@
 use holm_api::vm::OnNoHost;
 use holm_api::{Code, CreateVm, header as holm};
 use holm_model::cell_vm::{CellRequest, CellVm};
-use holm_model::image::Image;
 use holm_model::{ImageId, State};
 use holm_sched::cells::CellTask;
 use holm_wording::Worded;
@@ -61,8 +60,11 @@ impl CellClient {
         for image in std::iter::once(&mut body.image).chain(&mut body.kernel) {
             let record = image.parse::<ImageId>().ok().and_then(|id| state.images.get(&id));
             let Some(record) = record else { continue };
-            match self.copy_image(record).await? {
+            match self.fetch_image(&WantedImage::of(record)).await? {
                 ImageState::Held(id) => *image = id.to_string(),
+                ImageState::Waiting => {
+                    return Ok(TaskOutcome::Again("the cell waits for its window".to_owned()));
+                }
                 ImageState::Fetching(bytes) => {
                     let percent = bytes * 100 / record.size_bytes.max(1);
                     return Ok(TaskOutcome::Progress(format!("fetching image {}: {percent} %", record.name)));
@@ -125,20 +127,6 @@ impl CellClient {
             Err(RequestError::Refused(problem)) if problem.code == Code::NotFound => Ok(TaskOutcome::Deleted),
             Err(error) => Err(error),
         }
-    }
-
-    async fn copy_image(&self, image: &Image) -> Result<ImageState, RequestError> {
-        self.fetch_image(&WantedImage {
-            id: image.id,
-            project: image.project.clone(),
-            name: image.name.clone(),
-            kind: image.kind,
-            size_bytes: image.size_bytes,
-            sha256: image.sha256.clone(),
-            properties: image.properties.clone(),
-            disk: image.disk.clone(),
-        })
-        .await
     }
 }
 

@@ -31,7 +31,7 @@ pub mod upgrade;
 pub mod websocket;
 
 pub use self::answer::Answer;
-pub use self::extract::{Change, Named, NamedPair, NoBody};
+pub use self::extract::{Change, LargeChange, Named, NamedPair, NoBody};
 pub use self::headers::{MatchHeader, ProjectHeader, WriteHeaders};
 pub use self::page::{Keys, checked_limit};
 pub use self::project::take_project_from_path;

@@ -39,6 +39,14 @@ pub async fn perform_admitted(
     basis: Basis,
     build: &Build<'_>,
 ) -> Result<Admitted> {
+    if intent.rehearsal.is_some() {
+        // Its owner assesses the state after all writes.
+        let admitted = |state: &Model| Ok(admitted_at(build(state)?, state.revision));
+        return Ok(Admitted {
+            accepted: attempt(&app.raft, intent, basis, &admitted).await??,
+            warnings: Vec::new(),
+        });
+    }
     await_own_report(app).await;
     let mut turn = None;
     let mut tries = TRIES;

@@ -117,6 +117,8 @@ fn list_hint(kind: Kind) -> &'static str {
         Kind::Repository => "`holm backup repository list` lists the repositories",
         Kind::BackupSchedule => "`holm backup schedule list` lists the schedules",
         Kind::Backup => "`holm backup list` lists the backups",
+        Kind::Site => "`holm site list` lists the site files that were applied",
+        Kind::Rollout => "`holm rollout list` lists the rollouts",
         Kind::Zone => "`holm az list` lists the zones",
         Kind::Label => "`holm node list` lists the nodes",
         Kind::Project => {

@@ -15,6 +15,9 @@ use super::project::Project;
 /// How long a write may take, elections included, before its outcome is called unknown.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// A copy of the state that a series of writes is tried on.
+pub type Rehearsal = std::sync::Arc<parking_lot::Mutex<State>>;
+
 /// How the client wants a write to be made.
 #[derive(Clone, Debug)]
 pub struct Intent {
@@ -29,6 +32,8 @@ pub struct Intent {
     pub expected: Option<Revision>,
     /// How long the client waits for the answer.
     pub timeout: Duration,
+    /// With this, the write changes only a copy of the state.
+    pub rehearsal: Option<Rehearsal>,
 }
 
 impl Intent {
@@ -43,7 +48,7 @@ impl Intent {
         let fingerprint = secret::Digest(digest.finalize().into()).to_string();
         // Keys in the order of time are neighbours in the window, so a batch of them copies one path of its tree.
         let key = IdempotencyKey { key: uuid::Uuid::now_v7().to_string(), fingerprint };
-        Self { key, seen: None, caller, project, expected: None, timeout: WRITE_TIMEOUT }
+        Self { key, seen: None, caller, project, expected: None, timeout: WRITE_TIMEOUT, rehearsal: None }
     }
 
     /// Uses the client's idempotency key.

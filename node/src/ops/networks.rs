@@ -4,7 +4,7 @@ mod conflicts;
 pub mod empty;
 pub mod hosts;
 pub mod request;
-mod settings;
+pub(super) mod settings;
 
 use std::net::Ipv4Addr;
 

@@ -13,7 +13,7 @@ use holm_model::operation::{Operation, Work};
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, OperationId, State, command};
 
-pub use self::render::Renderer;
+pub use self::render::{Renderer, result_message};
 pub use self::work::{advance, until_ended};
 use super::{Accepted, Basis, Failure, Intent, Project, Result, perform};
 use crate::app::App;

@@ -6,6 +6,7 @@ use holm_api::{CreateSecurityGroup, NewSecurityRule, PatchSecurityGroup};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
 use holm_model::security_group::{Direction, Rule};
+use holm_model::security_group::{Remote, protocol_name};
 use holm_model::{Command, SecurityGroupId, State as Model, command, limits};
 use uuid::Uuid;
 
@@ -99,6 +100,26 @@ pub fn find(state: &Model, project: &Project, name: &str) -> Result<SecurityGrou
 pub fn reference(state: &Model, project: &str, field: &str, name: &str) -> Result<SecurityGroupId> {
     let found = state.find_security_group(project, name).filter(|group| group.project == project);
     found.map(|group| group.id).ok_or_else(|| Failure::unknown_reference(field, Kind::SecurityGroup, name))
+}
+
+pub fn shown_rule(state: &Model, number: u32, rule: &Rule) -> holm_api::SecurityRule {
+    let (remote_subnet, remote_group) = match rule.remote {
+        Remote::Any => (None, None),
+        Remote::Subnet(subnet) => (Some(subnet.to_string()), None),
+        Remote::Group(id) => (None, state.security_groups.get(&id).map(|group| group.name.clone())),
+    };
+    let ports =
+        |(first, last): (u16, u16)| if first == last { first.to_string() } else { format!("{first}-{last}") };
+    holm_api::SecurityRule {
+        number,
+        direction: rule.direction,
+        family: rule.family,
+        protocol: rule.protocol.map(protocol_name),
+        ports: rule.ports.map(ports),
+        remote_subnet,
+        remote_group,
+        description: rule.description.clone(),
+    }
 }
 
 fn read_rules(field: &str, rules: &[NewSecurityRule], group: &request::FindGroup<'_>) -> Result<Vec<Rule>> {

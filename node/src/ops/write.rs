@@ -127,7 +127,27 @@ pub fn attempt<'a>(
             intent.project.known(state)?;
             build(state)
         };
-        attempt_by_names(raft, intent, basis, &build).await
+        match &intent.rehearsal {
+            Some(copy) => rehearse(raft, intent, &mut copy.lock(), &build),
+            None => attempt_by_names(raft, intent, basis, &build).await,
+        }
+    })
+}
+
+fn rehearse(
+    raft: &Handle,
+    intent: &Intent,
+    copy: &mut State,
+    build: &Build<'_>,
+) -> Result<std::result::Result<Accepted, Reason>> {
+    let proposal =
+        holm_model::Proposal { key: None, seen: copy.revision, actor: intent.actor(), command: build(copy)? };
+    Ok(match holm_model::apply_hypothetically(copy, raft.now(), proposal) {
+        Reply::Rejected(reason) => Err(reason),
+        reply => {
+            let published = Arc::new(Published { log_index: 0, state: copy.clone() });
+            Ok(Accepted { done: repeated(reply)?, duplicate: false, published })
+        }
     })
 }
 

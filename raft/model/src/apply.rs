@@ -26,6 +26,7 @@ mod drain;
 mod empty_network;
 mod fence;
 mod flavor;
+mod fleet;
 mod generation;
 mod group;
 mod guest;
@@ -329,6 +330,7 @@ impl Cx<'_> {
             Command::DeleteOrphan(c) => self.delete_orphan(c),
             Command::AcceptStorage(c) => self.accept_storage(c),
             Command::ChangeBackups(c) => self.change_backups(c),
+            Command::ChangeFleet(c) => self.change_fleet(c),
         }
     }
 }

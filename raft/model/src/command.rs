@@ -11,6 +11,7 @@ mod cluster;
 mod copy;
 mod disk_snapshot;
 mod encoding;
+mod fleet;
 mod group;
 mod image;
 mod member;
@@ -59,6 +60,7 @@ pub use self::disk_snapshot::{
     CreateSnapshot, DeleteSnapshot, NewSchedule, RestoreSnapshot, RunSnapshotSchedule, SetSnapshotSchedule,
     SnapshotCaptured, SnapshotRemoved,
 };
+pub use self::fleet::{FleetChange, NewRollout, RolloutChange, SiteChange, SiteReport};
 pub use self::group::{CreateGroup, DeleteGroup, UpdateGroup};
 pub use self::image::{CreateImage, QueueImage, ReportImage, UpdateImage};
 pub use self::member::{AddMember, Admission, RecordVoters};
@@ -334,6 +336,7 @@ pub enum Command {
     DeleteOrphan(DeleteOrphan),
     AcceptStorage(AcceptStorage),
     ChangeBackups(Box<BackupChange>),
+    ChangeFleet(Box<FleetChange>),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -39,4 +39,5 @@ pub use {records::disk_snapshot, rules::snapshot_schedule};
 pub use {records::mirror, rules::replication};
 pub use {records::node_files, records::trash, rules::disk_faults, state::Disposal};
 pub use {records::rolling_reboot, rules::rebootable};
+pub use {records::rollout, records::site, rules::image_holders, rules::link, rules::rollouts};
 pub use {records::security_group, rules::firewall, rules::reachability};

@@ -11,6 +11,7 @@ mod disk_snapshots;
 pub mod disks;
 pub mod event;
 mod flavors;
+pub mod fleet;
 mod free_capacity;
 mod freeze;
 pub mod generation;

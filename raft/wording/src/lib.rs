@@ -15,6 +15,7 @@ mod destinations;
 mod disks;
 mod fields;
 mod filters;
+mod fleet;
 mod migrations;
 mod mirrors;
 mod networks;
@@ -50,6 +51,7 @@ const TEMPLATES: Templates = Templates {
         actions::TEXTS,
         alerts::TEXTS,
         backups::TEXTS,
+        fleet::TEXTS,
         cells::TEXTS,
         cluster::TEXTS,
         copies::TEXTS,

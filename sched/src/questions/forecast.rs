@@ -39,3 +39,10 @@ pub fn forecast(state: &State, vms: &[VmId]) -> Forecast {
     let eviction = batch.eviction(&unplaced).filter(|(vm, _)| vms.contains(vm));
     Forecast { vms: foreseen.collect(), eviction }
 }
+
+/// Whether the cluster could lose any one node, once its waiting VMs are placed.
+pub fn n_plus_one_when_settled(state: &State) -> Vec<String> {
+    let mut settled = state.clone();
+    settle(&mut settled, &Policy::of(&state.scheduler));
+    crate::decide::n_plus_one::n_plus_one(&settled).sentences(&settled)
+}

@@ -1,7 +1,7 @@
 //! An image on its way between nodes: its data, and how long each hole is instead of the zeros.
 //!
 //! ```text
-//! 1 byte: 0 data, 1 hole │ 8 bytes: length, little-endian │ the data
+//! 1 byte: 0 data, 1 hole, 2 data in zstd │ 8 bytes: length, little-endian │ the data
 //! ```
 
 use std::fs::File;
@@ -11,16 +11,20 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::{Stream, StreamExt, stream};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 
 use crate::disk_image::next_data;
 
 /// The media type of an image that is sent like this.
 pub const MEDIA_TYPE: &str = "application/vnd.holm.sparse";
+/// A receiver that accepts this type too gets compressed pieces.
+pub const COMPRESSED_MEDIA_TYPE: &str = "application/vnd.holm.sparse+zstd";
 
 const HEADER: usize = 9;
 const DATA: u8 = 0;
 const HOLE: u8 = 1;
+const COMPRESSED: u8 = 2;
+const ZSTD_LEVEL: i32 = 3;
 /// Most data in one piece.
 const DATA_BYTES: u64 = 256 << 10;
 /// Longest hole in one piece, so that progress is reported while its zeros are hashed.
@@ -60,6 +64,23 @@ pub struct IncomingImage<S> {
 /// most.
 pub fn send(path: &Path, from: u64) -> io::Result<(u64, impl Stream<Item = io::Result<Bytes>> + use<>)> {
     send_file(File::open(path)?, from)
+}
+
+/// Compresses the frames of [`send`], each on its own, so that a transfer can resume at any of them.
+pub fn compress(frames: impl Stream<Item = io::Result<Bytes>>) -> impl Stream<Item = io::Result<Bytes>> {
+    frames.and_then(|frame| async move {
+        if frame[0] != DATA {
+            return Ok(frame);
+        }
+        let compressed = move || {
+            let packed = zstd::bulk::compress(&frame[HEADER..], ZSTD_LEVEL)?;
+            Ok(match HEADER + packed.len() < frame.len() {
+                true => [&[COMPRESSED][..], &(packed.len() as u64).to_le_bytes(), &packed].concat().into(),
+                false => frame,
+            })
+        };
+        crate::task::spawn_blocking(compressed).await?
+    })
 }
 
 /// As [`send`], for a file that is open.
@@ -102,7 +123,7 @@ pub fn receive<S>(parts: S) -> impl Stream<Item = io::Result<Piece>> + Unpin + u
 where
     S: Stream<Item = io::Result<Bytes>> + Unpin,
 {
-    let decoder = Decoder { parts, part: Bytes::new(), header: Vec::new(), left: 0 };
+    let decoder = Decoder { parts, part: Bytes::new(), header: Vec::new(), left: 0, packed: None };
     Box::pin(stream::try_unfold(decoder, |mut decoder| async move {
         Ok(decoder.next().await?.map(|piece| (piece, decoder)))
     }))
@@ -115,6 +136,8 @@ struct Decoder<S> {
     header: Vec<u8>,
     /// Bytes of the present piece's data that are still to come.
     left: u64,
+    /// The beginning of the present piece, if that is compressed.
+    packed: Option<Vec<u8>>,
 }
 
 impl<S: Stream<Item = io::Result<Bytes>> + Unpin> Decoder<S> {
@@ -132,7 +155,14 @@ impl<S: Stream<Item = io::Result<Bytes>> + Unpin> Decoder<S> {
                 let data =
                     self.part.split_to(self.part.len().min(usize::try_from(self.left).unwrap_or(usize::MAX)));
                 self.left -= data.len() as u64;
-                return Ok(Some(Piece::Data(data)));
+                let Some(packed) = &mut self.packed else { return Ok(Some(Piece::Data(data))) };
+                packed.extend_from_slice(&data);
+                if self.left > 0 {
+                    continue;
+                }
+                let plain = zstd::bulk::decompress(packed, DATA_BYTES as usize)?;
+                self.packed = None;
+                return Ok(Some(Piece::Data(plain.into())));
             }
             let missing = HEADER - self.header.len();
             self.header.extend_from_slice(&self.part.split_to(missing.min(self.part.len())));
@@ -145,6 +175,9 @@ impl<S: Stream<Item = io::Result<Bytes>> + Unpin> Decoder<S> {
             self.header.clear();
             match kind {
                 DATA => self.left = len,
+                COMPRESSED if (1..=DATA_BYTES).contains(&len) => {
+                    (self.left, self.packed) = (len, Some(Vec::new()))
+                }
                 HOLE => return Ok(Some(Piece::Hole(len))),
                 _ => {
                     return Err(io::Error::new(io::ErrorKind::InvalidData, "received unexpected data"));

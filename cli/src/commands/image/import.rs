@@ -43,7 +43,7 @@ pub async fn run(cx: &Context, typed: &Import) -> Result<(), Error> {
 }
 
 /// Imports the source that was typed, and prints the node's warnings.
-pub(super) async fn download_and_import(cx: &Context, typed: &Import) -> Result<Image, Error> {
+pub async fn download_and_import(cx: &Context, typed: &Import) -> Result<Image, Error> {
     let typed = &catalog::complete(typed)?;
     let mut starts = 1;
     loop {

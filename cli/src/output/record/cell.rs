@@ -8,8 +8,8 @@ use crate::output::text::{self, Now};
 
 impl Record for Cell {
     const COLUMNS: &'static [&'static str] =
-        &["NAME", "STATUS", "NODES", "VMS", "FREE MEMORY", "JOINED", "OLDEST BACKUP"];
-    const SPARE: &'static [&'static str] = &["JOINED"];
+        &["NAME", "STATUS", "NODES", "VMS", "FREE MEMORY", "JOINED", "OLDEST BACKUP", "LABELS"];
+    const SPARE: &'static [&'static str] = &["JOINED", "LABELS"];
 
     fn name(&self) -> String {
         self.name.clone()
@@ -25,6 +25,7 @@ impl Record for Cell {
             text::bytes(free << 20),
             now.age(&self.joined_at),
             backups(self, now),
+            if self.labels.is_empty() { "-".to_owned() } else { labels(self) },
         ]
     }
 
@@ -37,6 +38,7 @@ impl Record for Cell {
             field("Nodes", nodes(self)),
             field("VMs", format!("{}, and {} being handed over", self.vms, self.vms_coming)),
             field("Oldest backup", backups(self, now)),
+            optional("Labels", Some(labels(self)).filter(|text| !text.is_empty())),
             field("Joined", format!("{} ago ({})", now.age(&self.joined_at), self.joined_at)),
             field("Revision", self.revision),
         ]);
@@ -59,6 +61,10 @@ impl Record for Cell {
             false => Vec::new(),
         }
     }
+}
+
+pub fn labels(cell: &Cell) -> String {
+    Vec::from_iter(cell.labels.iter().map(|(key, value)| format!("{key}={value}"))).join(",")
 }
 
 /// The age of the oldest of the VMs' latest backups.

@@ -46,10 +46,14 @@ fn flipped_bit_or_missing_pack_is_reported_and_then_repaired() {
         assert!(site.json(&format!("backup show {harmed}"))["damage"].is_string());
         site.assert_restores("db", &earlier_disk);
         site.good("backup create db");
+        // The missing pack also had the description of its backup, which no later one contains.
+        if cause == "is missing" {
+            site.good(&format!("backup delete {harmed}"));
+        }
         site.good("backup prune");
         site.good("backup check --read-all");
         hook.wait("backup-check-failed", "nas", Resolved);
-        site.assert_restores(&harmed, &disk);
+        site.assert_restores(if cause == "is missing" { "db" } else { &harmed }, &disk);
         site.assert_restores(&earlier, &earlier_disk);
     }
 }

@@ -70,7 +70,7 @@ fn planned_run_outlives_the_leader_waits_for_its_window_and_names_its_omissions(
     site.create_vm("later --node n2");
     site.create_vm("scratch --tag no-backup");
     site.good("volume create spare --size 1G");
-    site.good("vm migrate db --to n2");
+    site.good("vm migrate db --node n2");
     let leader = site
         .dev
         .nodes()
@@ -129,9 +129,10 @@ fn scheduled_drill_stays_in_the_project_of_its_vm() {
     site.create_vm("till --project shop");
     site.good("backup schedule create nightly --at 02:00 --only-project shop");
     site.good("backup schedule run nightly");
-    site.until_idle();
-    let operations = site.list("operation list --project shop");
-    let drill = operations.iter().find(|it| it["kind"] == "backup-drill").unwrap();
+    let drill = until("the drill has ended", || {
+        let mut operations = site.list("operation list --project shop").into_iter();
+        operations.find(|it| it["kind"] == "backup-drill" && it["state"] != "running")
+    });
     assert_eq!((&drill["project"], &drill["state"]), (&"shop".into(), &"succeeded".into()));
 }
 
@@ -228,18 +229,26 @@ fn operator_sees_only_the_backups_of_the_own_project() {
     site.create_vm("till --project shop");
     let run = site.json("backup create --all")["id"].as_str().unwrap().to_owned();
     let (foreign, own) = (site.backups("db").remove(0), site.backups("shop/till").remove(0));
+    site.bad(&format!("backup delete {own}"), &["newest intact backup", "--force"]);
+    let socket = format!("--endpoint unix:{}/api.sock", site.dev.nodes()[0]["run_dir"].as_str().unwrap());
+    site.good(&format!("access close {socket}"));
     let call = |project: &str, method: &str, path: &str| {
         let name = format!("t{}", &uuid::Uuid::new_v4().simple());
         let token =
-            site.json(&format!("access token create {name} --role operator --project {project}"))["token"]
+            site.json(&format!("access token create {name} --role operator --project {project} {socket}"))["token"]
                 .clone();
-        let url = format!("http://{}/v1/{path}", site.dev.nodes()[0]["api"].as_str().unwrap());
+        let url = format!("https://{}/v1/{path}", site.dev.nodes()[0]["api"].as_str().unwrap());
         let request = ureq::http::Request::builder()
             .method(method)
             .uri(url)
             .header("authorization", format!("Bearer {}", token.as_str().unwrap()));
-        let agent: ureq::Agent =
-            ureq::Agent::config_builder().proxy(None).http_status_as_error(false).build().into();
+        let tls = ureq::tls::TlsConfig::builder().disable_verification(true).build();
+        let agent: ureq::Agent = ureq::Agent::config_builder()
+            .tls_config(tls)
+            .proxy(None)
+            .http_status_as_error(false)
+            .build()
+            .into();
         let mut response = agent.run(request.body(()).unwrap()).unwrap();
         (response.status().as_u16(), response.body_mut().read_to_string().unwrap())
     };
@@ -259,7 +268,6 @@ fn operator_sees_only_the_backups_of_the_own_project() {
         404,
         "its result names the VMs of all projects"
     );
-    site.bad(&format!("backup delete {own}"), &["newest intact backup", "--force"]);
 }
 
 #[test]
@@ -267,7 +275,10 @@ fn top_shows_the_age_of_a_cells_backups_and_does_not_make_them() {
     let (Some(top), Some(cell)) = (Site::new(1), Site::new(1)) else { return };
     top.use_directory();
     cell.use_directory();
-    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    cell.good(&format!(
+        "cell join {} --name berlin --accept-equal-names",
+        top.good("cell token create").trim()
+    ));
     top.create_vm("till --cell berlin");
     let shown = || top.list("cell list").remove(0);
     until("the top knows both VMs", || (shown()["vms_without_backup"] == 2).then_some(()));

@@ -93,8 +93,12 @@ fn site_returns_on_a_new_machine_and_writes_only_after_the_takeover() {
     );
     assert!(site.list("backup status")[0]["last_backup_at"].is_string());
     let again = site.command("backup restore --all").output().unwrap();
-    assert!(String::from_utf8_lossy(&again.stderr).contains("skipped VM retired, which was deleted"));
-    assert!(succeeded("the repeated restore", again).contains("restored 0 VMs"));
+    let told = String::from_utf8_lossy(&again.stderr).into_owned();
+    assert!(
+        told.contains("skipped VM retired, which was deleted") && told.contains("restored 0 VMs"),
+        "{told}"
+    );
+    succeeded("the repeated restore", again);
     for line in ["backup schedule run nightly", "backup prune", "backup create db"] {
         site.bad(line, &["read-only", "holm backup repository take-over nas"]);
     }

@@ -76,19 +76,18 @@ impl CellClient {
         let mut usable = state.images.values().filter(|known| known.is_usable_by(project));
         let Some(known) = usable.find(|known| known.sha256 == image.sha256) else { return Ok(None) };
         let wanted = WantedImage {
-            id: known.id,
-            project: known.project.clone(),
             name: image.name.clone(),
             kind: image.kind,
             size_bytes: image.size_bytes,
             sha256: image.sha256.clone(),
             properties: image.properties.clone(),
-            disk: known.disk.clone(),
+            ..WantedImage::of(known)
         };
         loop {
             match there.fetch_image(&wanted).await {
                 Ok(ImageState::Held(id)) => return Ok(Some(id.0)),
                 Ok(ImageState::Fetching(bytes)) => self.copied.done.store(bytes, Ordering::Relaxed),
+                Ok(ImageState::Waiting) => {}
                 Err(RequestError::Refused(problem)) if is_final(&problem) => return Ok(None),
                 Err(error) => return Err(error),
             }

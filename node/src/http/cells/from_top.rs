@@ -5,21 +5,23 @@ use axum::extract::{Path, Request, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use axum::{Extension, Json};
+use holm_api::site::SitePlan;
 use holm_api::{Code, CreateVm, VmBackup};
 use holm_model::VmId;
 use holm_model::command::CopyCommon;
+use holm_model::site::Progress;
 
 use crate::app::Shared;
 use crate::cells::exchange::{
-    COMMON, CellUpdate, GENERATION, IMAGE, ImageState, Release, Released, TakeBack, TakenBack, UPDATES,
-    UpdateQuery, VM, WantedImage,
+    COMMON, CellUpdate, GENERATION, IMAGE, ImageState, Release, Released, SITE, SITE_PLAN, SiteCall,
+    SiteOrder, TakeBack, TakenBack, UPDATES, UpdateQuery, VM, WantedImage,
 };
 use crate::cells::fetch;
-use crate::http::server::{Change, NoBody, Route, route};
+use crate::http::server::{Change, LargeChange, NoBody, Route, route};
 use crate::http::vms::create::render;
 use crate::listen::Origin;
 use crate::ops::cells::from_top;
-use crate::ops::{Caller, Failure, Project, Result};
+use crate::ops::{Caller, Failure, Project, Result, sites};
 
 /// Most bytes of what a top writes for all its cells: some ten thousand records of each kind.
 const COMMON_MAX: usize = 32 << 20;
@@ -30,6 +32,8 @@ pub fn routes() -> Vec<Route> {
         route!(POST, UPDATES, report_changes, Administrator, Cluster),
         route!(POST, IMAGE, image, Administrator, Cluster),
         route!(POST, COMMON, copy_common, Administrator, Cluster),
+        route!(POST, SITE, take_site, Administrator, Cluster),
+        route!(POST, SITE_PLAN, plan_site, Administrator, Cluster),
         route!(GET, &format!("{VM}/{{vm}}"), describe, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}"), create, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}/release"), release, Operator, Project),
@@ -78,8 +82,30 @@ async fn image(
     change: Change<WantedImage>,
 ) -> Result<Json<ImageState>> {
     check(origin)?;
-    let held = fetch::ensure(&app, &change.body).await;
+    let held = match change.body.is_prefetch {
+        true => fetch::ensure_named(&app, &change.body).await,
+        false => fetch::ensure(&app, &change.body).await,
+    };
     held.map(Json).map_err(|why| Failure::new(Code::WrongState, why))
+}
+
+/// Takes the order of a rollout, and reports its progress.
+async fn take_site(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    LargeChange(change): LargeChange<SiteCall>,
+) -> Result<Json<Option<Progress>>> {
+    check(origin)?;
+    sites::from_top::take(&app, &change.intent, &change.body).await.map(Json)
+}
+
+async fn plan_site(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    LargeChange(change): LargeChange<SiteOrder>,
+) -> Result<Json<SitePlan>> {
+    check(origin)?;
+    Box::pin(sites::from_top::plan(&app, &change.intent, &change.body)).await.map(Json)
 }
 
 /// Creates a VM under the id that it has at the top.

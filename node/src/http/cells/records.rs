@@ -4,6 +4,7 @@ use std::ops::RangeBounds;
 
 use axum::extract::State;
 use axum::http::StatusCode;
+use holm_api::rollout::LabelCell;
 use holm_api::{Cell, Deleted, List, ListQuery, PatchCell, ReadQuery, RemoveCellQuery};
 use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
@@ -22,6 +23,7 @@ pub fn routes() -> Vec<Route> {
         route!(list, Reader, Cluster),
         route!(show, Reader, Cluster),
         route!(patch, Administrator, Cluster),
+        route!(label, Administrator, Cluster),
         route!(delete, Administrator, Cluster),
     ]
 }
@@ -53,6 +55,16 @@ async fn patch(
 ) -> Result<Answer<Cell>> {
     let accepted = ops::cells::update(&app, &intent, &name, &body).await?;
     changed(&app, &intent, StatusCode::OK, &accepted)
+}
+
+/// Change the labels of a cell.
+#[documented(patch, path = "/v1/cells/{cell}/labels", tag = "cells",
+    params(("cell" = String, Path, description = "Name or id"), WriteHeaders),
+    request_body = LabelCell,
+    responses((status = 200, body = Cell)))]
+async fn label(State(app): State<Shared>, name: Named, change: Change<LabelCell>) -> Result<Answer<Cell>> {
+    let accepted = ops::rollouts::label_cell(&app, &change.intent, &name, &change.body).await?;
+    changed(&app, &change.intent, StatusCode::OK, &accepted)
 }
 
 /// Remove a cell.

@@ -186,6 +186,8 @@ fn shown(event: &holm_model::Event) -> Event {
             | Kind::Repository
             | Kind::BackupSchedule
             | Kind::Backup
+            | Kind::Site
+            | Kind::Rollout
             | Kind::Cell => EventKind::Cluster,
             Kind::Node | Kind::Label => EventKind::Node,
             Kind::Flavor => EventKind::Flavor,

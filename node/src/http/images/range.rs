@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use holm_api::Code;
 use holm_api::header::DATA_BYTES;
-use holm_vmm::image_store::{SPARSE, send};
+use holm_vmm::image_store::{SPARSE, SPARSE_ZSTD, compress, send};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncSeekExt};
 use tokio_util::io::ReaderStream;
@@ -64,8 +64,14 @@ fn serve_sparse(path: &Path, headers: &HeaderMap) -> std::io::Result<Response> {
     let from = range.and_then(|range| range.strip_prefix("bytes=")?.split('-').next()?.parse().ok());
     let (data_bytes, frames) = send(path, from.unwrap_or(0))?;
     let status = if from.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK };
+    let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
+    let body = if accept.contains(SPARSE_ZSTD) {
+        Body::from_stream(compress(frames))
+    } else {
+        Body::from_stream(frames)
+    };
     let headers = [(header::CONTENT_TYPE.as_str(), SPARSE.to_owned()), (DATA_BYTES, data_bytes.to_string())];
-    Ok((status, headers, Body::from_stream(frames)).into_response())
+    Ok((status, headers, body).into_response())
 }
 
 fn value(text: String) -> HeaderValue {

@@ -4,11 +4,10 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{
     CreateSecurityGroup, Deleted, List, PatchSecurityGroup, ProjectListQuery, ReadQuery, SecurityGroup,
-    SecurityRule,
 };
 use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
-use holm_model::security_group::{self, Remote, Rule, protocol_name};
+use holm_model::security_group;
 use holm_model::{SecurityGroupId, State as Model};
 
 use crate::app::Shared;
@@ -16,6 +15,7 @@ use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Record,
     Route, ShowRequest, View, WriteHeaders, changed, created, route,
 };
+use crate::ops::security_groups::shown_rule;
 use crate::ops::{Project, Result, security_groups, timestamp};
 
 pub fn routes() -> Vec<Route> {
@@ -96,26 +96,6 @@ fn shown(state: &Model, group: &security_group::SecurityGroup) -> SecurityGroup 
         vms,
         created_at: timestamp(group.created_at),
         revision: group.revision.0,
-    }
-}
-
-fn shown_rule(state: &Model, number: u32, rule: &Rule) -> SecurityRule {
-    let (remote_subnet, remote_group) = match rule.remote {
-        Remote::Any => (None, None),
-        Remote::Subnet(subnet) => (Some(subnet.to_string()), None),
-        Remote::Group(id) => (None, state.security_groups.get(&id).map(|group| group.name.clone())),
-    };
-    let ports =
-        |(first, last): (u16, u16)| if first == last { first.to_string() } else { format!("{first}-{last}") };
-    SecurityRule {
-        number,
-        direction: rule.direction,
-        family: rule.family,
-        protocol: rule.protocol.map(protocol_name),
-        ports: rule.ports.map(ports),
-        remote_subnet,
-        remote_group,
-        description: rule.description.clone(),
     }
 }
 

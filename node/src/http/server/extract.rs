@@ -20,6 +20,9 @@ use crate::ops::{ByteStream, Failure, Intent, Result, discard};
 
 /// Largest JSON body.
 pub const JSON_MAX: usize = 256 * 1024;
+/// Largest JSON body with a site file.
+const LARGE_JSON_MAX: usize = 8 << 20;
+const LARGE_JSON_TIMEOUT: Duration = Duration::from_secs(300);
 /// Time limit for a JSON body: a client that trickles one holds a connection that others need.
 const JSON_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -67,8 +70,25 @@ impl<T: DeserializeOwned + Serialize, S: Send + Sync> FromRequest<S> for Change<
     type Rejection = Failure;
 
     async fn from_request(request: Request, _: &S) -> Result<Self> {
+        Self::read(request, JSON_MAX, JSON_TIMEOUT).await
+    }
+}
+
+/// A [`Change`] whose body contains a site file.
+pub struct LargeChange<T>(pub Change<T>);
+
+impl<T: DeserializeOwned + Serialize, S: Send + Sync> FromRequest<S> for LargeChange<T> {
+    type Rejection = Failure;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self> {
+        Change::read(request, LARGE_JSON_MAX, LARGE_JSON_TIMEOUT).await.map(Self)
+    }
+}
+
+impl<T: DeserializeOwned + Serialize> Change<T> {
+    async fn read(request: Request, max_bytes: usize, limit: Duration) -> Result<Self> {
         let (parts, body) = request.into_parts();
-        let bytes = whole(&parts.headers, body, JSON_TIMEOUT).await?;
+        let bytes = whole(&parts.headers, body, max_bytes, limit).await?;
         let body: T = json(&parts.headers, &bytes)?;
         // The canonical form of the body: the same request has the same digest, however it was spelt.
         let canonical = serde_json::to_vec(&body).expect("request types are plain data");
@@ -84,30 +104,30 @@ pub struct NoBody {}
 
 /// Reads a JSON body within the limits of size and time.
 pub async fn json_bytes(headers: &HeaderMap, body: Body) -> Result<Bytes> {
-    whole(headers, body, JSON_TIMEOUT).await
+    whole(headers, body, JSON_MAX, JSON_TIMEOUT).await
 }
 
-async fn whole(headers: &HeaderMap, body: Body, limit: Duration) -> Result<Bytes> {
+async fn whole(headers: &HeaderMap, body: Body, max_bytes: usize, limit: Duration) -> Result<Bytes> {
     let late = |_| {
         let detail = format!("the body did not end within {} s", limit.as_secs());
         Failure::new(Code::TruncatedUpload, detail)
             .field("body")
             .hint("the request had no effect. Send it again")
     };
-    tokio::time::timeout(limit, read_whole(headers, body)).await.map_err(late)?
+    tokio::time::timeout(limit, read_whole(headers, body, max_bytes)).await.map_err(late)?
 }
 
-async fn read_whole(headers: &HeaderMap, body: Body) -> Result<Bytes> {
+async fn read_whole(headers: &HeaderMap, body: Body, max_bytes: usize) -> Result<Bytes> {
     let announced = headers
         .get(header::CONTENT_LENGTH)
         .and_then(|length| length.to_str().ok())
         .and_then(|length| length.parse::<u64>().ok());
     let mut body = body.into_data_stream();
     let mut bytes = Vec::new();
-    if announced.is_none_or(|announced| announced <= JSON_MAX as u64) {
+    if announced.is_none_or(|announced| announced <= max_bytes as u64) {
         loop {
             match body.next().await {
-                Some(Ok(chunk)) if bytes.len() + chunk.len() <= JSON_MAX => bytes.extend_from_slice(&chunk),
+                Some(Ok(chunk)) if bytes.len() + chunk.len() <= max_bytes => bytes.extend_from_slice(&chunk),
                 Some(Ok(_)) => break,
                 Some(Err(error)) => {
                     return Err(Failure::new(
@@ -120,7 +140,7 @@ async fn read_whole(headers: &HeaderMap, body: Body) -> Result<Bytes> {
         }
     }
     drain(Body::from_stream(body)).await;
-    Err(Failure::new(Code::BodyTooLarge, format!("the body is larger than {JSON_MAX} bytes"))
+    Err(Failure::new(Code::BodyTooLarge, format!("the body is larger than {max_bytes} bytes"))
         .hint("only images can be larger. Upload them to /v1/images"))
 }
 
@@ -249,7 +269,7 @@ mod tests {
     async fn body_that_does_not_end_is_refused_after_a_time_out() {
         let begun = futures::stream::iter([Ok::<_, std::io::Error>(Bytes::from_static(b"{"))]);
         let body = Body::from_stream(begun.chain(futures::stream::pending()));
-        let failure = whole(&HeaderMap::new(), body, Duration::from_millis(10)).await.unwrap_err();
+        let failure = whole(&HeaderMap::new(), body, JSON_MAX, Duration::from_millis(10)).await.unwrap_err();
         assert_eq!((failure.code, failure.field.as_deref()), (Code::TruncatedUpload, Some("body")));
     }
 

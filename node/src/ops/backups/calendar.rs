@@ -2,10 +2,12 @@
 
 use holm_model::Timestamp;
 use holm_model::backup::{DAY_MS, Date, ScheduleSettings, TimeWindow};
+use jiff::ToSpan;
 use jiff::tz::TimeZone;
-use jiff::{ToSpan, ZonedDateTime};
 
 use crate::ops::{Failure, Result};
+pub use crate::time_window::is_open;
+use crate::time_window::local;
 
 /// Parses `HH:MM` into minutes after midnight.
 pub fn parse_minute(field: &str, text: &str) -> Result<u16> {
@@ -34,12 +36,6 @@ pub fn checked_zone(name: Option<&str>) -> Result<String> {
     })
 }
 
-/// A node that lacks the zone uses UTC, because a backup at another hour is better than none.
-fn local(at: Timestamp, zone: &str) -> ZonedDateTime {
-    let at = jiff::Timestamp::from_millisecond(at.0.cast_signed()).unwrap_or_default();
-    at.to_zoned_datetime(TimeZone::get(zone).unwrap_or(TimeZone::UTC))
-}
-
 pub fn date(at: Timestamp, zone: &str) -> Date {
     let now = local(at, zone);
     let local_ms = at.0.saturating_add_signed(i64::from(now.offset().seconds()) * 1_000);
@@ -47,11 +43,20 @@ pub fn date(at: Timestamp, zone: &str) -> Date {
     Date { day: (local_ms / DAY_MS) as u32, month: month.max(0).cast_unsigned() }
 }
 
-pub fn is_open(window: Option<&TimeWindow>, at: Timestamp) -> bool {
-    window.is_none_or(|window| {
-        let now = local(at, &window.time_zone);
-        window.contains(now.hour() as u16 * 60 + now.minute() as u16)
-    })
+/// Parses `HH:MM-HH:MM`.
+pub fn parse_window(text: &str, time_zone: String) -> Result<TimeWindow> {
+    let invalid = || Failure::invalid("window", "must be two different times of day, such as 22:00-06:00");
+    let (from, to) = text.split_once(['-', '–']).ok_or_else(invalid)?;
+    let (from_minute, to_minute) = (parse_minute("window", from.trim())?, parse_minute("window", to.trim())?);
+    if from_minute == to_minute {
+        Err(invalid())
+    } else {
+        Ok(TimeWindow { from_minute, to_minute, time_zone })
+    }
+}
+
+pub fn show_window(window: &TimeWindow) -> String {
+    format!("{}-{}", show_minute(window.from_minute), show_minute(window.to_minute))
 }
 
 /// The planned times of the days around `at`.

@@ -12,8 +12,8 @@ use super::{CHECK_BYTES, calendar, choose_repository, command};
 use crate::app::App;
 use crate::ops::{Accepted, Basis, Failure, Intent, Result, checked_name, perform};
 
-const KEEP: Retention = Retention { last: 0, daily: 14, weekly: 0, monthly: 6 };
-const DRILL_EVERY_S: u32 = 7 * 86_400;
+pub const KEEP: Retention = Retention { last: 0, daily: 14, weekly: 0, monthly: 6 };
+pub const DRILL_EVERY_S: u32 = 7 * 86_400;
 const DRILL_EVERY_S_MIN: u32 = 3_600;
 const CHECK_BYTES_MIN: u64 = 1 << 20;
 

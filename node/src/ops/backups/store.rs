@@ -44,7 +44,7 @@ impl Connection {
             .repositories
             .get(&id)
             .ok_or_else(|| Failure::not_found(Kind::Repository, &id.to_string()))?;
-        let link = link(record.limits.bytes_per_s.filter(|_| is_limited));
+        let link = link(holm_model::link::of_repository(state, record).bytes_per_s.filter(|_| is_limited));
         Ok(Self {
             location: record.location.clone(),
             key: record.key.clone(),

@@ -212,7 +212,7 @@ fn result(state: &State, operation: &Operation, result: &OperationResult) -> api
 }
 
 /// The result as sentences, without a final full stop.
-pub(super) fn result_message(state: &State, operation: &Operation, result: &OperationResult) -> String {
+pub fn result_message(state: &State, operation: &Operation, result: &OperationResult) -> String {
     let name = &operation.target.name;
     let of_migration;
     let (done, undone) = match &operation.work {

@@ -50,7 +50,7 @@ pub fn require_administrator(caller: &Caller) -> Result<()> {
 }
 
 /// Reads `ADDRESS`, `SUBNET`, or one of them followed by `@MAC`.
-fn read_extra_address(text: &str) -> Result<ExtraAddress> {
+pub fn read_extra_address(text: &str) -> Result<ExtraAddress> {
     let (subnet, mac) = text.split_once('@').map_or((text, None), |(subnet, mac)| (subnet, Some(mac)));
     let mac = mac.map(|mac| mac.trim().parse()).transpose();
     let subnet = read_subnet("extra_addresses", subnet)?;

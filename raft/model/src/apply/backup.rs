@@ -6,6 +6,7 @@ mod run;
 mod schedule;
 mod turn;
 
+pub(super) use self::repository::check_limits;
 use crate::apply::context::{Cx, check_expected, not_found};
 use crate::command::{BackupChange, DeleteVolume};
 use crate::records::backup::{Drill, Protection, Repository, VmResults};

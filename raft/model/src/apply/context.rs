@@ -81,6 +81,7 @@ impl Cx<'_> {
                 | Kind::Snapshot
                 | Kind::SecurityGroup
                 | Kind::Trash
+                | Kind::Site
         );
         is_owned.then(|| self.state.project_of(kind, id).unwrap_or(&self.actor.project).clone())
     }

@@ -73,6 +73,7 @@ pub fn begin_generation(
         cx.end_jobs_after_recovery();
         cx.distrust_trash();
         cx.stop_writing_backups();
+        cx.stop_fleet_work();
         cx.doubt_mirrors();
         cx.date_vms_before_recovery();
         cx.hold_waiting_vms();

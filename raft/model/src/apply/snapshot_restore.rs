@@ -12,6 +12,11 @@ use crate::values::reply::{Kind, Outcome, Reason};
 
 impl Cx<'_> {
     pub(super) fn restore_snapshot(&mut self, c: &RestoreSnapshot) -> Result<Outcome, Reason> {
+        self.revert(c, false)
+    }
+
+    /// With `is_root_only`, the volumes keep their data.
+    pub(super) fn revert(&mut self, c: &RestoreSnapshot, is_root_only: bool) -> Result<Outcome, Reason> {
         let snapshot = self.ready_snapshot(c.snapshot)?;
         check_expected(c.expected, snapshot.revision)?;
         let mut vm = self.vm(snapshot.vm)?;
@@ -19,7 +24,10 @@ impl Cx<'_> {
         let present = self.state.snapshot_disks_of(&vm);
         let skipped_volumes = volumes_without(&snapshot.disks, &present);
         let newer_volumes = volumes_without(&present, &snapshot.disks);
-        let disks: Vec<_> = present.into_iter().filter(|disk| contains(&snapshot.disks, disk)).collect();
+        let disks: Vec<_> = present
+            .into_iter()
+            .filter(|disk| contains(&snapshot.disks, disk) && (disk.volume.is_none() || !is_root_only))
+            .collect();
         if disks.is_empty() {
             return Err(wrong_state(codes::snapshot_disks_missing(
                 &snapshot.name,

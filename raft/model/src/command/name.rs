@@ -169,6 +169,7 @@ impl Command {
             Self::DeleteOrphan(_) => "DeleteOrphan",
             Self::AcceptStorage(_) => "AcceptStorage",
             Self::ChangeBackups(_) => "ChangeBackups",
+            Self::ChangeFleet(_) => "ChangeFleet",
         }
     }
 }

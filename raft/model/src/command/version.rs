@@ -17,7 +17,7 @@ impl Command {
             Self::RaiseVersion(raise) => raise.to,
             Self::PurgeVm(_) | Self::PurgeVolume(_) | Self::RestoreTrash(_) | Self::EmptyTrash(_) => 7,
             Self::ReportTrash(_) | Self::ReportFiles(_) => 7,
-            Self::ChangeBackups(_) => 7,
+            Self::ChangeBackups(_) | Self::ChangeFleet(_) => 7,
             Self::ReportCell(report) if report.summary.as_ref().is_some_and(|it| it.backups.is_some()) => 7,
             Self::AdoptOrphan(_) | Self::DeleteOrphan(_) | Self::AcceptStorage(_) => 7,
             Self::SetClusterPolicy(policy) if policy.trash_ms.is_some() => 7,

@@ -32,6 +32,7 @@ use crate::state::alerts::Alerts;
 use crate::state::backups::Backups;
 use crate::state::cells::Cells;
 use crate::state::event::Ring;
+use crate::state::fleet::Fleet;
 use crate::state::generation::Generation;
 use crate::state::nodes::Nodes;
 use crate::state::port_index::PortIndex;
@@ -178,6 +179,9 @@ pub struct State {
     /// The backups that the cluster makes itself. Empty before cluster version 7.
     #[serde(default, skip_serializing_if = "is_default")]
     pub vault: Backups,
+    /// Empty before cluster version 7.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub fleet: Fleet,
     pub window: Window,
     pub events: Ring,
 }

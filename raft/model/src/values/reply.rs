@@ -75,6 +75,9 @@ pub enum Outcome {
     Repository(RepositoryId),
     /// By its name.
     BackupSchedule(String),
+    /// By its name.
+    Site(String),
+    Rollout(u32),
 }
 
 /// A move that was begun.
@@ -121,6 +124,8 @@ pub enum Kind {
     Repository,
     BackupSchedule,
     Backup,
+    Site,
+    Rollout,
 }
 
 impl std::fmt::Display for Kind {
@@ -154,6 +159,8 @@ impl std::fmt::Display for Kind {
             Self::Repository => "backup repository",
             Self::BackupSchedule => "backup schedule",
             Self::Backup => "backup",
+            Self::Site => "site file",
+            Self::Rollout => "rollout",
         })
     }
 }

@@ -13,11 +13,11 @@ use crate::reports;
 const LEADERSHIP: Revision = Revision(2);
 const SECRET: Digest = Digest([7; 32]);
 
-fn add(name: &str, host: u64) -> AddNode {
+pub fn add(name: &str, host: u64) -> AddNode {
     AddNode { name: name.into(), peer_addr: format!("h{host}:1"), api_addr: format!("h{host}:2") }
 }
 
-fn tell(state: &mut State, command: Command) -> Result<Outcome, String> {
+pub fn tell(state: &mut State, command: Command) -> Result<Outcome, String> {
     let actor = Actor { name: "admin".into(), project: "default".into() };
     let proposal = Proposal { key: None, seen: state.revision, actor, command };
     let before = state.clone();
@@ -36,18 +36,18 @@ fn tell(state: &mut State, command: Command) -> Result<Outcome, String> {
     }
 }
 
-fn report(n: u64) -> Command {
+pub fn report(n: u64) -> Command {
     let report = reports::empty(BootId(Uuid::from_u128(n.into())));
     let AddNode { peer_addr, api_addr, .. } = add("", n);
     Command::ReportNode(ReportNode { node: NodeId(n), sequence: 1, peer_addr, api_addr, report })
 }
 
-fn set_up(node: u64, up: bool) -> Command {
+pub fn set_up(node: u64, up: bool) -> Command {
     Command::SetNodeUp(SetNodeUp { leadership: LEADERSHIP, node: NodeId(node), up })
 }
 
 /// Nodes `a`, `b` and `c`, all up.
-fn three() -> State {
+pub fn three() -> State {
     let mut state = State::default();
     let (cluster, name) = (ClusterId(Uuid::from_u128(1)), "test".into());
     let history = [

@@ -10,6 +10,7 @@ mod clock;
 mod copies;
 mod disk_snapshots;
 mod fields;
+mod fleet;
 mod full;
 mod history;
 mod jobs;
@@ -183,6 +184,7 @@ fn snapshots_are_read_and_written_unchanged() {
         openstack::commands(),
         trash::commands(),
         backups::commands(),
+        fleet::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

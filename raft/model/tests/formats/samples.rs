@@ -145,6 +145,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::openstack::commands());
     samples.extend(super::trash::commands());
     samples.extend(super::backups::commands());
+    samples.extend(super::fleet::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -157,6 +158,7 @@ pub fn samples() -> Vec<Command> {
         match sample {
             Command::InitCluster(_)
             | Command::ChangeBackups(_)
+            | Command::ChangeFleet(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)
             | Command::RestoreTrash(_)

@@ -3,7 +3,7 @@
 use crate::apply::context::{Cx, check_expected, invalid, not_found, some_names, wrong_state};
 use crate::command::NewRepository;
 use crate::records::backup::{
-    AUTHORITIES_MAX, Location, Protection, RATE_BYTES_PER_S_MIN, REPOSITORIES_MAX, Repository,
+    AUTHORITIES_MAX, Limits, Location, Protection, RATE_BYTES_PER_S_MIN, REPOSITORIES_MAX, Repository,
 };
 use crate::records::operation::OperationResult;
 use crate::values::id::{RepositoryId, Revision};
@@ -136,10 +136,14 @@ fn check_settings(repository: &Repository) -> Result<(), Reason> {
             return Err(invalid(field, codes::backup_setting_too_long(&max)));
         }
     }
-    if repository.limits.bytes_per_s.is_some_and(|rate| rate < RATE_BYTES_PER_S_MIN) {
+    check_limits(&repository.limits)
+}
+
+pub fn check_limits(link: &Limits) -> Result<(), Reason> {
+    if link.bytes_per_s.is_some_and(|rate| rate < RATE_BYTES_PER_S_MIN) {
         return Err(invalid("bandwidth_bytes_per_s", codes::backup_rate_too_low()));
     }
-    let Some(window) = &repository.limits.window else { return Ok(()) };
+    let Some(window) = &link.window else { return Ok(()) };
     if window.from_minute == window.to_minute || window.from_minute.max(window.to_minute) >= MINUTES_OF_DAY {
         return Err(invalid("window", codes::backup_window_empty()));
     }

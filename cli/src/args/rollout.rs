@@ -1,0 +1,107 @@
+//! `holm rollout …` and `holm image push` as typed.
+
+use std::path::PathBuf;
+
+use clap::{ArgGroup, Args, Subcommand};
+use holm_api::Requirement;
+
+use super::site::{Allowed, File};
+use super::value::{Wait, seconds};
+
+#[derive(Debug, Subcommand)]
+pub enum Verb {
+    /// Show what a rollout would change in each cell, and which cells lack capacity.
+    Plan(Release),
+    /// Show the plan, and start the rollout. The top continues without this command.
+    Start(Start),
+    /// List the rollouts.
+    List,
+    /// Show the progress of each cell.
+    Status(Target),
+    /// Wait until a rollout is done, paused or failed.
+    Wait(Target),
+    /// Keep the cells that have not begun from beginning.
+    Pause(Target),
+    /// Continue a paused or failed rollout. The failed cells are tried again.
+    Resume {
+        #[command(flatten)]
+        target: Target,
+        /// Leave the failed cells out instead.
+        #[arg(long)]
+        skip_failed: bool,
+    },
+    /// Return each cell to the settings and images that it had before the rollout.
+    ///
+    /// This deletes the VMs that the rollout has created, and rebuilds or restarts those that it has changed. Volumes keep
+    /// their data.
+    Undo {
+        #[command(flatten)]
+        target: Target,
+        /// Do not wait for the windows of the cells.
+        #[arg(long)]
+        now: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+pub struct Target {
+    /// The number of the rollout.
+    #[arg(default_value = "latest")]
+    pub rollout: String,
+}
+
+#[derive(Debug, Args)]
+pub struct Release {
+    #[command(flatten)]
+    pub source: File,
+    /// A CSV file with a column `cell`, and one column for each variable [default: all cells].
+    #[arg(long, value_name = "FILE")]
+    pub cells: Option<PathBuf>,
+    /// Include only the cells with this label, such as region=north. Can be repeated.
+    #[arg(long, value_name = "REQUIREMENT")]
+    pub selector: Vec<Requirement>,
+    /// How many cells have the file after each wave [default: 1,10%,100%].
+    #[arg(long, value_name = "TOTALS", value_delimiter = ',')]
+    pub waves: Vec<String>,
+    /// The time between the success of a wave and the next one.
+    #[arg(long, value_name = "DURATION", value_parser = seconds, default_value = "0s")]
+    pub soak: u32,
+    /// The time of day at which a cell may begin, such as 02:00-04:00.
+    #[arg(long, value_name = "FROM-TO")]
+    pub window: Option<String>,
+    /// The time zone of the window [default: that of each cell's host].
+    #[arg(long, value_name = "ZONE")]
+    pub time_zone: Option<String>,
+    #[command(flatten)]
+    pub allowed: Allowed,
+}
+
+#[derive(Debug, Args)]
+pub struct Start {
+    #[command(flatten)]
+    pub release: Release,
+    /// Start although the plan has obstacles. Such a cell fails unless its obstacle is gone by then.
+    #[arg(long)]
+    pub ignore_plan: bool,
+}
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("destination").required(true).multiple(true).args(["cells", "all_cells", "selector"])))]
+pub struct Push {
+    /// The name or id of the image.
+    pub image: String,
+    /// A cell that gets the image. Can be repeated.
+    #[arg(long = "cell", value_name = "CELL", value_delimiter = ',')]
+    pub cells: Vec<String>,
+    /// Push to all present cells.
+    #[arg(long, conflicts_with = "cells")]
+    pub all_cells: bool,
+    /// Push to the cells with this label, such as region=north. Can be repeated.
+    #[arg(long, value_name = "REQUIREMENT")]
+    pub selector: Vec<Requirement>,
+    /// Withdraw the image instead. A cell evicts it after 30 days without use.
+    #[arg(long)]
+    pub cancel: bool,
+    #[command(flatten)]
+    pub wait: Wait,
+}

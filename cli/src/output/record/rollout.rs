@@ -1,0 +1,194 @@
+//! The output for rollouts, their plans, and pushes of images.
+
+use holm_api::rollout::{CellPlan, ImagePushes, Rollout, RolloutCell, RolloutPlan, RolloutState};
+use holm_api::site::{Action, Effect, SitePlan, Stage};
+
+use super::{Record, field, optional, project};
+use crate::output::table::{self, Table};
+use crate::output::text::Now;
+
+impl Record for RolloutPlan {
+    const COLUMNS: &'static [&'static str] = &["SITE", "CELLS"];
+
+    fn name(&self) -> String {
+        self.site.clone()
+    }
+
+    fn row(&self, _: Now) -> Vec<String> {
+        vec![self.name(), self.cells.len().to_string()]
+    }
+
+    fn detail(&self, _: Now) -> String {
+        let (mut table, mut notes) = (
+            Table::new(&[
+                "CELL",
+                "WAVE",
+                "CHANGES",
+                "RESTARTS",
+                "DESTROY DATA",
+                "FAILOVER CAPACITY",
+                "RESULT",
+            ]),
+            String::new(),
+        );
+        for cell in &self.cells {
+            let count = |plan: &SitePlan, effect: Option<Effect>| {
+                plan.changes
+                    .iter()
+                    .filter(|it| it.action != Action::Keep && effect.is_none_or(|effect| it.effect == effect))
+                    .count()
+                    .to_string()
+            };
+            let figures = cell.plan.as_ref().map_or_else(
+                || ["-"; 4].map(str::to_owned),
+                |plan| {
+                    [
+                        count(plan, None),
+                        count(plan, Some(Effect::Restart)),
+                        count(plan, Some(Effect::DestroysData)),
+                        survives(plan).to_owned(),
+                    ]
+                },
+            );
+            table.row(
+                [cell.cell.clone(), cell.wave.to_string()]
+                    .into_iter()
+                    .chain(figures)
+                    .chain([result(cell).to_owned()])
+                    .collect(),
+            );
+            let losses = cell
+                .plan
+                .iter()
+                .filter(|plan| plan.survives_node_loss_now)
+                .flat_map(|plan| plan.node_loss.clone());
+            let warnings = cell.plan.iter().flat_map(|plan| plan.warnings.clone());
+            notes.extend(
+                cell.obstacles()
+                    .into_iter()
+                    .chain(losses)
+                    .chain(warnings)
+                    .map(|note| format!("{}: {note}\n", cell.cell)),
+            );
+        }
+        table.render() + &notes
+    }
+}
+
+fn survives(plan: &SitePlan) -> &'static str {
+    match (plan.node_loss.is_empty(), plan.survives_node_loss_now) {
+        (true, _) if plan.changes.iter().all(|change| !change.record.starts_with("vms/")) => "unchanged",
+        (true, _) => "enough",
+        (false, true) => "no longer survives a node loss",
+        (false, false) => "already too little",
+    }
+}
+
+fn result(cell: &CellPlan) -> &'static str {
+    match &cell.plan {
+        _ if cell.is_away => "away, so unknown",
+        Some(plan) if plan.changes.iter().any(|change| change.effect == Effect::DoesNotFit) => {
+            "lacks capacity"
+        }
+        _ if cell.obstacles().is_empty() => "ready",
+        _ => "refused",
+    }
+}
+
+fn state(rollout: &Rollout) -> &'static str {
+    match (rollout.is_undo, rollout.state) {
+        (true, RolloutState::Running) => "undoing",
+        (true, RolloutState::Done) => "undone",
+        (true, RolloutState::Failed) => "undo failed",
+        (_, state) => state.as_str(),
+    }
+}
+
+fn counts(rollout: &Rollout) -> String {
+    let count = |is_so: fn(&RolloutCell) -> bool| rollout.cells.iter().filter(|cell| is_so(cell)).count();
+    let others = [
+        (count(|it| it.stage == Stage::Failed), "failed"),
+        (count(|it| it.stage == Stage::Skipped), "skipped"),
+        (count(|it| !it.up && !it.stage.has_ended()), "away"),
+    ];
+    let others: String = others
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, what)| format!(", {count} {what}"))
+        .collect();
+    format!("{} of {} succeeded{others}", count(|it| it.stage == Stage::Succeeded), rollout.cells.len())
+}
+
+/// The progress in one line.
+pub fn summary(rollout: &Rollout) -> String {
+    let soak = rollout
+        .soak_until
+        .as_ref()
+        .map(|until| format!(". The next wave begins at {until}"))
+        .unwrap_or_default();
+    format!("wave {} of {}: {}{soak}", rollout.wave, rollout.waves, counts(rollout))
+}
+
+impl Record for Rollout {
+    const COLUMNS: &'static [&'static str] = &["NUMBER", "SITE FILE", "STATUS", "WAVE", "CELLS", "STARTED"];
+
+    fn name(&self) -> String {
+        self.id.clone()
+    }
+
+    fn row(&self, now: Now) -> Vec<String> {
+        let (wave, started) =
+            (format!("{}/{}", self.wave, self.waves), format!("{} ago", now.age(&self.started_at)));
+        vec![self.name(), self.site.clone(), state(self).to_owned(), wave, counts(self), started]
+    }
+
+    fn detail(&self, now: Now) -> String {
+        let fields = table::fields(&[
+            field("Rollout", &self.id),
+            field("Site file", &self.site),
+            project(&self.project),
+            field("Status", state(self)),
+            field("Wave", format!("{} of {}", self.wave, self.waves)),
+            optional("Next wave", self.soak_until.as_ref()),
+            field("Cells", counts(self)),
+            field("Started", format!("{} ago, by {}", now.age(&self.started_at), self.actor)),
+        ]);
+        let (mut cells, mut notes) = (Table::new(&["CELL", "WAVE", "STATUS", "MESSAGE"]), String::new());
+        for cell in &self.cells {
+            let stage =
+                if cell.is_released || cell.stage.has_ended() { cell.stage.as_str() } else { "not released" };
+            let status =
+                if cell.up || cell.stage.has_ended() { stage.to_owned() } else { format!("{stage}, away") };
+            cells.row(vec![cell.cell.clone(), cell.wave.to_string(), status, cell.message.clone()]);
+            notes.extend(cell.warnings.iter().map(|warning| format!("{}: {warning}\n", cell.cell)));
+        }
+        if self.state == RolloutState::Failed {
+            let undo = if self.is_undo {
+                String::new()
+            } else {
+                format!(" To go back, run `holm rollout undo {}`.", self.id)
+            };
+            notes +=
+                &format!("To try the failed cells again, run `holm rollout resume {}`.{undo}\n", self.id);
+        }
+        format!("{fields}\n{}{notes}", cells.render())
+    }
+}
+
+impl Record for ImagePushes {
+    const COLUMNS: &'static [&'static str] = &["IMAGE", "CELLS"];
+
+    fn name(&self) -> String {
+        self.image.clone()
+    }
+
+    fn row(&self, _: Now) -> Vec<String> {
+        vec![self.name(), self.cells.len().to_string()]
+    }
+
+    fn detail(&self, _: Now) -> String {
+        table::fields(&Vec::from_iter(
+            self.cells.iter().map(|it| field(&it.cell, if it.is_held { "held" } else { "not yet held" })),
+        ))
+    }
+}

@@ -1,0 +1,212 @@
+//! Rollouts of a site file to many cells, the labels of cells, and the images that cells get in advance.
+
+use std::collections::BTreeMap;
+
+pub use holm_model::rollout::RolloutState;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::scheduling::{Requirement, Term};
+use crate::site::{ApplyOptions, SitePlan, SiteSource, Stage};
+use crate::time::Timestamp;
+
+/// Body of `POST /v1/rollouts` and `POST /v1/rollout-plan`.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StartRollout {
+    /// Its variables apply to all cells. The variable `cell` is the name of each.
+    pub source: SiteSource,
+    /// Unless `local_edits` is `revert`, each cell keeps its local edits and reports them.
+    #[serde(default)]
+    pub options: ApplyOptions,
+    /// In the order in which they fill the waves. If you omit them, all cells in the order of their names.
+    #[serde(default)]
+    pub cells: Vec<RolloutRow>,
+    /// Leaves out the cells whose labels do not meet all these requirements.
+    #[serde(default)]
+    #[schema(value_type = Vec<Term>)]
+    pub selector: Vec<Requirement>,
+    /// How many cells have the file after each wave, as a number or a percentage. The default is `1`, `10%` and `100%`.
+    #[serde(default)]
+    pub waves: Vec<String>,
+    /// The time between the success of a wave and the next one.
+    #[serde(default)]
+    pub soak_s: u32,
+    /// The time of day at which a cell may begin, such as `02:00-04:00`.
+    #[serde(default)]
+    pub window: Option<String>,
+    /// The time zone of the window. The default is that of each cell's host.
+    #[serde(default)]
+    pub time_zone: Option<String>,
+}
+
+/// One cell with its own variables. The variables `window` and `time_zone` also replace those of the rollout.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RolloutRow {
+    pub cell: String,
+    #[serde(default)]
+    pub variables: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RolloutPlan {
+    pub site: String,
+    pub cells: Vec<CellPlan>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CellPlan {
+    pub cell: String,
+    pub wave: u32,
+    /// The cell's own plan. Null if it gave none.
+    pub plan: Option<SitePlan>,
+    /// Whether the cell did not respond.
+    pub is_away: bool,
+    /// Why there is no plan.
+    pub problem: Option<String>,
+}
+
+impl CellPlan {
+    /// Why the cell would fail.
+    pub fn obstacles(&self) -> Vec<String> {
+        let of_plan = self.plan.iter().flat_map(|plan| plan.obstacles.clone());
+        of_plan.chain(self.problem.clone().filter(|_| !self.is_away)).collect()
+    }
+}
+
+/// The release of a site file to cells.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Rollout {
+    /// Its number.
+    pub id: String,
+    /// The name in the site file.
+    pub site: String,
+    pub project: String,
+    pub state: RolloutState,
+    /// Whether the cells are returning, or have returned, to their state before the rollout.
+    pub is_undo: bool,
+    /// The latest wave that was released, and the number of waves.
+    pub wave: u32,
+    pub waves: u32,
+    /// When the next wave is released, if the present one has succeeded.
+    pub soak_until: Option<Timestamp>,
+    pub cells: Vec<RolloutCell>,
+    pub actor: String,
+    pub started_at: Timestamp,
+    pub revision: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RolloutCell {
+    pub cell: String,
+    pub wave: u32,
+    pub is_released: bool,
+    /// Whether the cell is responding. If not, the other fields are its last report.
+    pub up: bool,
+    pub stage: Stage,
+    pub message: String,
+    pub warnings: Vec<String>,
+}
+
+/// Body of `POST /v1/rollouts/{rollout}/resume`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct ResumeRollout {
+    /// Leaves the failed cells out, instead of trying them again.
+    pub skip_failed: bool,
+}
+
+/// Body of `POST /v1/rollouts/{rollout}/undo`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct UndoRollout {
+    /// Makes the cells ignore their windows.
+    pub now: bool,
+}
+
+/// Body of `PATCH /v1/cells/{cell}/labels`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LabelCell {
+    /// Sets these labels, and keeps the others. Null removes one.
+    pub labels: BTreeMap<String, Option<String>>,
+}
+
+/// Body of `POST /v1/images/{image}/pushes`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct PushImage {
+    /// Names or ids. If you omit them, all cells.
+    pub cells: Vec<String>,
+    /// Leaves out the cells whose labels do not meet all these requirements.
+    #[schema(value_type = Vec<Term>)]
+    pub selector: Vec<Requirement>,
+    /// Withdraws the image from these cells, which evict it after 30 days without use.
+    pub cancel: bool,
+}
+
+/// The cells that an image is pushed to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ImagePushes {
+    pub image: String,
+    pub cells: Vec<ImagePush>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ImagePush {
+    pub cell: String,
+    pub up: bool,
+    /// Whether the cell has reported that it holds the image.
+    pub is_held: bool,
+}
+
+/// The number of cells in each wave, from the totals after each. Waves that would be empty are left out.
+///
+/// # Errors
+/// When a total is neither a positive number nor a percentage, or the last one leaves cells out.
+pub fn wave_sizes(totals: &[String], cells: usize) -> Result<Vec<usize>, String> {
+    let default = ["1", "10%", "100%"].map(str::to_owned);
+    let (mut sizes, mut reached) = (Vec::new(), 0);
+    for text in if totals.is_empty() { &default[..] } else { totals } {
+        let total = match text.trim().strip_suffix('%') {
+            Some(percent) => percent
+                .trim()
+                .parse::<usize>()
+                .ok()
+                .filter(|it| (1..=100).contains(it))
+                .map(|it| (cells * it).div_ceil(100)),
+            None => text.trim().parse::<usize>().ok().filter(|count| *count > 0),
+        };
+        let total = total
+            .ok_or_else(|| {
+                format!("`{text}` is not a number of cells or a percentage. Write, for example, 1,10%,100%")
+            })?
+            .min(cells);
+        sizes.extend((total > reached).then(|| total - reached));
+        reached = reached.max(total);
+    }
+    match reached < cells {
+        true => Err(format!(
+            "reaches only {reached} of the {cells} cells. Each value is a total, so end with 100%"
+        )),
+        false => Ok(sizes),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waves_are_totals_that_must_reach_every_cell() {
+        let sizes =
+            |text: &str, cells| wave_sizes(&text.split(',').map(str::to_owned).collect::<Vec<_>>(), cells);
+        assert_eq!(sizes("1,10%,100%", 100), Ok(vec![1, 9, 90]));
+        assert_eq!(sizes("1,10%,100%", 10), Ok(vec![1, 9]));
+        assert_eq!(sizes("5, 50 %,99", 3), Ok(vec![3]));
+        for text in ["1,10%", "0,100%", "101%", "half", ""] {
+            assert!(sizes(text, 100).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! On the leader of a top, has cells fetch the images that were pushed to them. On the leader of a cell, evicts the images from
+//! the top that are no longer used.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use futures::future::{join, join_all};
+use holm_model::backup::DAY_MS;
+use holm_model::command::{DeleteImage, FleetChange};
+use holm_model::{ClusterId, Command, ImageId, State, Timestamp, image_holders};
+use tokio_util::sync::CancellationToken;
+
+use super::client::{CellClient, RequestError};
+use super::exchange::{ImageState, WantedImage};
+use crate::app::Shared;
+use crate::propose::propose;
+
+const CELLS_AT_ONCE: usize = 4;
+const PERIOD: Duration = Duration::from_secs(1);
+/// The pause before a cell is asked again that waits for its window or has refused, and one that has the image.
+const REST: Duration = Duration::from_secs(30);
+const REST_WHEN_HELD: Duration = Duration::from_secs(3_600);
+const EVICTION_PERIOD: Duration = Duration::from_secs(600);
+const UNUSED_MS_MAX: u64 = 30 * DAY_MS;
+
+/// Runs until cancelled.
+pub async fn run(app: Shared, stop: CancellationToken) {
+    stop.run_until_cancelled(Box::pin(join(push(&app), evict(&app)))).await;
+}
+
+async fn push(app: &Shared) {
+    let mut resting: BTreeMap<(ImageId, ClusterId), Instant> = BTreeMap::new();
+    loop {
+        tokio::time::sleep(PERIOD).await;
+        let (published, leads) = (app.raft.state(), app.raft.status().borrow().leading);
+        let state = &published.state;
+        resting.retain(|push, until| *until > Instant::now() && state.fleet.pushes.contains(push));
+        let (mut cells, is_up) = (BTreeSet::new(), |cell: &ClusterId| {
+            leads && state.cells.cells.get(cell).is_some_and(|it| it.up)
+        });
+        let due = state.fleet.pushes.iter().filter(|push| {
+            state.images.contains_key(&push.0) && is_up(&push.1) && !resting.contains_key(push)
+        });
+        let due: Vec<_> = due.filter(|(_, cell)| cells.insert(*cell)).take(CELLS_AT_ONCE).copied().collect();
+        let rests = join_all(due.iter().map(|push| ask(app, state, *push)).collect::<Vec<_>>()).await;
+        resting.extend(due.into_iter().zip(rests).map(|(push, rest)| (push, Instant::now() + rest)));
+    }
+}
+
+/// Returns the pause before the next request.
+async fn ask(app: &Shared, state: &State, (image, cell): (ImageId, ClusterId)) -> Duration {
+    let wanted = WantedImage { is_prefetch: true, ..WantedImage::of(&state.images[&image]) };
+    match CellClient::new(app, cell).fetch_image(&wanted).await {
+        Ok(ImageState::Held(_)) => REST_WHEN_HELD,
+        Ok(ImageState::Fetching(_)) | Err(RequestError::Unreachable(_)) => Duration::ZERO,
+        Ok(ImageState::Waiting) => REST,
+        Err(RequestError::Refused(problem)) => {
+            tracing::warn!(image = wanted.name, %cell, why = problem.detail, "a cell cannot take a pushed image");
+            REST
+        }
+    }
+}
+
+async fn evict(app: &Shared) {
+    loop {
+        tokio::time::sleep(EVICTION_PERIOD).await;
+        let leads = app.raft.status().borrow().leading;
+        for command in if leads { evictions(&app.raft.state().state, app.raft.now()) } else { Vec::new() } {
+            propose(&app.raft, command).await;
+        }
+    }
+}
+
+/// A cluster that has left its top keeps the images, because it may have the last copy.
+fn evictions(state: &State, now: Timestamp) -> Vec<Command> {
+    let in_use = image_holders::in_use(state);
+    let fetched =
+        state.fleet.fetched.iter().filter(|(id, _)| state.top.is_some() && state.images.contains_key(*id));
+    let (used, unused): (Vec<_>, Vec<_>) = fetched.partition(|(id, _)| in_use.contains(*id));
+    let kept: Vec<_> =
+        used.into_iter().filter(|(_, at)| now.since_ms(**at) > DAY_MS).map(|(id, _)| *id).collect();
+    let expired = unused.into_iter().filter(|(_, at)| now.since_ms(**at) > UNUSED_MS_MAX);
+    let keep = (!kept.is_empty()).then(|| Command::ChangeFleet(Box::new(FleetChange::KeepFetched(kept))));
+    expired.map(|(id, _)| Command::DeleteImage(DeleteImage { id: *id, expected: None })).chain(keep).collect()
+}

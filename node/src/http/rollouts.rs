@@ -1,0 +1,196 @@
+//! `/v1/rollouts`: site files for many cells, and the images that cells get in advance.
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use holm_api::rollout::{
+    ImagePushes, PushImage, ResumeRollout, Rollout, RolloutPlan, StartRollout, UndoRollout,
+};
+use holm_api::{List, ListQuery, ReadQuery};
+use holm_macros::documented;
+use holm_model::State as Model;
+use holm_model::command::RolloutChange;
+use holm_model::reply::{Kind, Outcome};
+
+use crate::app::{App, Shared};
+use crate::http::server::{
+    Answer, Change, Keys, LargeChange, ListRequest, Listed, Named, NoBody, ProjectHeader, Query, Record,
+    Route, ShowRequest, View, WriteHeaders, changed, created, route,
+};
+use crate::ops::rollouts::{self, pushes};
+use crate::ops::{Intent, Project, Result, Snapshot, images};
+
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(start, Administrator, Cluster),
+        route!(plan, Administrator, Cluster),
+        route!(list, Reader, Cluster),
+        route!(show, Reader, Cluster),
+        route!(pause, Administrator, Cluster),
+        route!(resume, Administrator, Cluster),
+        route!(undo, Administrator, Cluster),
+        route!(push_image, Administrator, Cluster),
+        route!(show_pushes, Reader, Cluster),
+    ]
+}
+
+/// Release a site file to cells, in waves.
+///
+/// The file must be readable with the variables of every cell. The cells are not asked, so request the plan first.
+#[documented(post, path = "/v1/rollouts", tag = "rollouts", params(WriteHeaders),
+    request_body = StartRollout,
+    responses((status = 201, body = Rollout)))]
+async fn start(
+    State(app): State<Shared>,
+    LargeChange(change): LargeChange<StartRollout>,
+) -> Result<Answer<Rollout>> {
+    created(
+        &app,
+        &change.intent,
+        "/v1/rollouts",
+        &Box::pin(rollouts::start(&app, &change.intent, &change.body)).await?,
+    )
+}
+
+/// Ask each cell of a rollout for its plan, without changing anything.
+#[documented(post, path = "/v1/rollout-plan", tag = "rollouts", params(WriteHeaders),
+    request_body = StartRollout,
+    responses((status = 200, body = RolloutPlan)))]
+async fn plan(
+    State(app): State<Shared>,
+    LargeChange(change): LargeChange<StartRollout>,
+) -> Result<Answer<RolloutPlan>> {
+    let plan = Box::pin(rollouts::plan(&app, &change.intent, &change.body)).await?;
+    Ok(Answer::read(&Snapshot::of(app.raft.state()), plan))
+}
+
+/// List the rollouts, oldest first.
+#[documented(get, path = "/v1/rollouts", tag = "rollouts", params(ListQuery),
+    responses((status = 200, body = List<Rollout>)))]
+async fn list(request: ListRequest<Rollout>) -> Result<Answer<List<Rollout>>> {
+    request.answer().await
+}
+
+/// Show a rollout and the progress of its cells.
+#[documented(get, path = "/v1/rollouts/{rollout}", tag = "rollouts",
+    params(("rollout" = String, Path, description = "Number, or `latest`"), ReadQuery),
+    responses((status = 200, body = Rollout)))]
+async fn show(request: ShowRequest<Rollout>) -> Result<Answer<Rollout>> {
+    request.answer().await
+}
+
+/// Keep the cells that have not begun from beginning.
+#[documented(post, path = "/v1/rollouts/{rollout}/pause", tag = "rollouts",
+    params(("rollout" = String, Path, description = "Number, or `latest`"), WriteHeaders),
+    responses((status = 200, body = Rollout)))]
+async fn pause(State(app): State<Shared>, name: Named, change: Change<NoBody>) -> Result<Answer<Rollout>> {
+    steer(&app, &change.intent, &name, RolloutChange::Pause).await
+}
+
+/// Continue a paused or failed rollout.
+#[documented(post, path = "/v1/rollouts/{rollout}/resume", tag = "rollouts",
+    params(("rollout" = String, Path, description = "Number, or `latest`"), WriteHeaders),
+    request_body = ResumeRollout,
+    responses((status = 200, body = Rollout)))]
+async fn resume(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<ResumeRollout>,
+) -> Result<Answer<Rollout>> {
+    steer(&app, &change.intent, &name, RolloutChange::Resume { skips_failed: change.body.skip_failed }).await
+}
+
+/// Return each cell to the settings and images that it had before the rollout.
+#[documented(post, path = "/v1/rollouts/{rollout}/undo", tag = "rollouts",
+    params(("rollout" = String, Path, description = "Number, or `latest`"), WriteHeaders),
+    request_body = UndoRollout,
+    responses((status = 200, body = Rollout)))]
+async fn undo(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<UndoRollout>,
+) -> Result<Answer<Rollout>> {
+    steer(&app, &change.intent, &name, RolloutChange::Undo { is_urgent: change.body.now }).await
+}
+
+async fn steer(app: &App, intent: &Intent, name: &str, change: RolloutChange) -> Result<Answer<Rollout>> {
+    changed(app, intent, StatusCode::OK, &rollouts::change(app, intent, name, change).await?)
+}
+
+/// Have cells fetch an image before they need it.
+#[documented(post, path = "/v1/images/{image}/pushes", tag = "rollouts",
+    params(("image" = String, Path, description = "Name or id"), WriteHeaders),
+    request_body = PushImage,
+    responses((status = 202, body = ImagePushes)))]
+async fn push_image(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<PushImage>,
+) -> Result<Answer<ImagePushes>> {
+    let accepted = pushes::push(&app, &change.intent, &name, &change.body).await?;
+    let state = &accepted.published.state;
+    Ok(Answer::accepted(
+        StatusCode::ACCEPTED,
+        &accepted,
+        pushes::shown(state, images::find_readable(state, &change.intent.project, &name)?),
+    ))
+}
+
+/// Show the cells that an image is pushed to.
+#[documented(get, path = "/v1/images/{image}/pushes", tag = "rollouts",
+    params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
+    responses((status = 200, body = ImagePushes)))]
+async fn show_pushes(
+    State(app): State<Shared>,
+    project: Project,
+    name: Named,
+    Query(query): Query<ReadQuery>,
+) -> Result<Answer<ImagePushes>> {
+    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
+    Ok(Answer::read(
+        &snapshot,
+        pushes::shown(snapshot.state(), images::find_readable(snapshot.state(), &project, &name)?),
+    ))
+}
+
+impl Listed for Rollout {
+    type Key = u32;
+    type Query = ListQuery;
+
+    fn list<'a>(
+        view: &'a View<'a>,
+        _: &'a ListQuery,
+        keys: Keys<u32>,
+    ) -> Result<impl Iterator<Item = (u32, Self)> + 'a> {
+        Ok(view
+            .state
+            .fleet
+            .rollouts
+            .range(keys)
+            .map(|(number, rollout)| (*number, rollouts::shown(view.state, rollout))))
+    }
+}
+
+impl Record for Rollout {
+    const KIND: Kind = Kind::Rollout;
+    type Id = u32;
+
+    fn find(state: &Model, _: &Project, name: &str) -> Result<u32> {
+        Ok(rollouts::find(state, name)?.number)
+    }
+
+    fn changed(outcome: &Outcome) -> Option<u32> {
+        if let Outcome::Rollout(number) = outcome { Some(*number) } else { None }
+    }
+
+    fn show(view: &View<'_>, number: &u32) -> Option<Self> {
+        view.state.fleet.rollouts.get(number).map(|rollout| rollouts::shown(view.state, rollout))
+    }
+
+    fn name(&self) -> &str {
+        &self.id
+    }
+
+    fn revision(&self) -> u64 {
+        self.revision
+    }
+}

@@ -1,0 +1,139 @@
+//! Makes the order of each cell from the file of a rollout. A cell gets only its own variables and secrets.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use holm_api::Code;
+use holm_api::rollout::{RolloutRow, StartRollout};
+use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, Parsed, Record, SiteSource};
+use holm_model::rollout::TARGETS_MAX;
+use holm_model::{ClusterId, State};
+use serde::{Deserialize, Serialize};
+
+use super::pushes::select;
+use crate::cells::exchange::{SiteOrder, WantedImage};
+use crate::ops::backups::calendar;
+use crate::ops::sites::{check_head, file_failure};
+use crate::ops::{Failure, Project, Result};
+use crate::time_window::HOST_ZONE;
+
+/// The part of a rollout that its record stores. Fields are only added, with defaults.
+#[derive(Serialize, Deserialize)]
+pub struct Stored {
+    source: SiteSource,
+    options: ApplyOptions,
+    window: Option<String>,
+    time_zone: Option<String>,
+    variables: BTreeMap<ClusterId, BTreeMap<String, String>>,
+    /// The digests of the top's images at the start, by name. Later waves must get the same bytes as the first.
+    pub images: BTreeMap<String, String>,
+}
+
+pub struct Orders<'a> {
+    stored: &'a Stored,
+    parsed: Parsed,
+}
+
+impl Stored {
+    /// Also returns the cells, in the order in which they fill the waves.
+    pub fn new(state: &State, body: &StartRollout) -> Result<(Self, Vec<ClusterId>)> {
+        let names: Vec<String> = body.cells.iter().map(|row| row.cell.clone()).collect();
+        let (cells, mut variables) = (select(state, &names, &body.selector)?, BTreeMap::new());
+        if cells.len() > TARGETS_MAX {
+            return Err(Failure::invalid("cells", format!("must have at most {TARGETS_MAX} cells")));
+        }
+        for RolloutRow { cell, variables: own } in &body.cells {
+            if state.cells.find(cell).is_some_and(|it| variables.insert(it.id, own.clone()).is_some()) {
+                return Err(Failure::invalid("cells", format!("has cell `{cell}` twice")));
+            }
+        }
+        let local_edits = if body.options.local_edits == LocalEdits::Revert {
+            LocalEdits::Revert
+        } else {
+            LocalEdits::Keep
+        };
+        let options = ApplyOptions { local_edits, ..body.options };
+        Ok((
+            Self {
+                source: body.source.clone(),
+                options,
+                window: body.window.clone(),
+                time_zone: body.time_zone.clone(),
+                variables,
+                images: BTreeMap::new(),
+            },
+            cells,
+        ))
+    }
+}
+
+impl<'a> Orders<'a> {
+    pub fn new(stored: &'a Stored) -> Result<Self> {
+        Ok(Self { stored, parsed: Parsed::new(&stored.source.text).map_err(file_failure)? })
+    }
+
+    /// The name in the file, and the order for one cell.
+    pub fn of(
+        &self,
+        state: &State,
+        project: &Project,
+        cell: ClusterId,
+        name: &str,
+    ) -> Result<(String, SiteOrder)> {
+        let Stored { source, options, window, time_zone, variables, images: pinned } = self.stored;
+        let mut own = source.variables.clone();
+        own.extend(variables.get(&cell).cloned().unwrap_or_default());
+        own.insert("cell".to_owned(), name.to_owned());
+        let mut paths = BTreeSet::new();
+        let mut load = |path: &str| {
+            paths.insert(path.to_owned());
+            source.files.get(path).cloned().ok_or_else(|| "the request does not include it".to_owned())
+        };
+        let (site, unused) = self.parsed.read(&own, &mut load).map_err(file_failure)?;
+        check_head(&site, project)?;
+        let zone = own
+            .get("time_zone")
+            .or(time_zone.as_ref())
+            .map_or(Ok(HOST_ZONE.to_owned()), |zone| calendar::checked_zone(Some(zone)))?;
+        let window = own
+            .get("window")
+            .or(window.as_ref())
+            .map(|text| calendar::parse_window(text, zone))
+            .transpose()?;
+        let mut images = Vec::new();
+        for declared in &site.records {
+            // The cell's refusal could quote a secret, and would become part of the rollout's status.
+            if let Record::Vm(vm) = &declared.record
+                && let Some(Err(refusal)) = vm.request.user_data.as_deref().map(holm_api::user_data::check)
+            {
+                return Err(Failure::new(
+                    Code::InvalidField,
+                    format!("line {}: user_data: {refusal}", declared.line),
+                ));
+            }
+            let Record::Image(wanted) = &declared.record else { continue };
+            let image = state.find_usable_image(project.name(), &wanted.name);
+            if pinned.get(&wanted.name).is_some_and(|digest| image.is_none_or(|it| it.sha256 != *digest)) {
+                let detail =
+                    format!("the top no longer has the image `{}` that the rollout began with", wanted.name);
+                return Err(Failure::new(Code::WrongState, detail)
+                    .hint("import the same file again, or start a new rollout"));
+            }
+            let Some(image) = image else { continue };
+            if wanted.sha256.as_ref().is_some_and(|hex| !hex.trim().eq_ignore_ascii_case(&image.sha256)) {
+                let detail = format!(
+                    "line {}: the top's image `{}` has another SHA-256 than the file gives",
+                    declared.line, wanted.name
+                );
+                return Err(Failure::new(Code::InvalidField, detail));
+            }
+            images.push(WantedImage::of(image));
+        }
+        own.retain(|name, _| !unused.contains(name));
+        let files = paths.into_iter().map(|path| (path.clone(), source.files[&path].clone())).collect();
+        let request = ApplySite {
+            source: SiteSource { text: source.text.clone(), variables: own, files },
+            options: *options,
+        };
+        Ok((site.name, SiteOrder { request, images, window }))
+    }
+}

@@ -1,0 +1,281 @@
+//! Plans a file against the state, and tries the steps on a copy of it. The refusals are therefore those of the real requests.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use holm_api::site::{
+    Action, Effect, Plan, Record, Site, SiteChange, SiteImage, SitePlan, Step, VmStep, Work,
+};
+use holm_api::{Code, CreateVm};
+use holm_model::command::{CreateImage, ReleaseCause, Released};
+use holm_model::image::ImageKind;
+use holm_model::policy::NPlusOne;
+use holm_model::{Command, ImageId, State, VmId};
+use holm_wording::Worded;
+use parking_lot::Mutex;
+
+use super::canonical::{canonical, in_file_terms};
+use super::order::Order;
+use super::{live, step};
+use crate::app::Shared;
+use crate::ops::{Basis, Intent, Project, Rehearsal, Result, perform, run_blocking};
+
+/// The plan, and the file in its canonical form.
+pub async fn compare(
+    state: &State,
+    order: &Order,
+    project: &Project,
+    mut site: Site,
+) -> Result<(Plan, Site)> {
+    project.known(state)?;
+    let (state, project, images) = (state.clone(), project.clone(), order.images.clone());
+    let (options, is_from_top) = (order.request.options, order.is_from_top);
+    let planned = run_blocking(move || {
+        canonical(&state, project.name(), &mut site, &images)?;
+        let owned = state
+            .fleet
+            .site(project.name(), &site.name)
+            .map(|it| it.owned.clone().into_iter().collect())
+            .unwrap_or_default();
+        // An undo needs the earlier images, and the cell evicts unused ones by itself.
+        let plan = holm_api::site::plan(
+            &site,
+            &live::records(&state, &project, &site.name),
+            &owned,
+            options,
+            is_from_top,
+        );
+        Ok((plan, site))
+    });
+    planned.await?
+}
+
+/// With `expects_imports`, an image that has a source counts as present.
+pub async fn assess(
+    app: &Shared,
+    state: &State,
+    order: &Order,
+    project: &Project,
+    site: Site,
+    expects_imports: bool,
+) -> Result<SitePlan> {
+    let (Plan { mut changes, steps, adopted, mut warnings, .. }, site) =
+        compare(state, order, project, site).await?;
+    let copy: Rehearsal = Arc::new(Mutex::new(state.clone()));
+    let mut problems = BTreeMap::new();
+    // These steps end, and free their records, only when a node has done its part.
+    let frees_later = steps.iter().any(|it| {
+        matches!(
+            it.work,
+            Work::Vm(VmStep::DetachVolume(_) | VmStep::DetachInterface(_) | VmStep::UpdateImage(_))
+        )
+    });
+    for step in &steps {
+        let mut intent = order.intent(project);
+        intent.rehearsal = Some(copy.clone());
+        let Err(failure) = Box::pin(try_step(app, &intent, order, step, expects_imports)).await else {
+            continue;
+        };
+        let is_later = step::may_pass(&copy.lock(), project.name(), step, &failure)
+            && failure.code != Code::NameTaken
+            || frees_later && failure.code == Code::InUse
+            || matches!(step.work, Work::Vm(VmStep::Readdress(_))) && failure.code == Code::WrongState;
+        let failure = match &step.work {
+            // The later steps and the forecast need the VM, so it is tried without the things that are still taken.
+            Work::Vm(VmStep::Create(vm)) if is_later => {
+                let vm = CreateVm { volumes: Vec::new(), publish: Vec::new(), ..(**vm).clone() };
+                let bare = Step { work: Work::Vm(VmStep::Create(Box::new(vm))), ..step.clone() };
+                Box::pin(try_step(app, &intent, order, &bare, expects_imports)).await.err()
+            }
+            _ => (!is_later).then_some(failure),
+        };
+        if let Some(failure) = failure {
+            let is_capacity = matches!(failure.code, Code::LimitReached | Code::QuotaExceeded);
+            let hint = failure
+                .hint
+                .as_ref()
+                .filter(|_| !is_capacity)
+                .map(|hint| format!(". Next step: {hint}"))
+                .unwrap_or_default();
+            let effect = if is_capacity { Effect::DoesNotFit } else { Effect::Refused };
+            problems.entry(step.record.clone()).or_insert((effect, in_file_terms(&failure) + &hint));
+        }
+    }
+    let after = copy.lock().clone();
+    problems.extend(unreachable_guests(&after, project.name(), &site, &changes));
+    let (mut node_loss, mut survives_node_loss_now) = (Vec::new(), true);
+    if steps.iter().any(|step| matches!(step.work, Work::Vm(_))) {
+        let created = steps.iter().filter(|step| matches!(step.work, Work::Vm(VmStep::Create(_))));
+        let created: Vec<VmId> =
+            created.filter_map(|step| Some(after.find_vm(project.name(), step.name())?.id)).collect();
+        let before = state.clone();
+        let outlook = run_blocking(move || outlook(&before, &after, &created)).await?;
+        (node_loss, survives_node_loss_now) = (outlook.node_loss, outlook.survives_now);
+        problems.extend(
+            outlook.unplaced.into_iter().map(|(vm, why)| (format!("vms/{vm}"), (Effect::DoesNotFit, why))),
+        );
+    }
+    mark(&mut changes, problems);
+    let mut obstacles: Vec<String> =
+        changes.iter().filter_map(|change| change.obstacle(order.request.options)).collect();
+    if survives_node_loss_now && !node_loss.is_empty() && state.scheduler.n_plus_one == NPlusOne::Refuse {
+        obstacles.push(format!("the cluster could no longer lose any one node: {}", node_loss.join("; ")));
+    }
+    warnings.extend(changes.iter().filter(|it| it.action == Action::Keep).map(kept_edit));
+    let project = project.name().to_owned();
+    Ok(SitePlan {
+        name: site.name,
+        project,
+        changes,
+        adopted,
+        obstacles,
+        node_loss,
+        survives_node_loss_now,
+        warnings,
+    })
+}
+
+pub fn kept_edit(change: &SiteChange) -> String {
+    match (&change.setting, &change.from) {
+        (None, _) => {
+            format!("{} was deleted or renamed in the cluster, and is not created again", change.subject())
+        }
+        (_, Some(value)) => format!("{} keeps its local value {value}", change.subject()),
+        (_, None) => format!("{} keeps its local value", change.subject()),
+    }
+}
+
+async fn try_step(
+    app: &Shared,
+    intent: &Intent,
+    order: &Order,
+    step: &Step,
+    expects_imports: bool,
+) -> Result<()> {
+    let state = intent.rehearsal.as_ref().expect("the intent is a rehearsal").lock().clone();
+    let write = |command: Command| perform(&app.raft, intent, Basis::Local, move |_| Ok(command.clone()));
+    if let Work::ImportImage(image) = &step.work
+        && let Some(create) = expected_image(app, order, image, expects_imports)
+    {
+        return write(Command::CreateImage(create)).await.map(drop);
+    }
+    step::make(app, intent, &state, step).await?;
+    let deleted =
+        state.find_vm(intent.project.name(), step.name()).filter(|_| step.work == Work::Vm(VmStep::Delete));
+    if let Some((vm, claim)) = deleted.and_then(|vm| Some((vm.id, vm.claim.as_ref()?))) {
+        write(Command::Released(Released {
+            node: claim.node,
+            vm,
+            epoch: claim.epoch,
+            cause: ReleaseCause::Deleted,
+        }))
+        .await?;
+    }
+    Ok(())
+}
+
+/// The image that the top will provide, or a stand-in for the one that the client will import.
+fn expected_image(
+    app: &Shared,
+    order: &Order,
+    image: &SiteImage,
+    expects_imports: bool,
+) -> Option<CreateImage> {
+    let stand_in = CreateImage {
+        id: ImageId(uuid::Uuid::now_v7()),
+        name: image.name.clone(),
+        kind: ImageKind::RawDisk,
+        size_bytes: 1,
+        sha256: image.sha256.clone().unwrap_or_else(|| "0".repeat(64)),
+        holder: app.raft.node_id(),
+        properties: image.properties.clone(),
+        disk: None,
+    };
+    match order.images.iter().find(|it| it.name == image.name) {
+        Some(it) => Some(CreateImage {
+            kind: it.kind,
+            size_bytes: it.size_bytes,
+            disk: it.disk.clone(),
+            properties: it.properties.clone(),
+            ..stand_in
+        }),
+        None if expects_imports && !order.is_from_top && image.source.is_some() => {
+            Some(CreateImage { kind: guessed_kind(order, &image.name), ..stand_in })
+        }
+        None => None,
+    }
+}
+
+/// Only the file's use of an image tells its kind before the import.
+fn guessed_kind(order: &Order, image: &str) -> ImageKind {
+    let source = &order.request.source;
+    let records = holm_api::site::read(&source.text, &source.variables, &source.files)
+        .map(|site| site.records)
+        .unwrap_or_default();
+    let boots_it = |vm: &CreateVm| {
+        vm.kernel.as_deref() == Some(image)
+            || vm.image == image && vm.kernel.is_none() && (vm.cmdline.is_some() || vm.disk_gib == Some(0))
+    };
+    let is_kernel = records.iter().any(|it| matches!(&it.record, Record::Vm(vm) if boots_it(&vm.request)));
+    if is_kernel { ImageKind::Kernel } else { ImageKind::RawDisk }
+}
+
+/// A readiness check that can never pass would undo every update.
+fn unreachable_guests(
+    state: &State,
+    project: &str,
+    site: &Site,
+    changes: &[SiteChange],
+) -> Vec<(String, (Effect, String))> {
+    let why = "its readiness check needs an interface whose address Holm assigns";
+    let lacks_address = |name: &str| {
+        state
+            .find_vm(project, name)
+            .is_some_and(|vm| state.ports_of(vm.id).iter().all(|port| port.ip.is_none()))
+    };
+    let checked = site.records.iter().filter(|it| matches!(&it.record, Record::Vm(vm) if vm.readiness.is_some() && lacks_address(&vm.request.name)));
+    let keys =
+        checked.map(|it| it.record.key()).filter(|key| changes.iter().any(|change| change.record == *key));
+    keys.map(|key| (key, (Effect::Refused, why.to_owned()))).collect()
+}
+
+struct Outlook {
+    /// The names of new VMs that no node has capacity for, with the reasons.
+    unplaced: Vec<(String, String)>,
+    node_loss: Vec<String>,
+    survives_now: bool,
+}
+
+fn outlook(before: &State, after: &State, created: &[VmId]) -> Outlook {
+    let placements = if created.is_empty() { Vec::new() } else { holm_sched::forecast(after, created).vms };
+    let unplaced = |(vm, placed): (VmId, std::result::Result<_, holm_sched::reasons::Reasons>)| {
+        Some((after.vms[&vm].name.clone(), placed.err()?.message().worded()))
+    };
+    Outlook {
+        unplaced: placements.into_iter().filter_map(unplaced).collect(),
+        node_loss: holm_sched::n_plus_one_when_settled(after),
+        survives_now: holm_sched::n_plus_one_when_settled(before).is_empty(),
+    }
+}
+
+/// Gives each problem to the change of its record that is most likely the cause.
+fn mark(changes: &mut [SiteChange], mut problems: BTreeMap<String, (Effect, String)>) {
+    changes
+        .iter()
+        .filter(|change| change.reason.is_some())
+        .for_each(|change| drop(problems.remove(&change.record)));
+    for is_last_resort in [false, true] {
+        for change in changes.iter_mut().filter(|change| change.action != Action::Keep) {
+            let setting = change.setting.as_deref().unwrap_or_default();
+            let is_cause = |(effect, why): &(Effect, String)| match effect {
+                Effect::DoesNotFit => matches!(setting, "flavor" | "vcpus" | "memory" | "disk"),
+                _ => why.starts_with(setting.rsplit('.').next().unwrap_or_default()),
+            };
+            if problems.get(&change.record).is_some_and(|problem| is_last_resort || is_cause(problem))
+                && let Some((effect, why)) = problems.remove(&change.record)
+            {
+                (change.effect, change.reason) = (effect, Some(why));
+            }
+        }
+    }
+}

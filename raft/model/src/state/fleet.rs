@@ -1,0 +1,33 @@
+//! Site files, rollouts, and the images that travel between a top and its cells.
+
+use std::collections::BTreeMap;
+
+use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
+
+use crate::records::backup::Limits;
+use crate::records::rollout::Rollout;
+use crate::records::site::Site;
+use crate::state::table::Table;
+use crate::values::id::{ClusterId, ImageId, Timestamp};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fleet {
+    /// By project and name.
+    pub sites: Table<(String, String), Site>,
+    pub rollouts: Table<u32, Rollout>,
+    /// The labels of cells.
+    pub labels: OrdMap<ClusterId, BTreeMap<String, String>>,
+    /// On a top, the images that cells are to hold in advance.
+    pub pushes: OrdSet<(ImageId, ClusterId)>,
+    /// In a cell, the images that came from the top, and when each was last needed.
+    pub fetched: OrdMap<ImageId, Timestamp>,
+    /// The use of the site's link by backups and images together.
+    pub link: Limits,
+}
+
+impl Fleet {
+    pub fn site(&self, project: &str, name: &str) -> Option<&Site> {
+        self.sites.get(&(project.to_owned(), name.to_owned()))
+    }
+}
