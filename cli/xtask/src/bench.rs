@@ -22,6 +22,7 @@ mod openstack;
 mod placement;
 mod report;
 mod repository;
+mod sites;
 mod storage_file;
 mod tls;
 mod usage;
@@ -84,6 +85,8 @@ enum Part {
     Repository,
     /// A top with 50 cells and 500,000 VMs, beside one cell alone.
     Cells,
+    /// `holm diff` of 1,000 VMs, and the plan of a rollout to 500 simulated cells.
+    Sites,
     /// Real guests and their shims.
     Guests,
     /// Imports of images, compared with `cp` and `qemu-img convert`.
@@ -260,6 +263,16 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
     if arguments.wants(Part::Repository) {
         eprintln!("backups of one disk to a repository, by Holm and by restic");
         repository::measure(programs, parent, report)?;
+    }
+    if arguments.wants(Part::Sites) {
+        eprintln!("a site file of many VMs; then a rollout to many simulated cells");
+        for measure in [sites::diff, sites::plan] {
+            let cluster = DevCluster::up(programs, parent, 1, "simulated")?;
+            growth::make_room(&cluster)?;
+            prepare(programs, &cluster)?;
+            measure(&cluster, report)?;
+            cluster.down()?;
+        }
     }
     if arguments.wants(Part::Backup) {
         eprintln!("one daemon with many VMs, and its backup");

@@ -29,7 +29,7 @@ const MEMORY_MIB: u32 = 6144;
 
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// The script to run as root in the emulated host: `cloud-image`, `changes`, `scheduled-backup`, `failed-pause`, `vlan`, `migrate`,
+    /// The script to run as root in the emulated host: `cloud-image`, `changes`, `scheduled-backup`, `rollout`, `failed-pause`, `vlan`, `migrate`,
     /// `migrate-upgraded`, `rolling-reboot`, `copies`, `copies-encrypted`, `networks`, `networks-encrypted`,
     /// `security-groups`, `systemd`, `package`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
