@@ -3,27 +3,23 @@
 //! All progress is in the log or follows from the state, so the work continues after a restart and under another leader.
 
 mod application;
+mod handle;
+mod progress;
 mod readiness;
 mod update;
 mod verification;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures::FutureExt;
-use holm_api::Code;
-use holm_model::command::SiteChange;
 use holm_model::site::Site;
 use holm_model::{Revision, State};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
+use self::handle::{Handle, PAUSE};
 use crate::app::{App, Shared};
-use crate::ops::sites::site_command;
-use crate::ops::{Basis, Caller, Failure, Intent, Project, Result, perform};
-
-/// The pause before work that has met an unavailable cluster is repeated, and the longest wait for a change of the state.
-const PAUSE: Duration = Duration::from_secs(1);
+use crate::ops::Project;
 
 /// Each has the revision at which it was requested.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,49 +91,4 @@ async fn perform_duty(app: Shared, duty: Duty, site: Site) {
         tracing::debug!(site = site.name, why = failure.detail, "the work on a site file will be repeated");
     }
     tokio::time::sleep(PAUSE).await;
-}
-
-/// One site file of this cluster.
-struct Handle {
-    app: Shared,
-    project: Project,
-    name: String,
-}
-
-impl Handle {
-    fn record<'a>(&self, state: &'a State) -> Result<&'a Site> {
-        state.fleet.site(self.project.name(), &self.name).ok_or_else(overtaken)
-    }
-
-    /// A write of the cluster itself.
-    fn intent(&self) -> Intent {
-        Intent::new(
-            Caller { name: format!("site/{}", self.name), ..Caller::root() },
-            self.project.clone(),
-            &[],
-        )
-    }
-
-    /// A refusal means that the work was cancelled or replaced.
-    async fn change(&self, change: SiteChange) -> Result<()> {
-        let command = site_command(&self.name, change);
-        let written = perform(&self.app.raft, &self.intent(), Basis::Local, |_| Ok(command.clone())).await;
-        written.map(drop).map_err(|failure| Failure { code: Code::Unavailable, ..failure })
-    }
-
-    /// Waits for the next state, or for a moment.
-    async fn next_state(&self, seen: &State) {
-        let mut states = self.app.raft.watch();
-        let changed = async { drop(states.wait_for(|now| now.state.revision > seen.revision).await) };
-        let _ = tokio::time::timeout(PAUSE, changed).await;
-    }
-}
-
-fn overtaken() -> Failure {
-    Failure::new(Code::Unavailable, "the work was cancelled or replaced")
-}
-
-/// Whether the same work may succeed later, so that it must not be reported as failed.
-fn is_transient(failure: &Failure) -> bool {
-    matches!(failure.code, Code::Unavailable | Code::OutcomeUnknown)
 }

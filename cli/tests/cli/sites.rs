@@ -144,7 +144,7 @@ fn failed_update_returns_to_the_old_root_disk_and_keeps_the_data_of_volumes() {
     let volume = site.json("volume show data");
     let volume = site
         .data_dir(&site.vm("db")["node"])
-        .join("volumes")
+        .join("vms/volumes")
         .join(format!("{}.img", volume["id"].as_str().unwrap()));
     let write = |path, text: &[u8; 4]| {
         fs::File::options().write(true).open(path).unwrap().write_all_at(text, 0).unwrap()

@@ -179,7 +179,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, changes, cloud-image, copies, copies-encrypted, failed-pause, hypervisor, install, migrate, migrate-upgraded, networks, networks-encrypted, old-kernel, openstack, package, rolling-reboot, security-groups, systemd, trash, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, changes, cloud-image, copies, copies-encrypted, failed-pause, hypervisor, install, migrate, migrate-upgraded, networks, networks-encrypted, old-kernel, openstack, package, rolling-reboot, rollout, scheduled-backup, security-groups, systemd, trash, vlan, web-console"
         );
     }
 }

@@ -1,14 +1,17 @@
 //! On the leader, begins the runs that are due and deletes the VMs of finished drills. Apply checks each step again.
 
+use std::time::Duration;
+
 use holm_model::backup::Schedule;
 use holm_model::backups::{gives_way, running_run, spent_drill_vms};
 use holm_model::command::{BackupChange, PurgeVm, ScheduleCause};
 use holm_model::{Command, Reply, State, Timestamp};
 
-use super::PERIOD;
 use crate::app::App;
 use crate::ops::backups::{calendar, command};
 use crate::propose::propose;
+
+const PERIOD: Duration = Duration::from_secs(2);
 
 /// A refusal usually means that the leader's clock is behind. The next attempt waits this many periods.
 const PERIODS_AFTER_REFUSAL: u32 = 8;

@@ -27,8 +27,8 @@ const PATIENCE: Duration = Duration::from_secs(300);
 /// The pause after a broken transfer. It doubles while no byte arrives.
 const PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// A transfer fails after this many refusals in a row, which take about five minutes.
-const REFUSALS_MAX: u32 = 15;
+/// A transfer fails after this many refusals in a row, of which the first may come from a node that lags behind.
+const REFUSALS_MAX: u32 = 6;
 
 /// As [`ensure`], and the image also gets its name here if the cluster holds its bytes under another one.
 ///
@@ -154,7 +154,8 @@ async fn fetch(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
                     why,
                     "the transfer of an image from the top will continue"
                 );
-                pause = if at_bytes > reached_bytes { PAUSE } else { (pause * 2).min(PAUSE_MAX) };
+                let is_link_good = at_bytes > reached_bytes || refusals.load(Relaxed) > 0;
+                pause = if is_link_good { PAUSE } else { (pause * 2).min(PAUSE_MAX) };
                 reached_bytes = at_bytes;
                 tokio::time::sleep(pause).await;
             }

@@ -6,36 +6,28 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use holm_api::site::{Action, Plan, Record, Site, Step, VmStep, Work, label};
-use holm_api::{Code, StopVm, text};
+use holm_api::site::{Action, Plan, Site, Step, VmStep, Work, label};
+use holm_api::{Code, StopVm};
+use holm_model::Revision;
 use holm_model::command::{SiteChange, SiteReport};
-use holm_model::site::{Owned, Progress, Readiness, Stage};
+use holm_model::site::{Owned, Progress, Stage};
 use holm_model::vm::WantPower;
-use holm_model::{ImageId, Revision, State, VmId};
 
-use super::{Handle, PAUSE, is_transient, overtaken, verification};
+use super::handle::{Handle, PAUSE, is_transient, overtaken};
+use super::progress::{Application, BUSY_LIMIT, readiness_of};
+use super::verification;
 use crate::cells::exchange::{ImageState, WantedImage};
 use crate::cells::fetch;
 use crate::ops::backups::calendar;
-use crate::ops::sites::order::{Order, pack, unpack};
+use crate::ops::sites::order::{pack, unpack};
 use crate::ops::sites::{self, assess, live, step};
 use crate::ops::vms::power;
 use crate::ops::{Failure, READ_TIMEOUT, Result, images};
 
-/// How long a VM may stay in one change.
-pub const BUSY_LIMIT: Duration = Duration::from_secs(30 * 60);
 /// The records of ownership in one entry of the log.
 const OWNED_AT_ONCE: usize = 100;
-
-pub struct Application<'a> {
-    pub site: &'a Handle,
-    number: Revision,
-    pub order: Order,
-    progress: Progress,
-    shown_at: Instant,
-}
 
 /// An error means that the work must be repeated.
 pub async fn run(site: &Handle, number: Revision) -> Result<()> {
@@ -285,59 +277,6 @@ impl Application<'_> {
             }
         }
     }
-
-    /// Has the VM's node update or check it. A failure ends the application in the log.
-    pub async fn update(
-        &mut self,
-        vm: VmId,
-        image: Option<ImageId>,
-        readiness: Option<Readiness>,
-    ) -> Result<()> {
-        self.report(SiteReport::BeginUpdate { vm, image, readiness }).await?;
-        self.wait_for_update().await
-    }
-
-    async fn wait_for_update(&mut self) -> Result<()> {
-        loop {
-            let published = self.site.app.raft.state();
-            let record = self.site.record(&published.state)?;
-            let Some(update) = &record.update else {
-                return if record.application.progress.stage.has_ended() { Err(overtaken()) } else { Ok(()) };
-            };
-            self.show(Stage::Applying, super::update::describe(&published.state, update)).await?;
-            self.site.next_state(&published.state).await;
-        }
-    }
-
-    pub async fn report(&self, report: SiteReport) -> Result<()> {
-        self.site.change(SiteChange::Report { number: self.number, report }).await
-    }
-
-    /// Records the present step, at most once a second within a stage.
-    pub async fn show(&mut self, stage: Stage, message: String) -> Result<()> {
-        if stage == self.progress.stage
-            && (message == self.progress.message || self.shown_at.elapsed() < PAUSE)
-        {
-            return Ok(());
-        }
-        (self.progress.stage, self.progress.message, self.shown_at) = (stage, message, Instant::now());
-        self.report(SiteReport::Progress(self.progress.clone())).await
-    }
-
-    pub fn note(&mut self, warning: String) {
-        let (notes, max) = (&mut self.progress.notes, holm_model::site::NOTES_MAX);
-        if !notes.contains(&warning) && notes.len() < max {
-            notes.push(if notes.len() + 1 < max { warning } else { "there are further warnings".to_owned() });
-        }
-    }
-
-    pub fn timed_out(what: &str) -> Failure {
-        Failure::new(Code::WrongState, format!("{what} after {}", text::span(BUSY_LIMIT)))
-    }
-
-    pub fn state(&self) -> State {
-        self.site.app.raft.state().state.clone()
-    }
 }
 
 fn affects_guest(step: &Step) -> bool {
@@ -346,11 +285,4 @@ fn affects_guest(step: &Step) -> bool {
         Work::Vm(VmStep::Patch(patch)) => patch.copies.is_some(),
         work => matches!(work, Work::Vm(_)),
     }
-}
-
-pub fn readiness_of(file: &Site, name: &str) -> Option<Readiness> {
-    file.records.iter().find_map(|it| match &it.record {
-        Record::Vm(vm) if vm.request.name == name => vm.readiness.clone(),
-        _ => None,
-    })
 }

@@ -18,7 +18,8 @@ use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_model::{Outcome, Revision, State};
 use holm_wording::Worded;
 
-use super::{Handle, is_transient, overtaken, readiness};
+use super::handle::{Handle, PAUSE, is_transient, overtaken};
+use super::readiness;
 use crate::ops::operations::result_message;
 use crate::ops::sites::{command, step};
 use crate::ops::vms::{power, reimage};
@@ -173,7 +174,7 @@ impl Work<'_> {
                 let intent = self.intent(&format!("revert-{attempt}"))?;
                 match perform(&self.site.app.raft, &intent, Basis::Local, |_| Ok(revert.clone())).await {
                     Err(failure) if failure.code == Code::WrongState && attempt < REVERT_ATTEMPTS => {
-                        tokio::time::sleep(super::PAUSE).await
+                        tokio::time::sleep(PAUSE).await
                     }
                     accepted => {
                         self.finish(accepted?).await?;

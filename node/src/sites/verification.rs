@@ -12,7 +12,7 @@ use holm_model::site::Stage;
 use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_wording::Worded;
 
-use super::application::{Application, BUSY_LIMIT, readiness_of};
+use super::progress::{Application, BUSY_LIMIT, readiness_of};
 use crate::ops::sites::step::is_busy;
 use crate::ops::vms::power;
 use crate::ops::{Failure, Result};

@@ -53,7 +53,7 @@ fn until_stage(top: &Cluster, cell: &str, stage: &str) -> Value {
 
 fn events(cell: &Cluster, what: &str) -> usize {
     let events = cell.list("events").into_iter();
-    events.filter(|event| event["kind"] == "site" && event["what"] == what).count()
+    events.filter(|event| event["name"] == "shop" && event["what"] == what).count()
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The limits of the site's link.
 
 use holm_api::site::Link;
+use holm_model::Command;
 use holm_model::access::AccessRole;
 use holm_model::backup::Limits;
 use holm_model::command::FleetChange;
@@ -13,8 +14,10 @@ pub async fn set(app: &App, intent: &Intent, link: &Link) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     let limits = read(link)?;
-    perform(&app.raft, intent, Basis::Local, |_| Ok(super::command(FleetChange::SetLink(limits.clone()))))
-        .await
+    perform(&app.raft, intent, Basis::Local, |_| {
+        Ok(Command::ChangeFleet(Box::new(FleetChange::SetLink(limits.clone()))))
+    })
+    .await
 }
 
 pub fn read(link: &Link) -> Result<Limits> {

@@ -17,7 +17,7 @@ use crate::ops::backups::render;
 use crate::ops::security_groups::shown_rule;
 use crate::ops::vms::recipe::recipe;
 use crate::ops::volumes::volume_names;
-use crate::ops::{Project, Result};
+use crate::ops::{Failure, Project, Result};
 
 /// The records that the file `site` can refer to, by their keys.
 pub fn records(state: &State, project: &Project, site: &str) -> BTreeMap<String, Live> {
@@ -231,8 +231,8 @@ pub fn before(state: &State, project: &Project, wanted: &Site) -> String {
 
 /// The file of an undo, in which the disks that have grown since keep their size, because they cannot shrink.
 pub fn with_present_sizes(state: &State, project: &Project, before: &str) -> Result<String> {
-    let mut site =
-        holm_api::site::read(before, &BTreeMap::new(), &BTreeMap::new()).map_err(super::file_failure)?;
+    let mut site = holm_api::site::read(before, &BTreeMap::new(), &BTreeMap::new())
+        .map_err(|error| Failure::new(holm_api::Code::InvalidField, error.to_string()))?;
     let live = records(state, project, &site.name);
     for Declared { record, .. } in &mut site.records {
         match (live.get(&record.key()).map(|it| &it.record), record) {

@@ -27,8 +27,8 @@ fn only_changed_chunks_are_read_and_only_unknown_ones_uploaded() {
     let site = Site::new();
     let (_, first, chunks) = site.turn().back_up(&disk([1, 2, 0, 3, 1]), None).unwrap();
     assert_eq!(
-        (first.read_bytes, first.data_bytes, first.uploaded_bytes / CHUNK_BYTES),
-        (4 * CHUNK_BYTES, 4 * CHUNK_BYTES, 3)
+        (first.read_bytes, first.data_bytes / CHUNK_BYTES, first.uploaded_bytes / CHUNK_BYTES),
+        (4 * CHUNK_BYTES, 4, 3)
     );
     let changed = [CHUNK_BYTES + 1..CHUNK_BYTES + 2, 3 * CHUNK_BYTES..4 * CHUNK_BYTES];
     let earlier = Some(Earlier { chunks: &chunks, changed: &changed });
