@@ -31,8 +31,10 @@ pub mod resize;
 pub mod rollout;
 pub mod scheduler;
 pub mod security_group;
+pub mod shutdown;
 pub mod site;
 pub mod snapshot;
+pub mod support;
 pub mod trash;
 pub mod ui;
 pub mod usage;
@@ -289,6 +291,10 @@ pub enum Noun {
     ///
     /// The exit code is 1 if a problem is found.
     Check,
+    /// Collect versions, checks, events and logs from all nodes into one file without secrets.
+    ///
+    /// This also works while the cluster has no quorum.
+    SupportBundle(support::SupportBundle),
     /// Print a completion script for a shell.
     ///
     /// The script also completes the names of VMs, nodes, flavors, images and other records. To install it for bash,
@@ -357,6 +363,7 @@ impl Noun {
             Self::Cell(verb) => matches!(verb, cell::Verb::List | cell::Verb::Show(_) | cell::Verb::Top),
             Self::Quota(verb) => matches!(verb, quota::Verb::List | quota::Verb::Show(_)),
             Self::Cluster(ClusterVerb::Reboot(typed)) => typed.status,
+            Self::Cluster(ClusterVerb::Shutdown(typed)) => typed.status,
             Self::Cluster(ClusterVerb::Status | ClusterVerb::Policy(policy::Verb::Show)) => true,
             _ => false,
         }
@@ -384,6 +391,10 @@ pub enum ClusterVerb {
     /// quorum, stops at the first problem, and continues if this command ends. Each node must allow reboots in its
     /// holmd.toml.
     Reboot(reboot::Reboot),
+    /// Stop all guests in reverse start order, and power the hosts off.
+    ///
+    /// The VMs that ran start again when the hosts have booted. A host is powered off only if its holmd.toml allows that.
+    Shutdown(shutdown::Shutdown),
     /// Suspend failover during work on the network.
     ///
     /// During the freeze, no node is fenced. Failover VMs keep running on nodes that lose contact, and are not

@@ -36,6 +36,7 @@ mod security_group;
 mod site;
 mod snapshot;
 mod ssh_keys;
+mod support;
 mod trash;
 mod ui;
 mod usage;
@@ -218,6 +219,8 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Openstack(verb) => openstack::run(cx, verb).boxed_local().await,
         Noun::Whoami => cx.output.one(&cx.client.get::<WhoAmI>("/v1/whoami").await?),
         Noun::Ui(typed) => ui::run(cx, &typed).boxed_local().await,
+        Noun::SupportBundle(typed) => support::run(cx, typed).boxed_local().await,
+        Noun::Cluster(ClusterVerb::Shutdown(typed)) => cluster::shutdown::run(cx, &typed).boxed_local().await,
         Noun::Check => check::run(cx).boxed_local().await,
         Noun::Completion { .. }
         | Noun::Manual { .. }

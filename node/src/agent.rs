@@ -31,6 +31,7 @@ pub mod orphans;
 mod pause;
 pub mod peer_addresses;
 pub mod plan;
+pub mod power;
 pub mod reboot;
 mod recovery_survey;
 mod replication_facts;

@@ -86,6 +86,10 @@ pub struct App {
     pub checkpoint: tokio::sync::Mutex<Option<holm_api::Checkpoint>>,
     /// Held while the cluster is checked.
     pub checks: tokio::sync::Mutex<checks::Checks>,
+    /// The node's conditions that concern its power.
+    pub power: watch::Sender<std::collections::BTreeMap<&'static str, String>>,
+    /// The daemon's settings, for a support bundle.
+    pub settings: std::sync::OnceLock<String>,
     caught_up: watch::Sender<bool>,
     /// Time at which a quorum last answered this process, or at which it started.
     quorum_at: Mutex<Instant>,
@@ -139,6 +143,8 @@ impl App {
             replaying: tokio::sync::Mutex::new(()),
             checkpoint: tokio::sync::Mutex::new(None),
             checks: tokio::sync::Mutex::default(),
+            power: watch::Sender::default(),
+            settings: std::sync::OnceLock::new(),
             caught_up: watch::Sender::new(false),
             quorum_at: Mutex::new(Instant::now()),
             recognised: watch::Sender::new(false),

@@ -3,6 +3,7 @@
 
 mod devices;
 mod error;
+mod power;
 mod reboot;
 mod sections;
 
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::devices::{CpuConfig, PciConfig};
 pub use self::error::Error;
+pub use self::power::{ShutdownConfig, UpsConfig};
 pub use self::reboot::RebootConfig;
 pub use self::sections::{
     HypervisorChoice, HypervisorConfig, InventoryConfig, Listen, LogConfig, LogFormat, NetworksConfig,
@@ -56,6 +58,10 @@ pub struct Config {
     pub web: WebConfig,
     #[serde(default, skip_serializing_if = "RebootConfig::is_default")]
     pub reboot: RebootConfig,
+    #[serde(default, skip_serializing_if = "ShutdownConfig::is_default")]
+    pub shutdown: ShutdownConfig,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ups: Option<UpsConfig>,
     #[serde(default)]
     pub log: LogConfig,
 }
@@ -79,8 +85,9 @@ impl Config {
             Err(error) => return Err(Error::Encoding { path, encoding: encoding(error.as_bytes()) }),
         };
         // Some editors put a byte order mark before UTF-8.
-        toml::from_str(text.trim_start_matches('\u{feff}'))
-            .map_err(|source| Error::Parse { path, source: Box::new(source) })
+        let text = text.trim_start_matches('\u{feff}');
+        toml::from_str(text)
+            .map_err(|error| Error::Parse { path, source: Box::new(power::without_password(text, error)) })
     }
 
     /// Writes `<data_dir>/holmd.toml`, durably: a node that lost it to a power cut would not start again.
@@ -103,6 +110,22 @@ impl Config {
             false => Service { listen, advertised: listen.to_string() },
         });
         OwnOrigins { api, web, configured: self.web.allowed_origins.clone() }
+    }
+
+    /// The permission to power this host off, which has the same rules as that for a reboot.
+    pub fn power_off(&self) -> RebootConfig {
+        let ShutdownConfig { enabled, command } = self.shutdown.clone();
+        RebootConfig { enabled, command, ..self.reboot }
+    }
+
+    /// The settings in TOML, without the arguments of commands, which can be passwords.
+    pub fn without_secrets(&self) -> String {
+        let mut shown = self.clone();
+        let cycle = shown.ups.iter_mut().map(|ups| &mut ups.cycle_command);
+        for command in cycle.chain([&mut shown.reboot.command, &mut shown.shutdown.command]) {
+            command.iter_mut().skip(1).for_each(|argument| crate::redact::MARK.clone_into(argument));
+        }
+        toml::to_string_pretty(&shown).unwrap_or_else(|error| error.to_string())
     }
 
     /// Whether a service listens where other hosts reach it.
@@ -160,6 +183,8 @@ impl Config {
             let message = r#"names no program. Use a list such as ["systemctl", "reboot"]"#.to_owned();
             return Err(Error::Invalid { field: "reboot.command", message });
         }
+        self.shutdown.check()?;
+        self.ups.as_ref().map_or(Ok(()), UpsConfig::check)?;
         if self.peer.listen == self.api.listen {
             let message = format!(
                 "is {}, which is also the address for other nodes. Use a different port for the REST API",

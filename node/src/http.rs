@@ -23,6 +23,7 @@ mod rollouts;
 mod route_tests;
 mod server;
 mod sites;
+mod support;
 mod trash;
 mod usage;
 mod vms;
@@ -94,6 +95,7 @@ fn routes() -> Vec<Route> {
         placement::routes(),
         cluster::routes(),
         check::routes(),
+        support::routes(),
         images::routes(),
         incoming::routes(),
         networks::routes(),

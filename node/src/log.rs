@@ -4,6 +4,7 @@
 //!
 //! Own code, since `tracing-appender` prints when its queue is full at the end, and waits for that.
 
+use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -30,6 +31,25 @@ pub const RAFT_TASKS: &str = "raft";
 
 /// The log of this process, for writing its last lines.
 static LOG: OnceLock<Log> = OnceLock::new();
+
+/// The end of the log, for a support bundle.
+static RECENT: Mutex<VecDeque<u8>> = Mutex::new(VecDeque::new());
+const RECENT_BYTES: usize = 256 << 10;
+
+/// The latest complete lines that this process has logged.
+pub fn recent() -> String {
+    let bytes = Vec::from(RECENT.lock().clone());
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+fn remember(line: &[u8]) {
+    let mut recent = RECENT.lock();
+    while recent.len() + line.len() > RECENT_BYTES && !recent.is_empty() {
+        let first = recent.iter().position(|byte| *byte == b'\n').map_or(recent.len(), |end| end + 1);
+        recent.drain(..first);
+    }
+    recent.extend(line);
+}
 
 /// Starts the log as configured.
 ///
@@ -162,6 +182,7 @@ fn write(out: &mut impl Write, lost: u64, describe_loss: impl Fn(u64) -> String,
 
 impl Write for Log {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        remember(line);
         self.take(line.to_owned());
         Ok(line.len())
     }

@@ -34,6 +34,7 @@ pub mod recovery;
 pub mod replication;
 pub mod rollouts;
 pub mod security_groups;
+pub mod shutdown;
 pub mod sites;
 pub mod snapshots;
 mod stream;

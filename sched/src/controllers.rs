@@ -12,6 +12,7 @@ pub mod overdue;
 mod placement;
 pub mod reboot;
 pub mod restart;
+pub mod shutdown;
 
 pub use alerts::AlertWatch;
 pub use cells::Cells;
@@ -24,6 +25,7 @@ pub use overdue::Overdue;
 pub use placement::{NO_HOST_MAX, Placement, RETRY_DOUBLINGS, RETRY_PAUSE_MS, TOLD_MAX};
 pub use reboot::Reboot;
 pub use restart::Restart;
+pub use shutdown::ClusterShutdown;
 
 use crate::controllers::controller::Controller;
 
@@ -31,6 +33,7 @@ use crate::controllers::controller::Controller;
 pub fn all() -> Vec<Box<dyn Controller>> {
     vec![
         Box::new(NodeHealth),
+        Box::new(ClusterShutdown),
         Box::new(Fencing),
         Box::new(Restart),
         Box::new(Overdue),

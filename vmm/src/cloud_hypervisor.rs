@@ -7,6 +7,7 @@ pub mod bare;
 mod boot_files;
 mod departure;
 pub mod firmware;
+mod freeze;
 mod host_devices;
 mod hotplug;
 mod interfaces;
@@ -32,7 +33,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use holm_model::node::{HypervisorFacts, HypervisorKind};
-use holm_model::vm::{Hardware, StopMode};
+use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, Hardware, StopMode};
 use holm_model::{BootId, Disposal, Epoch, VmId};
 use parking_lot::Mutex;
 use tokio::net::UnixStream;
@@ -40,6 +41,7 @@ use tokio::sync::mpsc;
 
 pub use self::settings::{Settings, ShimCommand};
 use crate::durable;
+use crate::guest_agent::GuestInterface;
 use crate::host;
 pub use crate::host::VmmUser;
 use crate::hypervisor::{
@@ -234,6 +236,11 @@ impl Hypervisor for CloudHypervisor {
         })
     }
 
+    fn stop_timeout_s(&self, vm: VmId) -> u32 {
+        let spec = durable::read_json::<config::RunSpec>(&self.dir(vm).file("spec.json"));
+        spec.ok().flatten().map_or(DEFAULT_STOP_TIMEOUT_S, |spec| spec.start.stop_timeout_s())
+    }
+
     fn release(&self, vm: VmId, epoch: Epoch) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             vm_files::release(&self.dir(vm), epoch)?;
@@ -264,6 +271,14 @@ impl Hypervisor for CloudHypervisor {
 
     fn pause(&self, vm: VmId, limit: Duration) -> BoxFuture<'_, Result<Pause, Error>> {
         Box::pin(self.pause_vm(vm, limit))
+    }
+
+    fn freeze(&self, vm: VmId, limit: Duration) -> BoxFuture<'_, Result<Option<Pause>, Error>> {
+        Box::pin(self.freeze_guest(vm, limit))
+    }
+
+    fn guest_interfaces(&self, vm: VmId) -> BoxFuture<'_, Result<Option<Vec<GuestInterface>>, Error>> {
+        Box::pin(self.interfaces_of_guest(vm))
     }
 
     fn set_paused(&self, vm: VmId, paused: bool) -> BoxFuture<'_, Result<(), Error>> {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use holm_model::node::HypervisorFacts;
-use holm_model::vm::{GuestProfile, Hardware, StopMode};
+use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, GuestProfile, Hardware, StopMode, WINDOWS_STOP_TIMEOUT_S};
 use holm_model::{BootId, ClusterId, Disposal, Epoch, VmId};
 use nix::errno::Errno;
 use nix::sys::socket::{MsgFlags, recv};
@@ -19,6 +19,7 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
 pub use self::outgoing::{Outgoing, SendOptions};
+use crate::guest_agent::GuestInterface;
 pub use crate::hardware::{HostSize, LocalVolume, Reconfigured, WantedHardware};
 pub use crate::lease::{Lease, LeaseId};
 use crate::link::Link;
@@ -79,6 +80,11 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// The start order the latest run was given, so that a host can be shut down in order without the cluster.
     fn start_order(&self, vm: VmId) -> BoxFuture<'_, i32>;
 
+    /// The time that the guest of the latest run gets to shut down with its host.
+    fn stop_timeout_s(&self, _vm: VmId) -> u32 {
+        DEFAULT_STOP_TIMEOUT_S
+    }
+
     /// Marks `epoch` released, durably (fsync of file and directory): it is never started again here.
     /// Refused while a VMM runs.
     fn release(&self, vm: VmId, epoch: Epoch) -> BoxFuture<'_, Result<(), Error>>;
@@ -96,6 +102,17 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// Pauses the guest until the answer is dropped, or this process ends, or `limit` is over. Answers once the guest
     /// stands still.
     fn pause(&self, vm: VmId, limit: Duration) -> BoxFuture<'_, Result<Pause, Error>>;
+
+    /// Has the guest's agent freeze its file systems until the result is dropped, this process ends, or `limit` has passed.
+    /// `None` if the run has no device for an agent.
+    fn freeze(&self, _vm: VmId, _limit: Duration) -> BoxFuture<'_, Result<Option<Pause>, Error>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// The network interfaces that the guest's agent reports. `None` if the run has no device for an agent.
+    fn guest_interfaces(&self, _vm: VmId) -> BoxFuture<'_, Result<Option<Vec<GuestInterface>>, Error>> {
+        Box::pin(async { Ok(None) })
+    }
 
     /// Pauses or resumes the guest for a user. The pause outlasts this process and any temporary [`pause`](Self::pause),
     /// and ends with the run. Returns once [`Instance::paused_by_user`] shows the change and a paused guest stands still.
@@ -161,7 +178,7 @@ pub trait Hypervisor: Send + Sync + 'static {
     fn changes(&self) -> mpsc::UnboundedReceiver<VmId>;
 }
 
-/// Keeps a guest paused for as long as it lives, see [`Hypervisor::pause`].
+/// Keeps a guest paused or frozen for as long as it lives, see [`Hypervisor::pause`] and [`Hypervisor::freeze`].
 pub struct Pause(Option<UnixStream>);
 
 impl Pause {
@@ -247,6 +264,20 @@ pub struct StartSpec {
     /// Whether the cluster records that the root disk exists. The start then fails if the file is missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_root_disk: bool,
+    #[serde(default)]
+    pub extras: Extras,
+}
+
+/// Devices that only some guests have.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Extras {
+    /// An installer's file in the image store. The guest gets it as a read-only disk after its root disk.
+    pub iso: Option<PathBuf>,
+    /// Whether the booted disk needs the [boot helper](crate::boot_helper).
+    pub needs_boot_helper: bool,
+    /// Whether the guest gets a vsock device for its [agent](crate::guest_agent).
+    pub has_guest_agent: bool,
 }
 
 fn is_zero(n: &i32) -> bool {
@@ -259,6 +290,16 @@ impl StartSpec {
         self.seed
             .as_ref()
             .filter(|seed| seed.user_data.is_some() || matches!(self.booted(), Boot::Disk { .. }))
+    }
+
+    /// Whether this run has the boot helper. The firmware would not try an installer after it.
+    pub fn has_boot_helper(&self) -> bool {
+        self.extras.needs_boot_helper && self.extras.iso.is_none() && self.booted().kernel().is_none()
+    }
+
+    /// The time that the guest gets to shut down with its host.
+    pub fn stop_timeout_s(&self) -> u32 {
+        if self.hyperv { WINDOWS_STOP_TIMEOUT_S } else { DEFAULT_STOP_TIMEOUT_S }
     }
 
     /// Whether the guest has a root disk.

@@ -2,6 +2,7 @@
 //! simulated driver that needs no host support, and the store of images they boot from.
 
 pub mod baseline;
+pub mod boot_helper;
 pub mod bounded_log;
 pub mod cloud_hypervisor;
 mod device_nodes;
@@ -12,6 +13,7 @@ mod disk_journal;
 mod disposal;
 pub mod drbd;
 pub mod durable;
+pub mod guest_agent;
 mod hardware;
 pub mod host;
 pub mod hypervisor;

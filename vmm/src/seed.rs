@@ -4,7 +4,7 @@
 //!
 //! <https://docs.cloud-init.io/en/latest/reference/datasources/nocloud.html>
 
-mod disk;
+pub(crate) mod disk;
 #[cfg(test)]
 mod schema_tests;
 

@@ -5,6 +5,8 @@
 //! One thread and one `poll` loop: nothing in it waits for anything but that poll, so a stuck API, console
 //! reader, disk or daemon holds up nothing. The daemon may be killed and replaced at any moment.
 
+mod agent;
+mod agent_call;
 mod arming;
 mod begin;
 mod bounded_queue;
@@ -14,6 +16,7 @@ mod console;
 mod control;
 mod ending;
 mod forward;
+mod freeze;
 mod lease_guard;
 mod log_writer;
 mod migration;

@@ -19,6 +19,7 @@
 //!   incomplete.json  the epoch whose disks are still being received, durable
 //!   guest-lost    the VM was booted before the end of its live migration was reported, written by the agent
 //!   seed.img      data for cloud-init, written at each start; holds secrets
+//!   boot.img      the boot helper, written at each start that needs it
 //!   shim.json     the latest run: processes, sockets, boot    written by the shim
 //!   exit.json     how that run ended, durable                 written by the shim
 //!   reserve       space set aside for exit.json while a run goes on
@@ -260,6 +261,11 @@ impl VmDir {
     /// The disk for the guest's cloud-init.
     pub fn seed_disk(&self) -> PathBuf {
         self.file("seed.img")
+    }
+
+    /// The disk of the boot helper.
+    pub fn boot_helper(&self) -> PathBuf {
+        self.file("boot.img")
     }
 
     /// The console log.

@@ -39,6 +39,7 @@ fn spec(n: u128) -> StartSpec {
         start_order: 0,
         again: false,
         keeps_root_disk: false,
+        extras: Default::default(),
         is_replicated: false,
     }
 }

@@ -41,6 +41,13 @@ pub enum Verb {
     Rescue(vm_copy::WithImage),
     /// End a rescue, and boot the VM from its root disk.
     Unrescue(vm_copy::Unrescue),
+    /// Eject a VM's ISO after the installation. A running VM is restarted, and boots from its root disk.
+    Eject(Eject),
+    /// Show the network interfaces and addresses that a VM's guest agent reports.
+    Guest {
+        /// The name or id of the VM.
+        vm: String,
+    },
     /// Pause running VMs.
     ///
     /// A paused guest keeps its memory, but gets no CPU time. A stop, a reboot or a restart of its host ends the pause.
@@ -222,7 +229,7 @@ pub struct Stop {
     /// Power the VM off immediately, without a shutdown.
     #[arg(long)]
     pub force: bool,
-    /// How long the guest has to shut down before it is powered off [default: 60s].
+    /// How long the guest has to shut down before it is powered off [default: 60s, or 5m for Windows].
     #[arg(long, value_name = "DURATION", value_parser = duration, conflicts_with = "force")]
     pub timeout: Option<Duration>,
     #[command(flatten)]
@@ -237,9 +244,20 @@ pub struct Reboot {
     /// Power the VM off immediately, without a shutdown, and start it again.
     #[arg(long, visible_alias = "force")]
     pub hard: bool,
-    /// How long the guest has to shut down before it is powered off [default: 60s].
+    /// How long the guest has to shut down before it is powered off [default: 60s, or 5m for Windows].
     #[arg(long, value_name = "DURATION", value_parser = duration, conflicts_with = "hard")]
     pub timeout: Option<Duration>,
+    #[command(flatten)]
+    pub wait: Wait,
+}
+
+#[derive(Debug, Args)]
+pub struct Eject {
+    /// The name or id of the VM.
+    pub vm: String,
+    /// Restart the VM immediately, without a shutdown. Many installers ignore the power button.
+    #[arg(long, visible_alias = "force")]
+    pub hard: bool,
     #[command(flatten)]
     pub wait: Wait,
 }

@@ -10,7 +10,7 @@ use super::vm_metadata::Metadata;
 use super::vm_settings::{Networks, Recovery};
 
 #[derive(Debug, Args)]
-#[command(group = clap::ArgGroup::new("size").args(["flavor", "memory_mib"]).required(true).multiple(true))]
+#[command(group = clap::ArgGroup::new("size").args(["flavor", "memory_mib", "iso"]).required(true).multiple(true))]
 pub struct Create {
     /// The name of the VM. Use 1 to 63 letters, digits, `-`, `_` and `.`, and begin with a letter or a digit. The
     /// name cannot be a number or a UUID.
@@ -30,8 +30,12 @@ pub struct Create {
     pub disk_gib: Option<u64>,
     /// The name or id of the image to boot. An image from `holm image catalog`, such as `debian:13`, is imported on first
     /// use.
-    #[arg(long)]
-    pub image: String,
+    #[arg(long, required_unless_present = "iso")]
+    pub image: Option<String>,
+    /// Install a system from this ISO onto an empty disk, through the serial console. Give a file, a URL or an imported image.
+    /// The VM needs --disk, and gets 2 GiB of memory by default. Graphical installers cannot work, because VMs have no display.
+    #[arg(long, conflicts_with_all = ["image", "kernel", "cmdline"])]
+    pub iso: Option<String>,
     #[command(flatten)]
     pub mirror: super::image::Mirror,
     /// Place the VM only on this node, given by name or id.

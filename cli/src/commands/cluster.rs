@@ -6,6 +6,7 @@ pub mod freeze;
 pub mod policy;
 pub mod rebalance;
 pub mod reboot;
+pub mod shutdown;
 pub mod status;
 pub mod upgrade;
 pub mod what_if;

@@ -6,7 +6,7 @@ mod checksum;
 mod checksum_file;
 mod create;
 mod download;
-mod import;
+pub mod import;
 mod kind;
 mod list;
 mod push;

@@ -82,10 +82,11 @@ async fn plan(cx: &Context, file: &SiteFile, body: &ApplySite) -> Result<SitePla
 }
 
 pub async fn diff(cx: &Context, typed: &args::Diff) -> Result<(), Error> {
-    let (file, _, source, cx) = read(cx, &typed.source)?;
+    let (file, site, source, cx) = read(cx, &typed.source)?;
     let plan = plan(&cx, &file, &ApplySite { source, options: ApplyOptions::default() }).await?;
     cx.output.one(&plan)?;
     warn(&plan);
+    file.check_sources(&cx, &site).await?;
     match plan.changes.len() {
         0 => cx.output.tell("no differences"),
         count if typed.exit_code => {
@@ -114,6 +115,7 @@ pub async fn apply(cx: &Context, typed: &args::Apply) -> Result<(), Error> {
         output::print(&plan.detail(cx.output.now))?;
     }
     warn(&plan);
+    file.check_sources(&cx, &site).await?;
     if !plan.obstacles.is_empty() {
         return Err(Error::failed(format!(
             "nothing was changed, because of {}:\n  {}",

@@ -9,7 +9,9 @@ mod create;
 mod delete;
 mod evacuate;
 mod explain;
+mod guest;
 mod interface;
+mod iso;
 mod list;
 mod log;
 mod migrate;
@@ -52,6 +54,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Clone(typed) => copy::clone(cx, &typed).boxed_local().await,
         Verb::Rebuild(typed) => copy::rebuild(cx, &typed).boxed_local().await,
         Verb::Rescue(typed) => rescue::rescue(cx, &typed).boxed_local().await,
+        Verb::Eject(typed) => iso::eject(cx, &typed).boxed_local().await,
+        Verb::Guest { vm } => guest::run(cx, &vm).boxed_local().await,
         Verb::Unrescue(typed) => rescue::unrescue(cx, &typed).boxed_local().await,
         Verb::Delete(typed) => delete::run(cx, &typed).boxed_local().await,
         Verb::Top(typed) => top::run(cx, &typed).boxed_local().await,

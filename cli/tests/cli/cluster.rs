@@ -91,7 +91,7 @@ pub fn succeeded(what: &str, output: Output) -> String {
 }
 
 pub fn skip(name: &str, reason: &dyn std::fmt::Display) {
-    writeln!(std::io::stderr(), "SKIPPED: {name}: {reason}").unwrap();
+    drop(writeln!(std::io::stderr(), "SKIPPED: {name}: {reason}"));
 }
 
 pub fn noise(length: usize) -> Vec<u8> {

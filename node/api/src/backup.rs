@@ -60,6 +60,12 @@ pub struct VmBackup {
     pub disk_bytes: Option<u64>,
     /// How long the guest was paused.
     pub paused_ms: u64,
+    /// Whether the guest's agent had frozen its file systems.
+    #[serde(default)]
+    pub frozen: bool,
+    /// Why a guest with an agent was not frozen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub freeze_problem: Option<String>,
     /// Descriptions of the parts of the VM that the backup does not include.
     #[serde(default)]
     pub left_out: Vec<String>,

@@ -39,6 +39,9 @@ pub struct Cluster {
     /// The latest rolling reboot, unless it has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reboot: Option<RebootSummary>,
+    /// The progress of a shutdown of the cluster, until its VMs have started again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shutdown: Option<String>,
     /// Present if the cluster was ever recovered from quorum loss or restored from a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<ClusterRecovery>,

@@ -85,6 +85,7 @@ pub fn building() -> Vm {
         origin: None,
         pending: None,
         rescue: None,
+        iso: None,
         cell: None,
         ports: vec![holm_api::Port {
             network: "default".into(),

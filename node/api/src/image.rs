@@ -10,11 +10,14 @@ use uuid::Uuid;
 use crate::node::NodeRef;
 use crate::time::Timestamp;
 
-/// A property of the first image from an OVA with several disks: the names of the other images, separated by commas.
+/// A property of the first image from an OVA or a backup from Proxmox: the names of the other images, separated by commas.
 pub const OVA_DISKS: &str = "ova_disks";
 /// Properties of the same image: the size of the VM that the OVA describes.
 pub const OVA_VCPUS: &str = "ova_vcpus";
 pub const OVA_MEMORY_MIB: &str = "ova_memory_mib";
+/// Properties of the first image from a Proxmox backup: the VM's name, and its interfaces as a list of `NETWORK=MAC`.
+pub const VMA_NAME: &str = "vma_name";
+pub const VMA_INTERFACES: &str = "vma_interfaces";
 
 /// A disk or kernel from which VMs boot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

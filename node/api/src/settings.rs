@@ -75,6 +75,8 @@ impl Settings {
             was_on: _,
             disk_bytes: _,
             paused_ms: _,
+            frozen: _,
+            freeze_problem: _,
             left_out: _,
             volumes: _,
             has_shifted_interfaces: _,
@@ -96,6 +98,8 @@ impl Settings {
             memory_mib,
             disk_gib,
             image,
+            // A backup has no installer.
+            iso: _,
             kernel,
             cmdline,
             node,

@@ -37,8 +37,13 @@ pub struct CreateVm {
     /// needs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_gib: Option<u64>,
-    /// Name or id of the kernel or disk image that the VM boots.
+    /// Name or id of the kernel or disk image that the VM boots. It is required unless you give `iso`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub image: String,
+    /// Name or id of an installer's image, instead of `image`. The VM gets an empty root disk of `disk_gib`, and boots the
+    /// installer until it is ejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub iso: Option<String>,
     /// Name or id of a kernel image that boots the disk instead of the node's firmware.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel: Option<String>,
@@ -192,7 +197,7 @@ pub struct RefusedVm {
 pub struct StopVm {
     /// Powers the VM off immediately, without a guest shutdown.
     pub force: bool,
-    /// Seconds to wait for the guest to shut down, at most 3600. The default is 60.
+    /// Seconds to wait for the guest to shut down, at most 3600. The default is 60, or 300 for Windows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u32>,
 }
@@ -203,7 +208,7 @@ pub struct StopVm {
 pub struct RebootVm {
     /// Power cycles the VM immediately, without a guest shutdown.
     pub hard: bool,
-    /// Seconds to wait for the guest to shut down, at most 3600. The default is 60.
+    /// Seconds to wait for the guest to shut down, at most 3600. The default is 60, or 300 for Windows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u32>,
 }
@@ -283,6 +288,9 @@ pub struct Vm {
     /// The image that the VM boots during a rescue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rescue: Option<ImageRef>,
+    /// The installer that the VM has until it is ejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub iso: Option<ImageRef>,
     pub cmdline: Option<String>,
     /// Names of the VM's local and shared volumes, in the order in which they were attached.
     #[serde(default)]

@@ -52,9 +52,7 @@ pub fn host_size(state: &State, node: NodeId) -> HostSize {
 
 /// Whether the VM's image is marked as Windows, with the property that OpenStack uses.
 pub fn needs_hyperv(state: &State, vm: &Vm) -> bool {
-    let os_type = state.images.get(&vm.spec.image).and_then(|image| image.properties.get("os_type"));
-    let os_type = os_type.or_else(|| vm.spec.image_properties.get("os_type"));
-    vm.spec.profile == GuestProfile::Current && os_type.is_some_and(|os| os.eq_ignore_ascii_case("windows"))
+    vm.spec.profile == GuestProfile::Current && holm_model::guests::is_windows(state, vm)
 }
 
 /// Whether the network interfaces get a queue pair for each vCPU. Cloud Hypervisor delivers packets to all queues,

@@ -9,10 +9,13 @@ use std::time::{Duration, Instant};
 use holm_model::command::{Command, ReportNode};
 use holm_model::condition::{CLONE_QUIET_MS, DISK_READ_ONLY, STORAGE_UNRECOGNISED};
 use holm_model::host_devices::Offer;
-use holm_model::node::{HypervisorFacts, NodeReport};
+use holm_model::node::{HypervisorFacts, HypervisorKind, NodeReport};
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
-use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot};
+use holm_model::{
+    BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, guests, image, rolling_reboot,
+};
+use holm_vmm::boot_helper::Grub;
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
 use holm_vmm::drbd::Drbd;
 use holm_vmm::host;
@@ -63,6 +66,7 @@ pub struct NodeSettings {
     pub binary: Option<PathBuf>,
     pub cpu: Cpu,
     pub reboot: RebootConfig,
+    pub power_off: RebootConfig,
     /// Directories and addresses that the health checks examine.
     pub places: ProbePaths,
 }
@@ -76,6 +80,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
     let migration = MigrationProbe::new(&app).await;
     let mut storage = app.storage.watch();
+    let mut power = app.power.subscribe();
     let mut inputs = app.raft.watch_part(|before, now| {
         before.version() == now.version()
             && migration_facts::has_same_inputs(before, now)
@@ -144,6 +149,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             () = tokio::time::sleep(pause) => {}
             Ok(()) = inputs.changed() => {}
             Ok(()) = storage.changed() => {}
+            Ok(()) = power.changed() => {}
         }
     }
 }
@@ -208,6 +214,16 @@ async fn next_report(
         // Members of an earlier release must also keep new VMs away, and do so only for the conditions that they know.
         found.insert(if known.state.has_trash() { STORAGE_UNRECOGNISED } else { DISK_READ_ONLY }, problem);
     }
+    found.extend(app.power.borrow().clone());
+    let needs_helper =
+        || known.state.images.values().any(|image| guests::is_set(&image.properties, image::BOOT_HELPER));
+    if facts.kind == HypervisorKind::CloudHypervisor
+        && !is_witness
+        && needs_helper()
+        && let Err(missing) = Grub::find()
+    {
+        found.insert("BootHelperMissing", missing.to_owned());
+    }
     let vcpus_max = topology.kvm.map_or(u64::MAX, |kvm| kvm.max_vcpus as u64);
     let mut inventory =
         inventory(here.ratios, amounts(&host, shared_cpus(&topology, &offer)), vcpus_max, last);
@@ -223,6 +239,8 @@ async fn next_report(
     capabilities.extend(topology.capabilities());
     capabilities
         .extend(here.reboot.capability().map(|value| (rolling_reboot::CAPABILITY.into(), value.into())));
+    let powers_off = here.power_off.capability().filter(|_| here.power_off.enabled);
+    capabilities.extend(powers_off.map(|value| (holm_model::shutdown::CAPABILITY.into(), value.into())));
     let load = || load::thousandths(topology.cpus().unwrap_or(1));
     let reported_load = last.map_or(0, |last| last.load_thousandths);
     let mut report = NodeReport {

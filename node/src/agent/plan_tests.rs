@@ -60,6 +60,7 @@ pub fn epoch(n: u64) -> Epoch {
 /// Placed on `node` at epoch 10, run 1, spawning.
 pub fn record(node: NodeId) -> Vm {
     Vm {
+        iso: None,
         from_top: false,
         snapshots: Default::default(),
         operation: None,

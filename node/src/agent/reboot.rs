@@ -116,9 +116,9 @@ impl Attempt<'_> {
 }
 
 /// Runs the command, and describes its failure. An end by a signal is no failure, because the shutdown can cause it.
-async fn execute(command: &[String]) -> Result<(), String> {
+pub(super) async fn execute(command: &[String]) -> Result<(), String> {
     let (program, arguments) = command.split_first().ok_or("the command is empty")?;
-    tracing::info!(?command, "rebooting this host for a rolling reboot");
+    tracing::info!(program, "running a command that ends this boot of the host");
     let mut process = tokio::process::Command::new(program);
     // systemd's programs would send their own status to the daemon's socket.
     process.args(arguments).env_remove("NOTIFY_SOCKET").stdin(Stdio::null());

@@ -279,26 +279,36 @@ impl Executor {
 
     async fn boots(&self, state: &State, record: &Vm, epoch: Epoch) -> Result<Boots, NoBoot> {
         let own = self.boot(state, record, epoch, record.spec.image).await?;
-        let Some(rescue) = record.rescue else { return Ok(Boots { own, rescue: None }) };
-        Ok(Boots { own, rescue: Some(self.boot(state, record, epoch, rescue.image).await?) })
+        let mut boots = Boots { own, rescue: None, iso: None };
+        if let Some(rescue) = record.rescue {
+            boots.rescue = Some(self.boot(state, record, epoch, rescue.image).await?);
+        } else if let Some(iso) = record.iso {
+            boots.iso = Some(self.fetch(record, epoch, find(state, iso)?).await?);
+        }
+        Ok(boots)
     }
 
-    /// Copies `image` and the VM's kernel here, reports the progress, and returns their files.
-    async fn boot(&self, state: &State, record: &Vm, epoch: Epoch, image: ImageId) -> Result<Boot, NoBoot> {
+    /// Copies `image` here, reports the progress, and returns its file.
+    async fn fetch(&self, record: &Vm, epoch: Epoch, image: &Image) -> Result<std::path::PathBuf, NoBoot> {
         let (vm, run) = (record.id, record.power.run);
         let progress = move |step: String| async move {
             // The report is only for people, as above.
             let _ = self.report_state(vm, epoch, run, ObservedState::Progress { step }).await;
         };
-        let (image, root) = (find(state, image)?, self.app.hypervisor.storage().root_path(vm));
+        Ok(self.images.ensure(image, progress).await?)
+    }
+
+    /// Copies `image` and the VM's kernel here, and returns their files.
+    async fn boot(&self, state: &State, record: &Vm, epoch: Epoch, image: ImageId) -> Result<Boot, NoBoot> {
+        let (image, root) = (find(state, image)?, self.app.hypervisor.storage().root_path(record.id));
         // A root disk that came with a migration is complete without its image.
         let has_root = record.rescue.is_none() && image.kind != ImageKind::Kernel && root.is_file();
         let source = match has_root && self.images.stored(image).is_none() {
             true => root,
-            false => self.images.ensure(image, progress).await?,
+            false => self.fetch(record, epoch, image).await?,
         };
         let kernel = match record.spec.kernel {
-            Some(id) => Some(self.images.ensure(find(state, id)?, progress).await?),
+            Some(id) => Some(self.fetch(record, epoch, find(state, id)?).await?),
             None => None,
         };
         Ok(start_spec::boot(image, source, kernel))

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use holm_model::image::{Image, ImageKind};
 use holm_model::vm::{GuestProfile, Vm};
-use holm_model::{Epoch, State};
-use holm_vmm::hypervisor::{Boot, DiskFormat, Error, Nic, Seed, StartSpec};
+use holm_model::{Epoch, State, guests};
+use holm_vmm::hypervisor::{Boot, DiskFormat, Error, Extras, Nic, Seed, StartSpec};
 use holm_vmm::lease::Lease;
 use holm_vmm::pci::PciAddress;
 
@@ -16,6 +16,8 @@ use crate::app::App;
 pub struct Boots {
     pub own: Boot,
     pub rescue: Option<Boot>,
+    /// The file of the VM's installer.
+    pub iso: Option<PathBuf>,
 }
 
 /// The specification of the record's run, with the CPUs and devices of its claim.
@@ -56,6 +58,11 @@ pub fn build(
         again: app.is_allowed_again(vm, run),
         is_replicated: record.mirror.is_some(),
         keeps_root_disk: !holm_model::disk_faults::may_create_root_disk(state, record),
+        extras: Extras {
+            iso: boots.iso,
+            needs_boot_helper: guests::needs_boot_helper(state, record),
+            has_guest_agent: guests::has_guest_agent(state, record),
+        },
     })
 }
 

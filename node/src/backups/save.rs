@@ -183,6 +183,8 @@ fn save_vm(
         taken_at,
         chunk_bytes: lists.iter().map(|(disk, list)| (*disk, list.chunk_bytes)).collect(),
         left_out,
+        is_frozen: record.frozen,
+        freeze_problem: record.freeze_problem.clone(),
         ..Content::default()
     };
     let end = finish(turn, writer, save, Description { content, record: Some(record), vms: Vec::new() })?;
@@ -284,5 +286,5 @@ fn finish(
         let time = timestamp(description.content.taken_at).0;
         Snapshot { time, tree, paths: vec![path], hostname: turn.cluster_name(), tags, holm: Some(origin) }
     })?;
-    Ok(TurnEnd::Saved { snapshot: Digest(id.0), content: description.content })
+    Ok(TurnEnd::Saved { snapshot: Digest(id.0), content: description.content.into() })
 }

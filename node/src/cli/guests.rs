@@ -17,9 +17,9 @@ pub struct StopGuests {
     #[arg(long, env = "HOLMD_RUN_DIR", value_name = "DIR")]
     pub run_dir: Option<PathBuf>,
     /// Time after which a guest that ignores the power button is powered off, for example `90s` or `5m`. A number
-    /// without a unit means seconds.
-    #[arg(long, default_value = "60s", value_name = "DURATION", value_parser = seconds)]
-    pub timeout: u32,
+    /// without a unit means seconds [default: 60s, or 5m for Windows].
+    #[arg(long, value_name = "DURATION", value_parser = seconds)]
+    pub timeout: Option<u32>,
 }
 
 /// `holmd allow-guests`

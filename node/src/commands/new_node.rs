@@ -50,6 +50,8 @@ pub fn config(node: &mut Node) -> Result<Config> {
         networks: NetworksConfig::default(),
         web: WebConfig::default(),
         reboot: Default::default(),
+        shutdown: Default::default(),
+        ups: None,
         log: LogConfig::default(),
     })
 }

@@ -17,6 +17,8 @@ fn config(listen: &str) -> Config {
         pci: Vec::new(),
         web: Default::default(),
         reboot: RebootConfig::default(),
+        shutdown: Default::default(),
+        ups: None,
         log: LogConfig::default(),
     }
 }

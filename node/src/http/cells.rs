@@ -10,7 +10,7 @@ mod metadata;
 mod moving;
 mod operations;
 mod records;
-mod relay;
+pub(super) mod relay;
 mod resize;
 mod top;
 

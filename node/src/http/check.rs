@@ -2,7 +2,7 @@
 //! the report.
 
 mod nodes;
-mod records;
+pub(super) mod records;
 mod states;
 
 use std::time::{Duration, Instant};
@@ -35,7 +35,7 @@ pub fn routes() -> Vec<Route> {
 /// The responding node contacts all other nodes. The status is 200 whatever the findings are, even without a quorum.
 /// Callers share a report for 1 to 10 seconds, and the states of the nodes are compared about once per minute.
 #[documented(get, path = "/v1/check", tag = "health", responses((status = 200, body = CheckReport)))]
-async fn check(State(app): State<Shared>) -> Result<Json<CheckReport>> {
+pub(super) async fn check(State(app): State<Shared>) -> Result<Json<CheckReport>> {
     // A caller that disconnects must not cancel the check that others wait for.
     let report = run_detached(async move {
         let mut checks = app.checks.lock().await;

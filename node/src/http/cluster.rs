@@ -11,6 +11,7 @@ pub mod policy;
 pub mod projects;
 pub mod quotas;
 pub mod reboot;
+mod shutdown;
 
 use crate::http::server::Route;
 
@@ -26,6 +27,7 @@ pub fn routes() -> Vec<Route> {
         health::routes(),
         backup::routes(),
         reboot::routes(),
+        shutdown::routes(),
     ]
     .concat()
 }

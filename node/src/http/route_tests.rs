@@ -36,7 +36,8 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
                 .map(|parameter| parameter["name"].as_str().unwrap())
                 .collect();
             // An upload is identified by its own id, and each part by its offset; a VM's disk by its digest.
-            let is_upload = path.starts_with("/v1/uploads/") || path == "/v1/vms/{vm}/disk";
+            let is_upload = path.starts_with("/v1/uploads/")
+                || ["/v1/vms/{vm}/disk", "/v1/vms/{vm}/restore/fetch"].contains(&path.as_str());
             // Sessions are not part of the cluster state.
             let is_session = operation["tags"][0] == "sessions";
             // A test message changes nothing in the cluster.

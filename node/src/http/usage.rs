@@ -171,7 +171,7 @@ async fn own_history(
 }
 
 /// Refuses a request for a node that had this address before.
-fn check_is_own(app: &App, Named(node): &Named) -> Result<()> {
+pub(super) fn check_is_own(app: &App, Named(node): &Named) -> Result<()> {
     let own = app.raft.node_id().to_string();
     if *node == own {
         return Ok(());

@@ -10,6 +10,7 @@ mod copy;
 pub mod create;
 pub mod disk;
 pub mod flavors;
+mod guest;
 pub mod interfaces;
 mod keypairs;
 mod migrate;
@@ -35,6 +36,7 @@ pub fn routes() -> Vec<Route> {
         recovery::routes(),
         resize::routes(),
         console::routes(),
+        guest::routes(),
         tunnel::routes(),
         networks::routes(),
         interfaces::routes(),

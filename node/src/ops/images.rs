@@ -1,6 +1,7 @@
 //! Images: their records, and the import of files.
 
 mod appliance;
+pub mod blank;
 pub mod changes;
 pub mod download;
 pub mod import;

@@ -138,7 +138,11 @@ pub fn find<'a>(state: &'a State, name: &str) -> Result<&'a Rollout> {
     } else {
         name.parse::<u32>().ok().and_then(|it| rollouts.get(&it))
     };
-    found.ok_or_else(|| Failure::not_found(Kind::Rollout, name))
+    found.ok_or_else(|| match name {
+        "latest" => Failure::new(holm_api::Code::NotFound, "the cluster has had no rollout")
+            .hint("begin one with `holm rollout start`"),
+        _ => Failure::not_found(Kind::Rollout, name),
+    })
 }
 
 pub async fn change(app: &App, intent: &Intent, name: &str, change: RolloutChange) -> Result<Accepted> {

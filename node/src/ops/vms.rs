@@ -11,6 +11,7 @@ pub mod disk;
 pub mod disk_cost;
 pub(super) mod guest;
 pub mod interfaces;
+pub mod iso;
 pub mod location;
 pub mod metadata;
 pub mod migrate;

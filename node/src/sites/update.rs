@@ -129,7 +129,10 @@ impl Work<'_> {
         let (begin, test) = (Instant::now(), self.update.readiness.as_ref());
         let limit =
             Duration::from_secs(test.and_then(|it| it.timeout_s).unwrap_or(READINESS_TIMEOUT_S).into());
-        while self.update.is_on {
+        if !self.update.is_on {
+            return Ok(());
+        }
+        loop {
             let (state, vm) = self.vm()?;
             let why = match (vm.status, test) {
                 (VmStatus::Error, _) => {

@@ -17,10 +17,10 @@ use crate::agent::images::{self, Images};
 use crate::agent::mirror_snapshots;
 use crate::agent::node_report::{self, NodeSettings};
 use crate::agent::orphans::Orphans;
-use crate::agent::reboot;
 use crate::agent::replication_link;
 use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses, usage, vms};
 use crate::agent::{file_report, jobs, migration, snapshot_schedule, storage_identity, trash, volumes};
+use crate::agent::{power, reboot};
 use crate::app::Shared;
 use crate::config::Config;
 use crate::health::ProbePaths;
@@ -66,6 +66,7 @@ pub fn start(
         binary: config.hypervisor.binary.clone(),
         cpu: Cpu::read(),
         reboot: config.reboot.clone(),
+        power_off: config.power_off(),
         places: places(config, data_dir, &app.images),
     };
     let images = Images::new(app.clone());
@@ -91,6 +92,13 @@ pub fn start(
             reboot::run(app.raft.clone(), boot_id, command.to_vec(), stop.clone()),
         );
     }
+    let power_off = config.power_off().allowed_command().map(<[String]>::to_vec);
+    if power_off.is_some() || config.ups.is_some() {
+        let settings =
+            power::Settings { boot_id, run_dir: config.run_dir.clone(), power_off, ups: config.ups.clone() };
+        essential(tasks, stop, "power", power::run(app.clone(), settings, stop.clone()));
+    }
+    let _ = app.settings.set(config.without_secrets());
     let networks = config.networks.enabled.then(|| holm_net::Settings {
         run_dir: config.run_dir.clone(),
         cluster: app.raft.identity().cluster,

@@ -29,6 +29,7 @@ fn requirement(requirement: &Requirement) -> &'static str {
         Requirement::DisksMatch => "All disks match their records.",
         Requirement::StorageRecognised => "The node recognises its storage.",
         Requirement::InCell => "The VM is in a cell.",
+        Requirement::NoIso => "The VM has no ISO.",
         Requirement::InRescue => "The VM is in rescue mode.",
     }
 }

@@ -58,6 +58,7 @@ mod resize;
 mod rolling_reboot;
 mod rotation;
 mod security_groups;
+mod shutdown;
 mod snapshots;
 mod snapshots_killed;
 mod steering;

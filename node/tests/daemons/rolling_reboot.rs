@@ -9,7 +9,7 @@ use crate::daemon::Daemon;
 const REBOOT: &str = "/v1/cluster/reboot";
 const ALL: &[&str] = &["n1", "n2", "n3"];
 
-fn skipped(test: &str) -> bool {
+pub fn skipped(test: &str) -> bool {
     let is_root = nix::unistd::geteuid().is_root();
     if !is_root {
         // Writes past the test harness, which hides the output of tests that pass.

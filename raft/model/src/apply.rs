@@ -34,6 +34,7 @@ mod hardware;
 mod image;
 mod image_changes;
 mod inventory;
+mod iso;
 mod job;
 mod local_volume;
 mod member;
@@ -65,6 +66,7 @@ mod restored_volumes;
 mod rolling_reboot;
 mod scheduling;
 mod security_group;
+mod shutdown;
 mod snapshot_restore;
 mod snapshot_schedule;
 mod storage;
@@ -331,6 +333,8 @@ impl Cx<'_> {
             Command::AcceptStorage(c) => self.accept_storage(c),
             Command::ChangeBackups(c) => self.change_backups(c),
             Command::ChangeFleet(c) => self.change_fleet(c),
+            Command::EjectIso(c) => self.eject_iso(c),
+            Command::ChangeShutdown(c) => self.change_shutdown(c),
         }
     }
 }

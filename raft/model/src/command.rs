@@ -27,6 +27,7 @@ mod resize;
 mod restore;
 mod rolling_reboot;
 mod security_group;
+mod shutdown;
 mod trash;
 mod version;
 mod vm;
@@ -85,14 +86,15 @@ pub use self::rolling_reboot::{
     AdvanceReboot, BeginReboot, CancelReboot, RebootDecision, RebootReport, ReportReboot, ResumeReboot,
 };
 pub use self::security_group::{CreateSecurityGroup, DeleteSecurityGroup, UpdateSecurityGroup};
+pub use self::shutdown::{ShutdownChange, ShutdownStep};
 pub use self::trash::{
     AcceptStorage, AdoptOrphan, DeleteOrphan, EmptyTrash, PurgeVm, ReportFiles, ReportTrash, RestoreTrash,
     TrashContent,
 };
 pub use self::vm::{
-    BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EvacuateVm, MoveVms, NoHost, PlaceVms, Placement,
-    PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm, SetVmPolicies,
-    SetVmPower, StopForDrain, TaskOverdue, VacateVms, VmReport,
+    BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EjectIso, EvacuateVm, MoveVms, NoHost, PlaceVms,
+    Placement, PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm,
+    SetVmPolicies, SetVmPower, StopForDrain, TaskOverdue, VacateVms, VmReport,
 };
 pub use self::vm_actions::{MetadataChange, RenameVm, SetVmPaused};
 pub use self::volume::{
@@ -337,6 +339,8 @@ pub enum Command {
     AcceptStorage(AcceptStorage),
     ChangeBackups(Box<BackupChange>),
     ChangeFleet(Box<FleetChange>),
+    EjectIso(EjectIso),
+    ChangeShutdown(ShutdownChange),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -41,3 +41,4 @@ pub use {records::node_files, records::trash, rules::disk_faults, state::Disposa
 pub use {records::rolling_reboot, rules::rebootable};
 pub use {records::rollout, records::site, rules::image_holders, rules::link, rules::rollouts};
 pub use {records::security_group, rules::firewall, rules::reachability};
+pub use {records::shutdown, rules::guests};

@@ -34,6 +34,7 @@ pub mod rolling_reboot;
 pub mod rollout;
 pub mod scheduling;
 pub mod security_group;
+pub mod shutdown;
 pub mod site;
 pub mod token_expiry;
 pub mod trash;

@@ -9,6 +9,7 @@ pub mod disk_faults;
 pub mod extra_specs;
 pub mod feasible;
 pub mod firewall;
+pub mod guests;
 pub mod image_holders;
 pub mod link;
 pub mod migration;

@@ -32,6 +32,7 @@ mod restored_volumes;
 mod rolling_reboot;
 mod security_groups;
 mod seeds;
+mod shutdown;
 pub mod snapshot;
 pub mod table;
 mod trash;

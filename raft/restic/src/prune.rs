@@ -92,12 +92,15 @@ pub fn prune(repository: &Repository, records: &Records, repack_bytes: u64, log:
     })
 }
 
-/// The snapshots that stay, each with its tree, and those to delete.
+/// A snapshot and its tree.
+type Root = (Id, Id);
+
+/// The snapshots that stay, and those to delete.
 fn sort_snapshots(
     repository: &Repository,
     records: &Records,
     tick: &mut dyn FnMut() -> Result<()>,
-) -> Result<(Vec<(Id, Id)>, Vec<Id>)> {
+) -> Result<(Vec<Root>, Vec<Id>)> {
     let listed = repository.list(Folder::Snapshots)?;
     if let Some(&lost) = records.backups.iter().find(|id| !listed.contains_key(id)) {
         return Err(unknown_needs(lost, repository.missing(Folder::Snapshots, lost)));

@@ -10,6 +10,8 @@ pub const TEXTS: &[(&str, &str)] = &[
         "To see the reason, run `holm vm explain {vm}`. If you do not need the VM, run `holm vm delete {vm}`",
     ),
     ("next_show", "Run `holm vm show {vm}` for details"),
+    ("vm_has_iso", "VM `{vm}` has an ISO. When the installation is complete, run `holm vm eject {vm}`"),
+    ("vm_has_no_iso", "VM `{vm}` has no ISO"),
     ("vm_not_rescued", "VM `{vm}` is not in rescue mode. To boot a rescue image, use `holm vm rescue {vm}`"),
     (
         "vm_not_in_a_cell",

@@ -29,6 +29,7 @@ mod resources;
 mod rolling_reboot;
 mod scheduling;
 mod security;
+mod shutdown;
 mod snapshots;
 mod styles;
 #[cfg(test)]
@@ -52,6 +53,7 @@ const TEMPLATES: Templates = Templates {
         alerts::TEXTS,
         backups::TEXTS,
         fleet::TEXTS,
+        shutdown::TEXTS,
         cells::TEXTS,
         cluster::TEXTS,
         copies::TEXTS,

@@ -12,6 +12,8 @@ use crate::rules::filters::{ComputeCapabilities, ImageProperties};
 /// Properties that say what an image is, for people, for `holm vm ssh` and for the hypervisor. They are not requests
 /// to the scheduler.
 const ABOUT_THE_IMAGE: [&str; 3] = ["os_admin_user", "os_distro", "os_type"];
+/// The same for Holm's own properties, and for those that an import takes from an archive.
+const OWN_PREFIXES: [&str; 3] = ["holm:", "ova_", "vma_"];
 
 /// A sentence for each filter that `spec` needs and the policy does not ask, and one for the keys that nothing reads.
 pub fn ignored(state: &State, spec: &VmSpec) -> Vec<String> {
@@ -52,7 +54,10 @@ fn asked(state: &State, spec: &VmSpec) -> [(&'static str, Option<String>); 10] {
         (
             "AggregateImagePropertiesIsolation",
             of_image(|key| {
-                !ImageProperties::reads(key) && !key.starts_with(TRAIT) && !ABOUT_THE_IMAGE.contains(&key)
+                !ImageProperties::reads(key)
+                    && !key.starts_with(TRAIT)
+                    && !ABOUT_THE_IMAGE.contains(&key)
+                    && !OWN_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
             }),
         ),
     ]

@@ -40,6 +40,7 @@ mod reserve;
 mod rest;
 mod restart;
 mod retry;
+mod shutdown;
 mod steps;
 mod volumes;
 mod weighers;

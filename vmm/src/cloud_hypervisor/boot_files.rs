@@ -7,6 +7,7 @@ use holm_model::DiskId;
 use holm_model::image::ImageKind;
 
 use super::{Settings, VmmUser, firmware};
+use crate::boot_helper::Grub;
 use crate::device_nodes::{device_path, usable_bytes};
 use crate::durable::{self, Sync};
 use crate::hypervisor::{Boot, DiskFormat, Error, StartSpec};
@@ -48,7 +49,23 @@ pub fn prepare(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<Pay
         let written = seed::write(&path, seed, spec.vm, &spec.name, &spec.nics, user);
         written.map_err(io_error("cannot write the cloud-init disk", &path))?;
     }
+    provide_boot_helper(dir, spec, user)?;
     Ok(payload)
+}
+
+fn provide_boot_helper(dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> Result<(), Error> {
+    let path = dir.boot_helper();
+    if !spec.has_boot_helper() {
+        // A migration would send a file that remains.
+        let _ = std::fs::remove_file(path);
+        return Ok(());
+    }
+    match Grub::find() {
+        Ok(grub) => grub.write_disk(&path, user).map_err(io_error("cannot write the boot helper", &path)),
+        // The VM has brought it from another node, or the host's GRUB was removed.
+        Err(_) if path.is_file() => Ok(()),
+        Err(missing) => Err(Error::BuildFailed(missing.to_owned())),
+    }
 }
 
 fn provide_plain_disks(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<(), Error> {

@@ -172,7 +172,7 @@ impl Guest {
                 Err(Obstacle::Failed { reason: format!("Cloud Hypervisor refused {name}: {why}") }.into())
             }
             Some(Reply::NotRunning) => Err(not_running().into()),
-            Some(Reply::Lost) | None => {
+            Some(Reply::Lost | Reply::Busy) | None => {
                 Err(Error::Unknown(format!("Cloud Hypervisor did not respond to {name}")).into())
             }
         }

@@ -168,6 +168,7 @@ mod tests {
                 recovers_pause: true,
                 pause_failure: None,
                 paused_by_user: false,
+                awaits_thaw: false,
                 migration: Default::default(),
                 reply: None,
                 error: None,

@@ -83,11 +83,13 @@ impl CloudHypervisor {
         self.remove_leftovers(vm);
         let socket = RelaySocket::create(&self.settings.run_dir, vm, self.settings.vmm_user)?;
         socket.let_vmm_listen()?;
-        let run = RunSpec {
+        let mut run = RunSpec {
             changed: Some(hardware),
             incoming: Some(Incoming { socket: socket.path(), headroom }),
             ..self.run_spec(&dir, StartSpec { profile: offer.profile, ..spec }, &payload, binary)
         };
+        // The guest keeps the devices that it was booted with, whatever its record says now.
+        run.vm_config.add_agent_device(&self.run_dir(vm));
         self.start_shim(&dir, &run).await?;
         Ok((run, socket))
     }
@@ -176,6 +178,9 @@ impl CloudHypervisor {
         let (kernel, firmware) = (payload.kernel.as_deref(), payload.firmware.as_deref());
         let mut vm_config = config::vm_config(&spec, dir.path(), kernel, firmware, landlock::check().is_ok());
         vm_config.allow_taps();
+        if spec.extras.has_guest_agent {
+            vm_config.add_agent_device(&self.run_dir(spec.vm));
+        }
         vm_config.fix_address_width(crate::host::guest_address_bits());
         RunSpec::new(spec, vm_config, binary.path, self.settings.vmm_user)
     }

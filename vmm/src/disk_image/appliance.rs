@@ -1,17 +1,26 @@
-//! An .ova with several disks. Each disk becomes an image of its own.
+//! An archive of a whole VM, which is an .ova with several disks or a backup from Proxmox. Each disk becomes an image of its own.
 
+use std::fs::File;
 use std::io;
+use std::path::Path;
 
 use super::ovf::Description;
 use super::part::Part;
+use super::proxmox::{Config, Interface};
 use super::tar_member::{self, Member};
-use super::{Refusal, ova, piece};
+use super::{Refusal, ova, piece, vma};
 
-/// The largest number of disks in one .ova.
+/// The largest number of disks in one archive.
 pub const MAX_DISKS: usize = 16;
 
-/// The disks of an .ova, and the size of the VM that it describes.
+/// The disks of an archive, and the VM that it describes.
+#[derive(Default)]
 pub struct Appliance {
+    /// The kind of archive, for messages.
+    pub kind: &'static str,
+    pub name: Option<String>,
+    pub interfaces: Vec<Interface>,
+    pub is_windows: bool,
     /// The first disk is the one that the VM boots from.
     pub disks: Vec<ApplianceDisk>,
     pub vcpus: Option<u32>,
@@ -20,17 +29,62 @@ pub struct Appliance {
 }
 
 /// One file of the archive. It stays readable after the archive is deleted.
-pub struct ApplianceDisk(Member);
+pub struct ApplianceDisk(Source);
+
+enum Source {
+    Ova(Member),
+    Vma(vma::Disk),
+}
 
 impl ApplianceDisk {
     pub fn file_name(&self) -> &str {
-        self.0.file_name()
+        match &self.0 {
+            Source::Ova(member) => member.file_name(),
+            Source::Vma(disk) => &disk.name,
+        }
     }
 
-    /// Writes the file as it was before it was archived.
+    /// Writes the disk as a file that can be imported.
     pub fn copy_to(&self, mut target: &mut dyn io::Write) -> io::Result<()> {
-        self.0.copy_to(&mut target)
+        match &self.0 {
+            Source::Ova(member) => member.copy_to(&mut target),
+            Source::Vma(disk) => disk.write_to(target),
+        }
     }
+}
+
+/// Opens an unpacked backup from Proxmox, see [`PreparedDisk::is_vm_archive`](super::PreparedDisk::is_vm_archive).
+pub fn open_vm_archive(path: &Path) -> Result<Appliance, Refusal> {
+    let part = File::open(path).and_then(Part::whole).map_err(Refusal::io("cannot open the archive"))?;
+    let vma::Archive { config, mut disks } = vma::open(&part)?;
+    let config = Config::parse(&config);
+    // These hold the firmware's variables and the keys of the TPM.
+    disks.retain(|disk| !disk.name.starts_with("efidisk") && !disk.name.starts_with("tpmstate"));
+    if !(1..=MAX_DISKS).contains(&disks.len()) {
+        return Err(Refusal::Archive {
+            what: format!("vzdump archive has {} disks, but Holm imports 1 to {MAX_DISKS}", disks.len()),
+            advice: "Choose the disks with their option `Backup` in Proxmox, and make a new backup",
+        });
+    }
+    let order = [config.boot_order(), config.disks()].concat();
+    disks.sort_by_key(|disk| order.iter().position(|name| *name == disk.name).unwrap_or(usize::MAX));
+    let mut missing = config.disks();
+    missing.retain(|name| disks.iter().all(|disk| disk.name != *name));
+    let left_out = [
+        (missing, "the archive does not contain these disks of the VM, so import them separately"),
+        (config.other_devices(), "these devices of the VM are not imported"),
+    ];
+    let warnings = left_out.iter().filter(|(names, _)| !names.is_empty());
+    Ok(Appliance {
+        kind: "vzdump archive",
+        name: config.name().map(str::to_owned),
+        interfaces: config.interfaces(),
+        is_windows: config.is_windows(),
+        disks: disks.into_iter().map(|disk| ApplianceDisk(Source::Vma(disk))).collect(),
+        vcpus: Some(config.vcpus()),
+        memory_mib: Some(config.memory_mib()),
+        warnings: warnings.map(|(names, text)| format!("{text}: {}", names.join(", "))).collect(),
+    })
 }
 
 /// Lists the disks of the tar archive `part` in the order of its description. If `is_checked`, they must match its manifest.
@@ -54,10 +108,11 @@ pub(super) fn open(part: &Part, is_checked: bool) -> Result<Appliance, Refusal> 
     warnings.extend(ova::empty_disks_warning(&description));
     let take = |name: &String| {
         let at = members.iter().position(|member| member.file_name() == name)?;
-        Some(ApplianceDisk(members.swap_remove(at)))
+        Some(ApplianceDisk(Source::Ova(members.swap_remove(at))))
     };
     let disks = names.iter().filter_map(take).collect();
-    Ok(Appliance { disks, vcpus: description.vcpus, memory_mib: description.memory_mib, warnings })
+    let Description { vcpus, memory_mib, .. } = description;
+    Ok(Appliance { kind: "OVA", disks, vcpus, memory_mib, warnings, ..Appliance::default() })
 }
 
 fn refuse_unsupported(description: &Description) -> Result<(), Refusal> {

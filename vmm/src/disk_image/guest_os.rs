@@ -76,7 +76,7 @@ fn inspect(disk: &HostPath) -> Result<GuestOs, Refusal> {
     Ok(systems.find(|system| *system != GuestOs::default()).unwrap_or_default())
 }
 
-struct Volume(Part);
+pub(super) struct Volume(pub Part);
 
 impl Ext4Read for Volume {
     fn read(
@@ -88,7 +88,7 @@ impl Ext4Read for Volume {
     }
 }
 
-fn read(files: &Ext4, path: &str) -> Option<String> {
+pub(super) fn read(files: &Ext4, path: &str) -> Option<String> {
     let small = files.metadata(path).is_ok_and(|meta| meta.len() <= MAX_FILE_BYTES);
     small.then(|| files.read_to_string(path).ok()).flatten()
 }

@@ -7,10 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::appliance::{self, Appliance};
 use super::assemble::{self, LIMIT_BYTES};
+use super::iso::{self, Iso};
 use super::part::Part;
 use super::recognise::{Content, recognise};
 use super::run::{Data, Layout, Run};
-use super::{Format, Packing, Refusal, archive, boot, piece, qcow2, unpack, vdi, vhd, vhdx, vmdk};
+use super::{Format, Packing, Refusal, archive, boot, piece, qcow2, unpack, vdi, vhd, vhdx, vma, vmdk};
 
 /// How often a disk may be packed: a `.zip` with an `.img.xz` in it counts 2. Archives that are read in place
 /// do not count.
@@ -35,6 +36,9 @@ pub struct Disk {
     pub doubt: Option<&'static str>,
     /// Why the firmware cannot boot it.
     pub boot_obstacles: Vec<&'static str>,
+    /// Whether the firmware finds its system only with the [boot helper](crate::boot_helper).
+    pub needs_boot_helper: bool,
+    pub iso: Option<Iso>,
 }
 
 /// A disk, and whether a file was made for it.
@@ -45,6 +49,9 @@ pub struct PreparedDisk {
     pub converted: bool,
     /// Whether the disk was a sparse file in a PAX archive.
     pub is_pax_sparse: bool,
+    /// Whether the "disk" is a backup from Proxmox, which [`open_vm_archive`](super::open_vm_archive) reads. Earlier releases stored
+    /// such a file as a raw disk, and those images must still open.
+    pub is_vm_archive: bool,
     /// Why the disk could not be verified against its archive's manifest.
     pub unverified: Option<String>,
 }
@@ -141,6 +148,8 @@ fn convert(
                 unpacked = Some((scratch, written));
             }
             Content::Disk(format) => {
+                let is_vm_archive = format == Format::Raw && vma::is_archive(&part)?;
+                let is_checked = is_checked && !is_vm_archive;
                 if is_checked {
                     match format {
                         Format::Raw => piece::refuse_marked(&part)?,
@@ -162,25 +171,37 @@ fn convert(
                 };
                 let guest =
                     written.as_ref().map_or_else(|| Ok(part.clone()), |(scratch, _)| scratch.part())?;
+                let iso = match iso::inspect(&guest) {
+                    Err(Refusal::Inconsistent { .. }) if !is_checked => None,
+                    iso => iso?,
+                };
                 if is_checked {
                     piece::refuse_incomplete(&guest, format, name.as_deref())?;
                 }
-                let doubt = boot::doubt(&guest)?;
+                let doubt = boot::doubt(&guest, iso)?;
                 let is_plain_data =
                     checks == Checks::DeclaredRaw && packed.is_empty() && doubt == Some(boot::NO_CONTENT);
-                if format == Format::Raw && !size_bytes.is_multiple_of(SECTOR_BYTES) && !is_plain_data {
+                if format == Format::Raw
+                    && !size_bytes.is_multiple_of(SECTOR_BYTES)
+                    && !is_plain_data
+                    && !is_vm_archive
+                {
                     return Err(Refusal::NoSectors { size_bytes });
                 }
+                let (needs_boot_helper, boot_obstacles) =
+                    boot::assess(&guest, iso, sector_bytes != SECTOR_BYTES)?;
                 let disk = Disk {
                     format,
                     packed,
                     size_bytes,
                     digest: written.as_ref().map(|(_, written)| written.digest.clone()),
                     doubt,
-                    boot_obstacles: boot::obstacles(&guest, sector_bytes != SECTOR_BYTES)?,
+                    boot_obstacles,
+                    needs_boot_helper,
+                    iso,
                 };
                 let converted = written.map(|(scratch, _)| scratch.publish(target)).transpose()?.is_some();
-                return Ok(PreparedDisk { disk, converted, is_pax_sparse, unverified });
+                return Ok(PreparedDisk { disk, converted, is_pax_sparse, is_vm_archive, unverified });
             }
         }
         if packed.len() > 2 * MAX_PACKINGS {

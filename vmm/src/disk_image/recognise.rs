@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::part::{Part, number};
-use super::{Refusal, piece};
+use super::{Refusal, lzop, piece};
 
 /// Bytes at the beginning of a file that are looked at.
 const HEAD: usize = 4096;
@@ -31,6 +31,7 @@ pub enum Packing {
     Xz,
     Zstd,
     Bzip2,
+    Lzo,
     Zip,
     /// An archive: the disk lies in it as it is.
     Tar,
@@ -65,6 +66,7 @@ impl fmt::Display for Packing {
             Self::Xz => "xz",
             Self::Zstd => "zstd",
             Self::Bzip2 => "bzip2",
+            Self::Lzo => "lzo",
             Self::Zip => "zip",
             Self::Tar => "tar",
             Self::Ova => "ova",
@@ -81,6 +83,7 @@ pub(super) fn recognise(part: &Part) -> Result<Content, Refusal> {
         () if starts(b"\x1f\x8b\x08") => Content::Packed(Packing::Gzip),
         () if starts(b"\xfd7zXZ\0") => Content::Packed(Packing::Xz),
         () if starts(b"\x28\xb5\x2f\xfd") => Content::Packed(Packing::Zstd),
+        () if starts(lzop::MAGIC) => Content::Packed(Packing::Lzo),
         () if starts(b"BZh") && (has(4, b"1AY&SY") || has(4, b"\x17rE8P\x90")) => {
             Content::Packed(Packing::Bzip2)
         }
@@ -144,6 +147,9 @@ fn refuse(head: &[u8]) -> Result<(), Refusal> {
         }
     }
     match text(head) {
+        Some(_) if head.windows(17).any(|text| text == b"schemas.dmtf.org/") => {
+            Err(foreign("the description of a VM (OVF)", "Import each of its .vmdk files, or an .ova"))
+        }
         Some(what) => Err(foreign(what, DOWNLOAD)),
         None if is_program(head) => Err(foreign("a program for Windows or UEFI", ISO_OR_DISK)),
         None => Ok(()),

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use super::assemble::{WrittenDisk, write_stream};
 use super::part::Part;
-use super::{Packing, Refusal};
+use super::{Packing, Refusal, lzop};
 
 /// Memory that xz may take, in KiB: enough for its strongest presets, and for those of distributions.
 const XZ_MEMORY_KIB: u32 = 1 << 20;
@@ -37,6 +37,7 @@ pub(super) fn unpack(
     match packing {
         Packing::Gzip => write(&mut flate2::bufread::MultiGzDecoder::new(reader)),
         Packing::Bzip2 => write(&mut bzip2::bufread::MultiBzDecoder::new(reader)),
+        Packing::Lzo => write(&mut lzop::Decoder::new(reader).map_err(failed)?),
         Packing::Xz => write(&mut lzma_rust2::XzReader::new_mem_limit(reader, true, XZ_MEMORY_KIB)),
         Packing::Zstd => {
             let mut decoder = zstd::stream::read::Decoder::with_buffer(reader).map_err(failed)?;

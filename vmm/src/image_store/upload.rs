@@ -57,7 +57,7 @@ impl Upload {
         Ok(())
     }
 
-    /// Takes the bytes of one disk of an .ova.
+    /// Takes the bytes of one disk of an archive.
     pub async fn fill_from(self, disk: ApplianceDisk) -> Result<Self, Error> {
         let (runtime, path) = (tokio::runtime::Handle::current(), self.temporary.0.clone());
         blocking(&path.clone(), move || {

@@ -26,7 +26,21 @@ pub fn write(
     nics: &[Nic],
     user: Option<VmmUser>,
 ) -> io::Result<()> {
-    let image = image(&files(seed, vm, name, nics))?;
+    write_fat(path, LABEL, &contents(&files(seed, vm, name, nics)), user)
+}
+
+fn contents(files: &Files) -> Vec<(&str, &[u8])> {
+    files.0.iter().map(|(name, text)| (*name, text.as_bytes())).collect()
+}
+
+/// Replaces the file at `path` with a FAT file system that contains `files`.
+pub(crate) fn write_fat(
+    path: &Path,
+    label: [u8; 11],
+    files: &[(&str, &[u8])],
+    user: Option<VmmUser>,
+) -> io::Result<()> {
+    let image = image(label, files)?;
     let temporary = path.with_extension("tmp");
     // A file that a crash left may belong to another user by now.
     let _ = std::fs::remove_file(&temporary);
@@ -42,17 +56,20 @@ pub fn write(
     std::fs::rename(&temporary, path)
 }
 
-fn image(files: &Files) -> io::Result<Vec<u8>> {
-    let content: usize = files.0.iter().map(|(_, text)| text.len()).sum();
+fn image(label: [u8; 11], files: &[(&str, &[u8])]) -> io::Result<Vec<u8>> {
+    let content: usize = files.iter().map(|(_, content)| content.len()).sum();
     // Tables, the root directory and unused ends of clusters take less than half of a MiB.
     let mut disk = Cursor::new(vec![0; (content + MIB / 2).next_multiple_of(MIB)]);
-    fatfs::format_volume(&mut disk, FormatVolumeOptions::new().volume_label(LABEL))?;
+    fatfs::format_volume(&mut disk, FormatVolumeOptions::new().volume_label(label))?;
     disk.set_position(0);
     {
         let system = FileSystem::new(&mut disk, FsOptions::new())?;
         let root = system.root_dir();
-        for (name, text) in &files.0 {
-            root.create_file(name)?.write_all(text.as_bytes())?;
+        for (path, content) in files {
+            for (end, _) in path.match_indices('/') {
+                root.create_dir(&path[..end])?;
+            }
+            root.create_file(path)?.write_all(content)?;
         }
     }
     Ok(disk.into_inner())
@@ -72,6 +89,10 @@ mod tests {
         text
     }
 
+    fn seed_image(files: &Files) -> io::Result<Vec<u8>> {
+        image(LABEL, &contents(files))
+    }
+
     #[test]
     fn seed_disk_holds_the_files_and_grows_with_them() {
         let vm = VmId(uuid::Uuid::from_u128(7));
@@ -79,9 +100,9 @@ mod tests {
             let user_data = "x".repeat(length);
             let seed = Seed { user_data: Some(user_data.clone()), ..Seed::default() };
             let files = files(&seed, vm, "web", &[]);
-            let image = super::image(&files).expect("image");
+            let image = seed_image(&files).expect("image");
             assert_eq!(image.len(), size);
-            assert_eq!(image, super::image(&files).expect("again"), "the same bytes");
+            assert_eq!(image, seed_image(&files).expect("again"), "the same bytes");
             assert_eq!(read(image.clone(), "user-data"), user_data);
             assert!(read(image, "meta-data").contains("\"local-hostname\": \"web\""));
         }
@@ -96,7 +117,7 @@ mod tests {
             write(&path, &Seed::default(), vm, "web", &[], None).expect("written");
         }
         assert_eq!(path.metadata().expect("seed").permissions().mode() & 0o777, 0o600);
-        let expected = image(&files(&Seed::default(), vm, "web", &[])).expect("image");
+        let expected = seed_image(&files(&Seed::default(), vm, "web", &[])).expect("image");
         assert!(std::fs::read(&path).expect("seed") == expected);
         assert_eq!(std::fs::read_dir(dir.path()).expect("list").count(), 1);
     }

@@ -7,6 +7,7 @@ use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use super::agent::Agent;
 use super::console::{Console, VmmTerminal, set_nonblocking};
 use super::control::Control;
 use super::ending::{clean_up, exit_of, record_exit};
@@ -21,6 +22,7 @@ use super::vmm_log::VmmLog;
 use super::{API_SOCKET, CONSOLE_SOCKET, CONTROL_SOCKET, Refusal, ShimResources};
 use crate::bounded_log::BoundedLog;
 use crate::durable::FORMAT;
+use crate::guest_agent;
 use crate::host::{self, ProcessId};
 use crate::hypervisor::ExitCause;
 use crate::lease::{ArmedRecord, Lease};
@@ -71,15 +73,18 @@ impl Run {
         dir.set_shim(&record).map_err(|e| format!("cannot write shim.json: {e}"))?;
 
         let listeners = Listeners { api, console };
-        let launched = launch(&dir, &spec, listeners, &lock, &mut lease).and_then(|launched| {
-            record.vmm = Some(process_id(launched.vmm.pid()));
-            tell_of_vmm(&dir, &run_dir, &record, needed).map_err(|why| {
-                // No guest runs in this VMM yet.
-                launched.vmm.signal(libc::SIGKILL);
-                Refusal::Other(why)
-            })?;
-            Ok(launched)
-        });
+        let prepared = make_agent_dir(&spec, &run_dir)
+            .map_err(|e| Refusal::Other(format!("cannot prepare the guest agent's socket: {e}")));
+        let launched =
+            prepared.and_then(|()| launch(&dir, &spec, listeners, &lock, &mut lease)).and_then(|launched| {
+                record.vmm = Some(process_id(launched.vmm.pid()));
+                tell_of_vmm(&dir, &run_dir, &record, needed).map_err(|why| {
+                    // No guest runs in this VMM yet.
+                    launched.vmm.signal(libc::SIGKILL);
+                    Refusal::Other(why)
+                })?;
+                Ok(launched)
+            });
         let LaunchedVmm { log_writer, vmm, console, events, vmm_log } = launched.inspect_err(|refusal| {
             record_exit(&dir, &exit_of(&record, refusal.as_exit()));
             clean_up(&run_dir, &record);
@@ -94,6 +99,8 @@ impl Run {
         };
         api.submit(call, now);
         Ok(Self {
+            agent: Agent::new(guest_agent::socket(&run_dir)),
+            host_stop_grace: Duration::from_secs(spec.start.stop_timeout_s().into()),
             dir,
             run_dir,
             record,
@@ -212,4 +219,11 @@ fn tell_of_vmm(
 
 fn process_id(pid: u32) -> ProcessId {
     ProcessId { pid, start_ticks: host::process_start_ticks(pid).unwrap_or(0) }
+}
+
+fn make_agent_dir(spec: &RunSpec, run_dir: &std::path::Path) -> std::io::Result<()> {
+    let socket = guest_agent::socket(run_dir);
+    let Some(dir) = socket.parent().filter(|_| spec.vm_config.has_agent_device()) else { return Ok(()) };
+    std::fs::create_dir_all(dir)?;
+    spec.vmm_user.map_or(Ok(()), |user| std::os::unix::fs::chown(dir, Some(user.uid), Some(user.gid)))
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
 
+use super::agent::AgentRequest;
 use super::migration;
 use super::poll::{PollSet, Token};
 use super::protocol::{Endpoint, Op, Request, Status, TAG_NOT_UNDERSTOOD, VERSION};
@@ -78,6 +79,10 @@ pub enum ShimRequest {
         client: u64,
         endpoint: Endpoint,
         body: String,
+    },
+    Agent {
+        client: u64,
+        request: AgentRequest,
     },
     Migration {
         client: u64,
@@ -233,6 +238,15 @@ impl Client {
             }
             Op::Pause { limit_ms } => {
                 demands.push(ShimRequest::Pause { client: self.id, limit: Duration::from_millis(limit_ms) });
+                true
+            }
+            Op::Freeze { limit_ms } => {
+                let request = AgentRequest::Freeze { limit: Duration::from_millis(limit_ms) };
+                demands.push(ShimRequest::Agent { client, request });
+                true
+            }
+            Op::GuestInterfaces => {
+                demands.push(ShimRequest::Agent { client, request: AgentRequest::Interfaces });
                 true
             }
             Op::SetPaused { paused } => {

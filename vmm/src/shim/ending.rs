@@ -71,6 +71,9 @@ pub fn clean_up(run_dir: &Path, record: &ShimRecord) {
     for socket in [&record.api_socket, &record.control_socket, &record.console_socket] {
         let _ = std::fs::remove_file(socket);
     }
+    let agent_socket = crate::guest_agent::socket(run_dir);
+    let _ = std::fs::remove_file(&agent_socket);
+    let _ = agent_socket.parent().map(std::fs::remove_dir);
     let _ = ArmedRecord::remove(run_dir);
     let _ = std::fs::remove_file(run_dir.join(KILL_MARK));
     let _ = std::fs::remove_dir(run_dir);

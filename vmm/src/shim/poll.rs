@@ -16,6 +16,7 @@ pub enum Token {
     VmmExit,
     Events,
     Api,
+    Agent,
     Terminal,
     ConsoleListener,
     ConsoleClient(u64),

@@ -64,6 +64,11 @@ pub enum Op {
     HoldSource,
     /// Undoes [`Op::HoldSource`].
     ReleaseSource,
+    /// Has the guest's agent freeze the file systems until this connection is closed, or for `limit_ms` at most. Responds with
+    /// [`Status::reply`] once they are frozen, and with an error when the thaw begins.
+    Freeze { limit_ms: u64 },
+    /// Responds with the agent's list of network interfaces in [`Status::reply`].
+    GuestInterfaces,
 }
 
 /// The state of a run.
@@ -90,6 +95,9 @@ pub struct Status {
     /// Whether a user has paused the guest.
     #[serde(default)]
     pub paused_by_user: bool,
+    /// Whether the guest's file systems may be frozen.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_thaw: bool,
     #[serde(default)]
     pub migration: MigrationTimes,
     /// The outcome of [`Op::Forward`].
@@ -121,6 +129,8 @@ pub enum Reply {
     NotRunning,
     /// The connection to the VMM broke, so the call may have taken effect.
     Lost,
+    /// The guest's agent is serving another request.
+    Busy,
 }
 
 /// The kind of a [`Status::error`].

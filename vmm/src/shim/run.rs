@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use holm_model::VmId;
 use nix::sys::signalfd::SignalFd;
 
+use super::agent::Agent;
 use super::console::Console;
 use super::control::{Control, PROBE_PATIENCE, ShimRequest};
 use super::ending::{clean_up, describe_exit, exit_of, record_exit};
@@ -33,8 +34,6 @@ pub(super) const SLOW_CALL: Duration = Duration::from_secs(1);
 const FRESH: Duration = Duration::from_secs(1);
 /// Time between SIGTERM and SIGKILL of a VMM that is being ended, to write its disks.
 const TERM_PATIENCE: Duration = Duration::from_secs(3);
-/// How long a guest may take to power off when the host goes down.
-const HOST_STOP_GRACE: Duration = Duration::from_secs(60);
 /// How often the power button is pressed: a guest that still boots misses it, and one that goes off ignores it.
 const PRESS_PERIOD: Duration = Duration::from_secs(5);
 /// Time from the loss of the API connection during a start to giving the start up, unless the VMM's exit explains the
@@ -66,6 +65,9 @@ pub struct Run {
     pub(super) vmm_log: VmmLog,
     pub(super) resets: ResetCounter,
     pub(super) grace: Duration,
+    /// How long the guest may take to power off when the host goes down.
+    pub(super) host_stop_grace: Duration,
+    pub(super) agent: Agent,
     pub(super) grace_until: Option<Instant>,
     /// When the power button is pressed again.
     pub(super) press_at: Option<Instant>,
@@ -128,6 +130,7 @@ impl Run {
         }
         self.console.register(&mut set);
         self.control.register(&mut set);
+        self.agent.register(&mut set);
         let deadlines = [
             self.grace_until,
             self.press_at,
@@ -136,6 +139,7 @@ impl Run {
             self.step_down_at,
             self.lock_memory_at,
             self.pause.deadline(),
+            self.agent.deadline(),
             self.slow_pause_at,
             self.migration.deadline,
             self.control.deadline(),
@@ -150,12 +154,12 @@ impl Run {
 
     fn handle(&mut self, token: Token) {
         match token {
-            // The lease is checked after each wait.
-            Token::Lease => {}
+            // The lease and the agent are checked after each wait.
+            Token::Lease | Token::Agent => {}
             Token::LogWriter => self.log_writer.serve(),
             Token::Signal => {
                 if matches!(self.signals.read_signal(), Ok(Some(_))) {
-                    self.grace = HOST_STOP_GRACE;
+                    self.grace = self.host_stop_grace;
                     self.step(Input::HostStopping);
                 }
             }
@@ -199,6 +203,7 @@ impl Run {
             self.control.answer_probes(&status, now, false);
         }
         self.continue_pause(now);
+        self.continue_agent(now);
         self.end_abandoned_receiver(now);
         if self.step_down_at.is_some_and(|at| now >= at) {
             self.step_down();
@@ -273,6 +278,7 @@ impl Run {
                 ShimRequest::Pause { client, limit } => self.pause_for(client, limit, now),
                 ShimRequest::SetPaused { client, paused } => self.set_paused(client, paused, now),
                 ShimRequest::Forward { client, endpoint, body } => self.forward(client, endpoint, body, now),
+                ShimRequest::Agent { client, request } => self.call_agent(client, request, now),
                 ShimRequest::Migration { client, request } => self.serve_migration(client, request, now),
             }
         }
@@ -386,6 +392,9 @@ impl Run {
                     if let Some(reason) = self.resets.count(now) {
                         self.step(Input::ResetLoop { reason });
                     }
+                    if let Some(response) = self.agent.reset() {
+                        self.respond_for_agent(response, now);
+                    }
                     // A reset makes a paused guest run.
                     if !self.pause.is_idle() {
                         self.api.submit(Call::Info, now);
@@ -443,6 +452,7 @@ impl Run {
             recovers_pause: true,
             pause_failure: self.pause.failure().map(str::to_owned),
             paused_by_user: self.pause.is_wanted_by_user(),
+            awaits_thaw: self.agent.awaits_thaw(now),
             migration: self.migration.times,
             reply: None,
             error: None,

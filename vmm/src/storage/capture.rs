@@ -7,7 +7,8 @@
 //! no reflinks, VM runs            ─► copy and sync ─► estimate the pause ─► pause ─► copy the changes ─► resume
 //! ```
 //!
-//! The pause ends with this process, see [`Pause`]. A guest that was paused already stays paused.
+//! A guest with an agent is frozen around its last step. The pause and the freeze end with this process, see [`Pause`].
+//! A guest that was paused already stays paused.
 
 use std::fs::File;
 use std::io;
@@ -15,6 +16,7 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::future::BoxFuture;
 use holm_model::{DiskId, Epoch, VmId};
 
 use super::captured::{Origin, Stamp};
@@ -61,7 +63,7 @@ impl Storage {
         }
         let guest = Guest { hypervisor, vm, pause_limit, sources: Arc::new(sources) };
         let reflinked = if can_reflink { self.reflink(&guest, runs).await? } else { None };
-        let (copies, paused) = if let Some(reflinked) = reflinked {
+        let Copies { files: copies, paused, freeze } = if let Some(reflinked) = reflinked {
             reflinked
         } else if !runs {
             return Ok(originals);
@@ -80,7 +82,7 @@ impl Storage {
             origin: Origin::Nameless,
             ..disk
         });
-        Ok(Captured { disks: disks.collect(), paused: if runs { paused } else { Duration::ZERO } })
+        Ok(Captured { disks: disks.collect(), paused: if runs { paused } else { Duration::ZERO }, freeze })
     }
 
     /// Opens the disks themselves. Without `epoch`, a plain root disk belongs to an earlier placement.
@@ -117,12 +119,12 @@ impl Storage {
                 return Err(Error::Changed);
             }
         }
-        Ok(Captured { disks, paused: Duration::ZERO })
+        Ok(Captured { disks, paused: Duration::ZERO, freeze: None })
     }
 
     /// None if the file system refuses a reflink of these files. Btrfs does that after `chattr +C`, and OpenZFS 2.3.0 to 2.3.2
     /// for data that it has not written yet.
-    async fn reflink(&self, guest: &Guest<'_>, runs: bool) -> Result<Option<(Vec<File>, Duration)>, Error> {
+    async fn reflink(&self, guest: &Guest<'_>, runs: bool) -> Result<Option<Copies>, Error> {
         let (root, sources) = (self.root.clone(), Arc::clone(&guest.sources));
         let targets = blocking(move || {
             // A reflink first writes the cached data, and the guest would wait for that. The second round writes the
@@ -139,19 +141,17 @@ impl Storage {
                 sources.iter().zip(&targets).all(|(source, target)| files::reflink(source, target).is_ok());
             Ok(if is_shared { targets } else { Vec::new() })
         };
-        let begin = Instant::now();
-        let (copies, paused) = match runs && guest.sources.len() > 1 {
-            true => guest.while_paused(Box::new(reflink_all)).await?,
-            false => (blocking(move || reflink_all(begin)).await?, begin.elapsed()),
+        let work = async {
+            let begin = Instant::now();
+            match runs && guest.sources.len() > 1 {
+                true => guest.while_paused(Box::new(reflink_all)).await,
+                false => Ok((blocking(move || reflink_all(begin)).await?, begin.elapsed())),
+            }
         };
-        Ok((!copies.is_empty()).then_some((copies, paused)))
+        Ok(Some(guest.while_frozen(Box::pin(work)).await?).filter(|copies| !copies.files.is_empty()))
     }
 
-    async fn copy_live(
-        &self,
-        guest: &Guest<'_>,
-        progress: Arc<Progress>,
-    ) -> Result<(Vec<File>, Duration), Error> {
+    async fn copy_live(&self, guest: &Guest<'_>, progress: Arc<Progress>) -> Result<Copies, Error> {
         let (root, sources, limit) = (self.root.clone(), Arc::clone(&guest.sources), guest.pause_limit);
         let copy = blocking(move || {
             let mut copy = LiveCopy::new(&sources, &root, progress)?;
@@ -159,8 +159,19 @@ impl Storage {
             Ok(copy)
         })
         .await?;
-        guest.while_paused(Box::new(move |begin| copy.finish(begin, limit))).await
+        guest
+            .while_frozen(Box::pin(guest.while_paused(Box::new(move |begin| copy.finish(begin, limit)))))
+            .await
     }
+}
+
+/// The time that a freeze may last in addition to the pause within it.
+const FREEZE_MARGIN: Duration = Duration::from_secs(10);
+
+struct Copies {
+    files: Vec<File>,
+    paused: Duration,
+    freeze: Option<Result<(), String>>,
 }
 
 /// Produces the copies of the disks. It gets the time at which the pause began.
@@ -175,6 +186,22 @@ struct Guest<'a> {
 }
 
 impl Guest<'_> {
+    /// Runs `work` while the guest's file systems are frozen. If that fails, the copies are as after a power cut.
+    async fn while_frozen(
+        &self,
+        work: BoxFuture<'_, Result<(Vec<File>, Duration), Error>>,
+    ) -> Result<Copies, Error> {
+        let hold = self.hypervisor.freeze(self.vm, self.pause_limit + FREEZE_MARGIN).await.transpose();
+        let (files, paused) = work.await?;
+        let freeze = hold.map(|hold| match hold.map(Pause::end) {
+            Ok(true) => Ok(()),
+            Ok(false) => Err("the guest was thawed before the copy was complete".to_owned()),
+            Err(hypervisor::Error::Refused(why)) => Err(why),
+            Err(error) => Err(error.to_string()),
+        });
+        Ok(Copies { files, paused, freeze })
+    }
+
     /// Runs `work` while the guest stands still. Returns its result, and for how long this call has held the guest.
     async fn while_paused(&self, work: PausedWork) -> Result<(Vec<File>, Duration), Error> {
         let begin = Instant::now();

@@ -17,6 +17,8 @@ pub struct Captured {
     pub disks: Vec<CapturedDisk>,
     /// For how long the guest stood still, or its writes waited.
     pub paused: Duration,
+    /// Whether the guest's agent had frozen the file systems, or why it had not. `None` for a guest without an agent.
+    pub freeze: Option<Result<(), String>>,
 }
 
 /// One disk of a [`Captured`]. Only read from its file.
@@ -62,7 +64,7 @@ impl Storage {
         file.set_len(size_gib << 30)?;
         let disk =
             CapturedDisk { id: disk, file: Some(file), format: DiskFormat::Raw, origin: Origin::Nameless };
-        Ok(Captured { disks: vec![disk], paused: Duration::ZERO })
+        Ok(Captured { disks: vec![disk], paused: Duration::ZERO, freeze: None })
     }
 }
 
@@ -71,7 +73,7 @@ impl Captured {
     pub fn of_image(disk: DiskId, path: &Path, format: DiskFormat) -> Result<Self, Error> {
         let disk =
             CapturedDisk { id: disk, file: Some(File::open(path)?), format, origin: Origin::Immutable };
-        Ok(Self { disks: vec![disk], paused: Duration::ZERO })
+        Ok(Self { disks: vec![disk], paused: Duration::ZERO, freeze: None })
     }
 
     /// Takes the disks of `other`, in place of those with the same ids.

@@ -60,7 +60,11 @@ impl Storage {
             let file = Some(self.trashed_file(item, *id)?);
             Ok(CapturedDisk { id: *id, file, format: DiskFormat::Raw, origin: Origin::Immutable })
         };
-        Ok(Captured { disks: disks.iter().map(open).collect::<Result<_, Error>>()?, paused: Duration::ZERO })
+        Ok(Captured {
+            disks: disks.iter().map(open).collect::<Result<_, Error>>()?,
+            paused: Duration::ZERO,
+            freeze: None,
+        })
     }
 
     /// Whether a VM may have the file of one of these disks of an item too, because a restore was interrupted.

@@ -75,7 +75,14 @@ impl Sources {
                 sources.add(states)?;
             }
         }
-        let others = [Item::Seed, Item::Kernel, Item::RescueRoot, Item::RescueKernel, Item::RescueImage];
+        let others = [
+            Item::Seed,
+            Item::BootHelper,
+            Item::Kernel,
+            Item::RescueRoot,
+            Item::RescueKernel,
+            Item::RescueImage,
+        ];
         for item in others.into_iter().chain([Item::Detached, Item::RotatedConsoleLog, Item::ConsoleLog]) {
             match sources.open_item(item)? {
                 Some(file) => sources.add(vec![(item, file)])?,

@@ -28,6 +28,7 @@ pub enum Item {
     Detached,
     ConsoleLog,
     RotatedConsoleLog,
+    BootHelper,
 }
 
 impl Item {
@@ -41,6 +42,7 @@ impl Item {
                 dir.plain_snapshots().join(snapshot.to_string()).join(disposal::file_name(disk))
             }
             Self::Seed => dir.seed_disk(),
+            Self::BootHelper => dir.boot_helper(),
             Self::Kernel => dir.kernel(),
             Self::RescueRoot => dir.rescue().plain_root_disk(),
             Self::RescueKernel => dir.rescue().kernel(),
@@ -64,7 +66,7 @@ impl Item {
     pub fn max_bytes(self) -> u64 {
         match self {
             Self::Root | Self::Volume(_) | Self::Snapshot(..) | Self::RescueRoot => MAX_DISK_BYTES,
-            Self::Seed | Self::Kernel | Self::RescueKernel => MAX_BOOT_FILE_BYTES,
+            Self::Seed | Self::BootHelper | Self::Kernel | Self::RescueKernel => MAX_BOOT_FILE_BYTES,
             Self::RescueImage | Self::Detached | Self::ConsoleLog | Self::RotatedConsoleLog => MAX_TEXT_BYTES,
         }
     }

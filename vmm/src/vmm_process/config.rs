@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::disks::{self, Disk};
 use crate::device_nodes::device_dir;
 use crate::durable::FORMAT;
+use crate::guest_agent;
 use crate::hardware::Headroom;
 use crate::host::VmmUser;
 use crate::hypervisor::{Nic, PciAddress, StartSpec, VcpuAffinity};
@@ -94,6 +95,8 @@ pub struct VmConfig {
     balloon: Option<Balloon>,
     #[serde(skip_serializing_if = "Option::is_none", default)]
     platform: Option<Platform>,
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    vsock: Option<Vsock>,
     serial: Console,
     console: Console,
     pub landlock_enable: bool,
@@ -129,6 +132,12 @@ struct Memory {
 struct Balloon {
     size: u64,
     free_page_reporting: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Vsock {
+    cid: u32,
+    socket: PathBuf,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -257,6 +266,7 @@ pub fn vm_config(
         balloon: (is_current && spec.pci_devices.is_empty())
             .then_some(Balloon { size: 0, free_page_reporting: true }),
         platform: is_current.then(|| Platform { system_uuid: spec.vm.to_string() }),
+        vsock: None,
         serial: Console { mode: "Tty".to_owned() },
         console: Console { mode: "Off".to_owned() },
         landlock_enable: landlock,
@@ -292,6 +302,15 @@ impl VmConfig {
     /// Fixes the width of the guest's physical addresses, so that it stays the same on a host with a wider CPU.
     pub fn fix_address_width(&mut self, bits: u8) {
         self.cpus.max_phys_bits = Some(bits);
+    }
+
+    /// Adds the device through which the shim reaches the guest's agent.
+    pub fn add_agent_device(&mut self, run_dir: &Path) {
+        self.vsock = Some(Vsock { cid: guest_agent::CID, socket: guest_agent::socket(run_dir) });
+    }
+
+    pub fn has_agent_device(&self) -> bool {
+        self.vsock.is_some()
     }
 
     /// Lets a guest without interfaces get one later, if the host supports taps. A rule for a missing file fails the start.

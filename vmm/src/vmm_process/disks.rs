@@ -16,6 +16,8 @@ use crate::volume_links;
 pub const ROOT: &str = "root";
 /// The device id of the disk for cloud-init.
 pub const SEED: &str = "seed";
+pub const BOOT_HELPER: &str = "boot-helper";
+const ISO: &str = "iso";
 /// The most queues of a disk, and the most queue pairs of a network interface. Each one is a thread of the VMM.
 pub const MAX_QUEUES: u32 = 8;
 /// The serial number by which a rescue system finds the VM's root disk.
@@ -110,12 +112,14 @@ pub fn at_boot(spec: &StartSpec, dir: &VmDir) -> Vec<Disk> {
         let serial = spec.rescue.as_ref().map(|_| RESCUED_SERIAL.to_owned());
         disks.push(Disk { serial, ..Disk::root(spec, dir) });
     }
+    disks.extend(spec.extras.iso.clone().map(|path| Disk::read_only(path, ISO.to_owned())));
     disks.extend(spec.volumes.iter().map(Disk::shared));
     let scaled = |disk: Disk| disk.with_queues(spec.profile, spec.vcpus);
     let seed =
         spec.seed_disk().map(|_| Disk { readonly: true, ..Disk::raw(dir.seed_disk(), SEED.to_owned()) });
     let local = spec.local_volumes.iter().map(|volume| scaled(Disk::local(spec, dir, volume)));
-    disks.into_iter().map(scaled).chain(seed).chain(local).collect()
+    let helper = spec.has_boot_helper().then(|| Disk::read_only(dir.boot_helper(), BOOT_HELPER.to_owned()));
+    disks.into_iter().map(scaled).chain(helper).chain(seed).chain(local).collect()
 }
 
 /// The device id of a volume.

@@ -14,7 +14,7 @@ use crate::hypervisor::StartSpec;
 use crate::vm_dir::VmDir;
 
 /// The parts of a configuration that Holm uses. Any other part could name a file of the host, so it must be unset.
-const PARTS: [&str; 12] = [
+const PARTS: [&str; 13] = [
     "balloon",
     "console",
     "cpus",
@@ -27,6 +27,7 @@ const PARTS: [&str; 12] = [
     "platform",
     "rng",
     "serial",
+    "vsock",
 ];
 const PAYLOAD_PARTS: [&str; 3] = ["cmdline", "firmware", "kernel"];
 
@@ -34,7 +35,7 @@ const PAYLOAD_PARTS: [&str; 3] = ["cmdline", "firmware", "kernel"];
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Relocated {
     pub config: Vec<u8>,
-    /// The root disk and the seed disk. Neither list contains replicated disks.
+    /// The root disk, the seed disk and the boot helper. Neither list contains replicated disks.
     pub disks: Vec<PathBuf>,
     pub local_volumes: Vec<VolumeId>,
 }
@@ -58,6 +59,9 @@ pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated,
         config[part] = local[part].clone();
     }
     config["rng"]["src"] = local["rng"]["src"].clone();
+    if config["vsock"].is_object() {
+        config["vsock"]["socket"] = local["vsock"]["socket"].clone();
+    }
     // A reboot loads these files again.
     for file in ["kernel", "firmware"] {
         if config["payload"][file].is_null() != local["payload"][file].is_null() {
@@ -155,6 +159,10 @@ fn relocate_disk(
             let path = if id == disks::ROOT { dir.plain_root_disk() } else { dir.seed_disk() };
             files.disks.push(path.clone());
             (path, None)
+        }
+        (disks::BOOT_HELPER, ..) => {
+            files.disks.push(dir.boot_helper());
+            (dir.boot_helper(), None)
         }
         (_, Some(shared), _) => (shared.path.clone(), Some(shared.id)),
         (_, _, Some(local)) => {

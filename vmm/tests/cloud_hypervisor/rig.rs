@@ -166,6 +166,7 @@ impl Rig {
             start_order: 0,
             again: false,
             keeps_root_disk: false,
+            extras: Default::default(),
             is_replicated: false,
         }
     }

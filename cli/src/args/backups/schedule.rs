@@ -11,7 +11,7 @@ pub enum Verb {
     /// Create a schedule. By default it covers all VMs, including later ones, and the cluster state.
     ///
     /// Without a --keep option, it keeps 14 daily and 6 monthly backups of each VM.
-    Create(Create),
+    Create(Box<Create>),
     /// List the schedules.
     List,
     /// Show a schedule and the result of its latest run.

@@ -19,7 +19,7 @@ const LOOK: &str = "holm backup schedule list";
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
-        Verb::Create(typed) => create(cx, typed).await,
+        Verb::Create(typed) => create(cx, *typed).await,
         Verb::List => cx
             .output
             .list(&cx.client.list::<BackupSchedule>("/v1/backup-schedules", &ListQuery::default()).await?),

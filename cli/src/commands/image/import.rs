@@ -21,9 +21,9 @@ use crate::output::{self, text};
 use crate::progress::Progress;
 
 /// Endings that are left out of an image's default name.
-const ENDINGS: [&str; 17] = [
+const ENDINGS: [&str; 20] = [
     "img", "raw", "qcow2", "vmdk", "vdi", "vhd", "vhdx", "ova", "elf", "bin", "bzimage", "gz", "xz", "zst",
-    "bz2", "zip", "tar",
+    "bz2", "zip", "tar", "iso", "vma", "lzo",
 ];
 
 /// How often a download that cannot be resumed is started.
@@ -152,7 +152,7 @@ async fn expected(typed: &Import, source: &Source) -> Result<Option<Expected>, E
 }
 
 /// The file's name without the endings of formats and packings.
-fn default_name(file: &str) -> String {
+pub fn default_name(file: &str) -> String {
     let mut name = file;
     while let Some((stem, ending)) = name.rsplit_once('.') {
         if stem.is_empty() || !ENDINGS.contains(&ending.to_lowercase().as_str()) {

@@ -120,10 +120,13 @@ impl SiteFile {
         for declared in &site.records {
             let Record::Image(image) = &declared.record else { continue };
             let Some(source) = image.source.as_ref().filter(|_| is_missing(&image.name)) else { continue };
-            let is_path = !source.contains("://") && !catalog::is_catalog_name(source);
             let mirrors = std::env::var("HOLM_IMAGE_MIRROR").unwrap_or_default();
             let typed = Import {
-                source: if is_path { self.dir.join(source).display().to_string() } else { source.clone() },
+                source: if is_path(source) {
+                    self.dir.join(source).display().to_string()
+                } else {
+                    source.clone()
+                },
                 name: Some(image.name.clone()),
                 sha256: image.sha256.clone(),
                 properties: image.properties.clone().into_iter().collect(),
@@ -140,4 +143,37 @@ impl SiteFile {
         }
         Ok(())
     }
+
+    /// Warns of a local source that a new image lacks, and of one whose size shows that an existing image was made from another file.
+    pub async fn check_sources(&self, cx: &Context, site: &Site) -> Result<(), Error> {
+        for declared in &site.records {
+            let Record::Image(image) = &declared.record else { continue };
+            let Some(source) = image.source.as_ref().filter(|source| is_path(source)) else { continue };
+            let stored = cx
+                .client
+                .find::<holm_api::Image>(&crate::client::path::of("images", &image.name, "")?)
+                .await?;
+            let problem = match (stored, std::fs::metadata(self.dir.join(source))) {
+                (None, Err(error)) => format!("cannot read {source}: {error}"),
+                (Some(stored), Ok(file))
+                    if stored.size_bytes != file.len()
+                        && !stored.properties.contains_key(holm_api::image::OVA_VCPUS) =>
+                {
+                    format!(
+                        "{source} is not imported, because this image exists and was made from another file. Give the image a new name"
+                    )
+                }
+                _ => continue,
+            };
+            output::warn(&[format!(
+                "{}, line {}: image {}: {problem}",
+                self.name, declared.line, image.name
+            )]);
+        }
+        Ok(())
+    }
+}
+
+fn is_path(source: &str) -> bool {
+    !source.contains("://") && !catalog::is_catalog_name(source)
 }

@@ -136,6 +136,8 @@ async fn save(
             .collect(),
         took_ms: 0,
         paused_ms: backup.paused_ms,
+        frozen: backup.frozen,
+        freeze_problem: backup.freeze_problem.clone(),
         left_out: backup.left_out.clone(),
         deleted: Vec::new(),
     };

@@ -10,7 +10,7 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 
 use super::wait::{self, Goal};
-use super::{copies, networks, set, user_data};
+use super::{copies, iso, networks, set, user_data};
 use crate::args::vm_create::{Create, OnNoHost as Typed};
 use crate::client::path;
 use crate::commands::{Context, image, ssh_keys};
@@ -28,7 +28,11 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     path::of("vms", &typed.name, "")?;
     let mirror = typed.mirror.clone();
     let mut body = request(typed)?;
-    body.image = Box::pin(image::catalog::ensure(cx, &body.image, &mirror, dry_run)).await?;
+    if body.iso.is_some() {
+        Box::pin(iso::complete(cx, &mut body, dry_run)).await?;
+    } else {
+        body.image = Box::pin(image::catalog::ensure(cx, &body.image, &mirror, dry_run)).await?;
+    }
     let start = Instant::now();
     let look = format!("holm vm show {}", body.name);
     if dry_run {
@@ -96,7 +100,8 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         keypairs: guest.keypairs,
         default_ssh_keys: ssh_keys::own().into_iter().collect(),
         user_data,
-        image: typed.image,
+        image: typed.image.unwrap_or_default(),
+        iso: typed.iso,
         kernel: typed.kernel,
         cmdline: typed.cmdline,
         node: typed.node,
@@ -144,7 +149,13 @@ fn sentence(vm: &Vm, took: Duration) -> String {
     let copies =
         vm.replication.as_ref().map(|of| format!(". It is protected by copies on {}", copy_nodes(of)));
     let copies = copies.unwrap_or_default();
-    format!("VM {} is {} on {node}{note} after {}{sizes}{copies}", vm.name, vm.status, text::short(took))
+    let next = iso::next_steps(vm);
+    format!(
+        "VM {} is {} on {node}{note} after {}{sizes}{copies}{next}",
+        vm.name,
+        vm.status,
+        text::short(took)
+    )
 }
 
 /// Waits for the created VMs one after another; a VM that fails does not hide the others.

@@ -19,8 +19,8 @@ use crate::output::record::name_among_all;
 use crate::output::record::vm::place;
 use crate::output::{self, text};
 
-/// The cluster's own time limit for a guest's shutdown.
-const GRACE: Duration = Duration::from_secs(60);
+/// The cluster's longest default for a guest's shutdown, which is that of Windows.
+const GRACE: Duration = Duration::from_secs(300);
 /// Time for the node to finish, beyond the guest's own time.
 const MARGIN: Duration = Duration::from_secs(300);
 /// Most requests that are sent at the same time.

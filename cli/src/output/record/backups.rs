@@ -62,6 +62,11 @@ impl Record for Backup {
             field("Read", text::bytes(self.read_bytes)),
             field("Uploaded", text::bytes(self.uploaded_bytes)),
         ];
+        fields.extend(
+            self.vm.as_ref().map(|_| {
+                field("Frozen", super::vm_backup::frozen(self.frozen, self.freeze_problem.as_deref()))
+            }),
+        );
         fields.extend(self.left_out.iter().map(|part| field("Left out", part)));
         fields.extend(self.damage.iter().map(|damage| field("Damaged", damage)));
         table::fields(&fields)

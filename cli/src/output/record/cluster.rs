@@ -45,6 +45,7 @@ impl Record for Cluster {
             field("Version", version(self)),
             optional("Freeze", self.freeze.as_ref().map(|of| freeze_state(of, now))),
             optional("Reboot", self.reboot.as_ref().map(super::reboot::summary)),
+            optional("Shutdown", self.shutdown.as_ref()),
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
         ]);
         let mut members = Table::new(&["NODE", "ROLE", "STATUS", "HEARD", "LOG", "API"]);

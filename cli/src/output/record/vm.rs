@@ -68,6 +68,12 @@ impl Record for Vm {
                     format!("boots image {}. To end this, run `holm vm unrescue {}`", image.name, self.name)
                 }),
             ),
+            optional(
+                "ISO",
+                self.iso.as_ref().map(|iso| {
+                    format!("{}. After the installation, run `holm vm eject {}`", iso.name, self.name)
+                }),
+            ),
             optional("Restore", restore(self)),
             optional("In this step", in_step(self, now)),
             field("Power", format!("should be {power} (run {})", self.run)),

@@ -21,6 +21,9 @@ pub struct SavedVm {
     pub took_ms: u64,
     /// For how long the guest was paused.
     pub paused_ms: u64,
+    /// Whether the guest's agent had frozen its file systems, and why a guest with an agent was not frozen.
+    pub frozen: bool,
+    pub freeze_problem: Option<String>,
     /// Parts of the VM that the backup leaves out.
     pub left_out: Vec<String>,
     /// The folders that `--keep` deleted.
@@ -53,11 +56,25 @@ impl SavedVm {
         let disk = self.volumes.iter().fold(disk, |list, volume| format!("{list}, {}", volume.phrase()));
         let Self { vm, place, took_ms, paused_ms, .. } = self;
         format!(
-            "VM {vm} saved to {place} in {} ({disk}). The guest was paused for {}{}",
+            "VM {vm} saved to {place} in {} ({disk}). The guest was paused for {}{}{}",
             ms(*took_ms),
             ms(*paused_ms),
+            match (self.frozen, &self.freeze_problem) {
+                (true, _) => ". Its file systems were frozen".to_owned(),
+                (false, Some(why)) => format!(". Its file systems were not frozen: {why}"),
+                (false, None) => String::new(),
+            },
             super::backup::deletions(&self.deleted)
         )
+    }
+}
+
+/// Whether the guest's file systems were frozen for a backup.
+pub fn frozen(is_frozen: bool, problem: Option<&str>) -> String {
+    match problem {
+        _ if is_frozen => "yes".to_owned(),
+        Some(why) => format!("no: {why}"),
+        None => "no".to_owned(),
     }
 }
 
@@ -80,6 +97,7 @@ impl Record for SavedVm {
             optional("Saved", self.saved_bytes.map(bytes)),
             field("Volumes", self.volumes.iter().map(SavedVolume::phrase).collect::<Vec<_>>().join("\n")),
             field("Paused", short(Duration::from_millis(self.paused_ms))),
+            field("Frozen", frozen(self.frozen, self.freeze_problem.as_deref())),
             field("Not in it", self.left_out.join("\n")),
         ])
     }

@@ -21,6 +21,7 @@ const WRAPPERS: &[&str] = &["copy_files"];
 /// Files and folders that handle no guest data, or only files that they have just created.
 const EXEMPT: &[(&str, &str)] = &[
     ("vmm/src/baseline.rs", "its own reflinks, whose data is in a backup"),
+    ("vmm/src/boot_helper.rs", "its own files for GRUB"),
     ("vmm/src/bounded_log.rs", "logs"),
     ("vmm/src/cloud_hypervisor.rs", "the run directory"),
     ("vmm/src/cloud_hypervisor/boot_files.rs", "the link to the kernel"),
@@ -44,6 +45,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("vmm/src/storage/new_disk.rs", "sizes a file without a name"),
     ("vmm/src/storage/volumes.rs", "grows a disk"),
     ("vmm/src/transfer/writer.rs", "sizes a file that it is receiving"),
+    ("node/src/agent/power.rs", "its marker"),
     ("node/src/alerts/quorum.rs", "its record"),
     ("node/src/backups/cache.rs", "copies of a repository's metadata"),
     ("node/src/commands/install_hypervisor.rs", "programs"),

@@ -32,6 +32,12 @@ pub struct Backup {
     pub read_bytes: u64,
     pub uploaded_bytes: u64,
     pub left_out: Vec<String>,
+    /// Whether the guest's agent had frozen its file systems.
+    #[serde(default)]
+    pub frozen: bool,
+    /// Why a guest with an agent was not frozen.
+    #[serde(default)]
+    pub freeze_problem: Option<String>,
     /// Why the latest check found that it cannot be restored.
     pub damage: Option<String>,
     /// Whether the latest check could not read the repository, so that the state of the backup is unknown.

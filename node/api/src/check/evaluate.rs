@@ -29,6 +29,8 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     findings.push(clocks(observed));
     findings.extend(hypervisors(observed));
     findings.extend(conditions(observed));
+    let shutdown = observed.cluster.as_ref().and_then(|cluster| cluster.shutdown.clone());
+    findings.extend(shutdown.map(|progress| Finding::new("shutdown", Level::Note, progress)));
     findings.extend(limits(observed));
     findings.extend(failover::all(observed));
     findings.extend(recovery::all(observed));

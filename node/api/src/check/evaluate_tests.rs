@@ -55,6 +55,7 @@ fn healthy() -> Observations {
         contacted: vec![answer("n1").health],
         quorum: Ok(()),
         cluster: Some(Cluster {
+            shutdown: None,
             id: id(1),
             name: "river".into(),
             created_at: at("08:00:00"),

@@ -27,6 +27,7 @@ impl Settings {
             memory_mib: Some(vm.flavor.memory_mib),
             disk_gib: Some(vm.flavor.disk_gib),
             image: vm.image.name.clone(),
+            iso: None,
             kernel: vm.kernel.as_ref().map(|kernel| kernel.name.clone()),
             cmdline: vm.cmdline.clone(),
             node: vm.requested_node.clone(),

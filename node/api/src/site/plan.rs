@@ -34,7 +34,8 @@ pub struct Plan {
     pub steps: Vec<Step>,
     /// The ownership to record before the first step.
     pub owned: BTreeMap<String, Owned>,
-    pub adopted: usize,
+    /// The existing records that the file does not own yet.
+    pub adopted: Vec<String>,
     pub warnings: Vec<String>,
 }
 
@@ -186,7 +187,7 @@ impl Plan {
             let restarts = changes.iter().any(|change| change.effect == Effect::Restart);
             self.steps.extend(steps::update(&wanted.record, &live.record, &changed, restarts));
         }
-        self.adopted += usize::from(before.is_none());
+        self.adopted.extend(before.is_none().then(|| key.to_owned()));
         self.owned.insert(key.to_owned(), owned);
         self.changes.extend(changes);
     }

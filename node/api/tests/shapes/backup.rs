@@ -7,6 +7,8 @@ use uuid::Uuid;
 
 fn record() -> VmBackup {
     VmBackup {
+        frozen: false,
+        freeze_problem: None,
         cluster_id: None,
         instance_id: None,
         predecessors: Vec::new(),

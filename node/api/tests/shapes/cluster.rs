@@ -104,6 +104,7 @@ fn shapes_of_cluster_checkpoint_and_health_are_stable() {
         matched_index: Some(40),
     };
     let cluster = Cluster {
+        shutdown: None,
         id: id(9),
         name: "edge".to_owned(),
         created_at: at(0),

@@ -16,6 +16,7 @@ fn vm() -> Vm {
         message: message.to_owned(),
     };
     Vm {
+        iso: None,
         starts_again: false,
         cell: None,
         cell_move: None,

@@ -40,6 +40,9 @@ async fn capture(cx: &JobContext, job: &TakeSnapshot) -> Result<Captured, JobErr
     let snapshot = job.snapshot;
     let disks: Vec<_> = cx.state().snapshots[&snapshot].disks.iter().map(|disk| disk.id).collect();
     let captured = cx.capture(cx.vm.id, &disks, job.max_pause_s).await?;
+    if let Some(Err(reason)) = &captured.freeze {
+        tracing::warn!(vm = %cx.vm.name, reason, "the guest was not frozen for its snapshot");
+    }
     cx.propose(Command::SnapshotCaptured(SnapshotCaptured {
         operation: cx.operation,
         node: cx.app.raft.node_id(),

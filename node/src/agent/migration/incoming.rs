@@ -150,7 +150,7 @@ async fn receiver(app: &App, vm: VmId, epoch: Epoch, request: Request) -> Result
     let source =
         if image.kind == ImageKind::Kernel { storage.kernel_path(vm) } else { storage.root_path(vm) };
     let own = start_spec::boot(image, source, record.spec.kernel.map(|_| storage.kernel_path(vm)));
-    start_spec::build(app, state, &record, epoch, Boots { own, rescue: None }, nics, lease)
+    start_spec::build(app, state, &record, epoch, Boots { own, rescue: None, iso: None }, nics, lease)
         .map_err(|error| chain(&error))
 }
 

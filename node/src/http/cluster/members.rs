@@ -96,6 +96,7 @@ pub async fn cluster(app: &App, state: &Model) -> Result<Cluster> {
         snapshot_index: status.snapshot_index,
         freeze: state.freeze.as_ref().map(|freeze| policy::shown_freeze(freeze, app.raft.now())),
         reboot: ops::reboot::render::summary(state),
+        shutdown: ops::shutdown::summary(state),
         recovery: (!state.generations.is_empty()).then(|| recovery(state)),
         revision: state.revision.0,
     })

@@ -229,6 +229,7 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         destination: None,
         handed_over: None,
         rescue: None,
+        iso: None,
         created_at: Timestamp(u64::MAX),
         updated_at: Timestamp(0),
         revision: Default::default(),

@@ -252,7 +252,7 @@ mod tests {
         assert_eq!(refusal::<CreateFlavor>(&flavor("\"2\"")), (Code::InvalidField, name("vcpus")));
         assert_eq!(refusal::<CreateFlavor>(&flavor("1,\"x\":2")), (Code::UnknownField, name("x")));
         assert_eq!(refusal::<CreateFlavor>(&flavor("1,\"name\":\"b\"")), (Code::InvalidField, name("name")));
-        assert_eq!(refusal::<CreateVm>(r#"{"name":"a"}"#), (Code::MissingField, name("image")));
+        assert_eq!(refusal::<CreateVm>(r#"{"image":"a"}"#), (Code::MissingField, name("name")));
         let on_no_host = r#"{"name":"a","flavor":"f","image":"i","on_no_host":"pray"}"#;
         assert_eq!(refusal::<CreateVm>(on_no_host), (Code::InvalidField, name("on_no_host")));
         let weighers = r#"{"weighers":{"Ram":1,"Cpu":1,"Ram":2}}"#;

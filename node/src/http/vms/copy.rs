@@ -1,15 +1,15 @@
-//! `/v1/vms/{vm}/clone`, `image`, `rebuild`, `rescue` and `unrescue`.
+//! `/v1/vms/{vm}/clone`, `image`, `rebuild`, `rescue`, `unrescue` and `eject`.
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::{CloneVm, CreateVmImage, ImageChoice, Operation, Vm};
+use holm_api::{CloneVm, CreateVmImage, ImageChoice, Operation, RebootVm, Vm};
 use holm_macros::documented;
 
 use crate::app::{App, Shared};
 use crate::http::operations::begun;
 use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, route};
 use crate::ops::admission::Admitted;
-use crate::ops::vms::{copy, reimage};
+use crate::ops::vms::{copy, iso, reimage};
 use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
@@ -19,6 +19,7 @@ pub fn routes() -> Vec<Route> {
         route!(rebuild, Operator, Project),
         route!(rescue, Operator, Project),
         route!(unrescue, Operator, Project),
+        route!(eject, Operator, Project),
     ]
 }
 
@@ -92,6 +93,18 @@ async fn unrescue(
     Change { intent, .. }: Change<NoBody>,
 ) -> Result<Answer<Vm>> {
     vm(&app, &intent, reimage::unrescue(&app, &intent, &name.0).await?)
+}
+
+/// Eject the ISO of a VM. A VM that is on is restarted, and boots from its root disk.
+#[documented(post, path = "/v1/vms/{vm}/eject", tag = "vms",
+    params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    request_body = Option<RebootVm>, responses((status = 202, body = Vm)))]
+async fn eject(
+    State(app): State<Shared>,
+    name: Named,
+    Change { body, intent }: Change<RebootVm>,
+) -> Result<Answer<Vm>> {
+    vm(&app, &intent, iso::eject(&app, &intent, &name.0, &body).await?)
 }
 
 async fn operation(app: &App, admitted: Admitted) -> Result<Answer<Operation>> {

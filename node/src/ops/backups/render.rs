@@ -80,6 +80,8 @@ pub fn backup(state: &State, it: &Backup) -> api::Backup {
         read_bytes: content.read_bytes,
         uploaded_bytes: content.uploaded_bytes,
         left_out: content.left_out.clone(),
+        frozen: content.is_frozen,
+        freeze_problem: content.freeze_problem.clone(),
         damage: it.damage.clone(),
         store_unreadable: repository.problems.is_unreadable,
     }

@@ -96,7 +96,7 @@ impl Import {
 }
 
 /// Whether a node that is up has the image's bytes. After a restore none has, and an import of the same file brings them back.
-fn is_held(state: &Model, image: &image::Image) -> bool {
+pub(super) fn is_held(state: &Model, image: &image::Image) -> bool {
     image.holders.iter().any(|holder| state.nodes.get(holder).is_some_and(|node| node.up))
 }
 
@@ -131,7 +131,7 @@ async fn store(
     Ok((record(app, intent, name, import.queued, inspected).await?, warnings))
 }
 
-/// Makes images of all disks of an OVA except the first, which it returns. The first image therefore exists only if all do, and a
+/// Makes images of all disks of an archive except the first, which it returns. The first image therefore exists only if all do, and a
 /// repeated import keeps the images that an interrupted one made.
 async fn store_further_disks(app: &App, import: &Import, found: Appliance) -> Result<Inspected> {
     let names = appliance::names(&import.query.name, &found)?;
@@ -143,8 +143,9 @@ async fn store_further_disks(app: &App, import: &Import, found: Appliance) -> Re
         match state.find_image(import.intent.project.known(state)?, name) {
             Some(image) if image.sha256 != disk.verified.stored().sha256 => {
                 let taken = Failure::from(Reason::NameTaken { kind: Kind::Image, name: name.clone() });
-                return Err(taken
-                    .hint("a further disk of the OVA needs this name. Import the OVA under another name"));
+                return Err(taken.hint(
+                    "a further disk of the archive needs this name. Import the archive under another name",
+                ));
             }
             Some(image) if is_held(state, image) => {}
             _ => missing.push((name, disk)),

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use holm_api::{Code, CreateImageQuery};
-use holm_model::image::{ImageDisk, ImageKind};
-use holm_vmm::disk_image::{Appliance, Format, GuestOs, PreparedDisk, Refusal, guest_os};
+use holm_model::image::{self, ImageDisk, ImageKind};
+use holm_vmm::disk_image::{
+    Appliance, Format, GuestOs, Iso, Packing, PreparedDisk, Refusal, guest_os, open_vm_archive,
+};
 use holm_vmm::image_check;
 use holm_vmm::image_store::{self, VerifiedUpload};
 
@@ -16,11 +18,14 @@ use crate::ops::{Failure, Result, run_blocking};
 const DISKS_SINCE: u32 = 2;
 /// The first cluster version in which every node reads sparse files in PAX archives.
 const PAX_SPARSE_SINCE: u32 = 6;
+/// The first cluster version in which every node reads lzo files and has the boot helper.
+const BOOT_HELPER_SINCE: u32 = 7;
+const NO_HELPER_YET: &str = "it needs the boot helper, which this cluster does not have yet. Run `holm cluster upgrade`, and import it again";
 
 /// The content of an uploaded file.
 pub(super) enum Inspection {
     Image(Box<Inspected>),
-    /// An OVA with several disks.
+    /// An OVA with several disks, or a backup from Proxmox.
     Appliance(Appliance),
 }
 
@@ -46,6 +51,7 @@ pub(super) async fn inspect(
     let state = &app.raft.state().state;
     let (records_disks, reads_pax_sparse) =
         (state.version() >= DISKS_SINCE, state.version() >= PAX_SPARSE_SINCE);
+    let has_boot_helper = state.version() >= BOOT_HELPER_SINCE;
     // After a restore of the cluster, the same file brings back the bytes of an image that was accepted earlier.
     let is_recorded = state
         .images
@@ -84,27 +90,38 @@ pub(super) async fn inspect(
             }
             made => made.map_err(refused)?,
         };
-        if made.is_pax_sparse && !reads_pax_sparse && !is_recorded {
-            let _ = std::fs::remove_file(store.disk_path(&verified.stored().sha256));
-            let why =
-                "the disk is a sparse file in a PAX tar archive, which nodes of earlier releases misread";
-            let hint =
-                "unpack the archive and import the disk, or upgrade all nodes and run `holm cluster upgrade`";
-            return Err(Failure::new(Code::InvalidField, why).field("body").hint(hint));
-        }
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let disk = if made.converted {
             store.disk_path(&verified.stored().sha256)
         } else {
             verified.path().to_owned()
         };
+        if made.is_vm_archive && !is_recorded {
+            let opened = open_vm_archive(&disk);
+            if made.converted {
+                let _ = std::fs::remove_file(disk);
+            }
+            return opened.map(Inspection::Appliance).map_err(refused);
+        }
+        let too_new = [
+            (made.is_pax_sparse && !reads_pax_sparse, "a sparse file in a PAX tar archive"),
+            (made.disk.packed.contains(&Packing::Lzo) && !has_boot_helper, "compressed with lzo"),
+        ];
+        if let Some((_, what)) = too_new.into_iter().find(|(applies, _)| *applies && !is_recorded) {
+            let _ = std::fs::remove_file(disk);
+            let why = format!("the disk is {what}, which nodes of earlier releases misread");
+            let hint =
+                "unpack the archive and import the disk, or upgrade all nodes and run `holm cluster upgrade`";
+            return Err(Failure::new(Code::InvalidField, why).field("body").hint(hint));
+        }
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let os = guest_os(&disk, &names);
         let is_plain = made.disk.packed.is_empty();
         let kind = match made.disk.format {
             Format::Qcow2 if is_plain => ImageKind::Qcow2Disk,
             _ => ImageKind::RawDisk,
         };
-        let reasons = made.disk.doubt.iter().chain(&made.disk.boot_obstacles);
+        let no_helper = (made.disk.needs_boot_helper && !has_boot_helper).then_some(NO_HELPER_YET);
+        let reasons = made.disk.doubt.iter().chain(&made.disk.boot_obstacles).chain(&no_helper);
         let warnings = reasons
             .map(|why| format!("the disk may not boot: {why}"))
             .chain(made.unverified.clone())
@@ -119,7 +136,7 @@ pub(super) async fn inspect(
             verified,
             kind,
             disk,
-            properties: properties(os),
+            properties: properties(os, made.disk.iso, made.disk.needs_boot_helper && has_boot_helper),
             warnings,
         })))
     });
@@ -136,9 +153,14 @@ fn record(made: &PreparedDisk, sha256: &str) -> ImageDisk {
     }
 }
 
-/// Properties of the guest's system, under Glance's names.
-fn properties(os: GuestOs) -> BTreeMap<String, String> {
-    let found = [("os_distro", os.distribution), ("os_admin_user", os.admin_user)];
+/// Properties of the guest's system, under Glance's names if it has any.
+fn properties(os: GuestOs, iso: Option<Iso>, has_boot_helper: bool) -> BTreeMap<String, String> {
+    let found = [
+        ("os_distro", os.distribution),
+        ("os_admin_user", os.admin_user),
+        (image::ISO, iso.map(|iso| if iso == Iso::Uefi { image::ISO_UEFI } else { "other" }.to_owned())),
+        (image::BOOT_HELPER, has_boot_helper.then(|| true.to_string())),
+    ];
     found.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
 }
 
@@ -157,7 +179,7 @@ fn refused(refusal: Refusal) -> Failure {
         Refusal::NoSpace(_) => Failure::new(Code::StorageFull, refusal.to_string()),
         Refusal::Io { .. } => Failure::new(Code::Internal, chain(&refusal)),
         Refusal::Inconsistent { .. } => Failure::new(Code::InvalidField, refusal.to_string()).field("body").hint(
-            "only if you edited or shortened a whole image on purpose, add --allow-damaged (REST: `allow_damaged=true`)",
+            "only if you edited or shortened a whole image on purpose, add --allow-damaged to `holm image import` (REST: `allow_damaged=true`)",
         ),
         refusal => Failure::new(Code::InvalidField, refusal.to_string()).field("body"),
     }

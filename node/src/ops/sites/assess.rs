@@ -20,6 +20,8 @@ use super::{live, step};
 use crate::app::Shared;
 use crate::ops::{Basis, Intent, Project, Rehearsal, Result, perform, run_blocking};
 
+const ADOPTED_NAMES_MAX: usize = 20;
+
 /// The plan, and the file in its canonical form.
 pub async fn compare(
     state: &State,
@@ -122,12 +124,20 @@ pub async fn assess(
         obstacles.push(format!("the cluster could no longer lose any one node: {}", node_loss.join("; ")));
     }
     warnings.extend(changes.iter().filter(|it| it.action == Action::Keep).map(kept_edit));
+    if !adopted.is_empty() {
+        let more = if adopted.len() > ADOPTED_NAMES_MAX { ", and others" } else { "" };
+        let names = adopted[..adopted.len().min(ADOPTED_NAMES_MAX)].join(", ");
+        warnings.push(format!(
+            "site file {} adopts these existing records, so a later --prune can delete them: {names}{more}",
+            site.name
+        ));
+    }
     let project = project.name().to_owned();
     Ok(SitePlan {
         name: site.name,
         project,
         changes,
-        adopted,
+        adopted: adopted.len(),
         obstacles,
         node_loss,
         survives_node_loss_now,

@@ -1,5 +1,7 @@
 //! Creates one VM, or several in one entry of the log, on the nodes of this cluster or in its cells.
 
+use std::borrow::Cow;
+
 use holm_api::{Code, Consistency, CreateVm, Explanation, RefusedVm};
 use holm_model::access::AccessRole;
 use holm_model::reply::Outcome;
@@ -8,15 +10,15 @@ use holm_sched::ignored;
 use uuid::Uuid;
 
 use super::create_in_cell::{self, Destination, destination};
-use super::{create_here, guest, metadata, publish};
+use super::{create_here, guest, iso, metadata, publish};
 use crate::app::{App, Shared};
 use crate::ops::admission::{Admitted, perform_admitted};
 use crate::ops::placement::dry_run;
 use crate::ops::placement::explain_cells::explain_cell_vm;
 use crate::ops::placement::refusals::{none_created, refused_vm};
 use crate::ops::{
-    Accepted, Basis, Build, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, checked_name, perform,
-    replication, run_blocking,
+    Accepted, Basis, Build, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, checked_name, images,
+    perform, replication, run_blocking,
 };
 
 /// The result of a creation. At least one VM was created.
@@ -42,6 +44,7 @@ impl Batch {
         intent.refuse_if_match()?;
         let names = names(body)?;
         check(body)?;
+        iso::check(app, intent, body).await?;
         publish::check_override(&intent.caller, body.allow_reserved_ports)?;
         if body.networks.iter().flatten().any(|port| port.extra_addresses.iter().flatten().next().is_some()) {
             super::port_options::require_administrator(&intent.caller)?;
@@ -69,6 +72,11 @@ impl Batch {
 /// Creates the VMs of a request. Returns when their records are durable, and the VMs are in BUILD.
 pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Created> {
     let batch = Batch::of(app, intent, body).await?;
+    let mut body = Cow::Borrowed(body);
+    if body.iso.is_some() {
+        body.to_mut().image = Box::pin(images::blank::ensure(app, intent)).await?.to_string();
+    }
+    let body = &*body;
     let build = |state: &Model| batch.command(state, &intent.project, body);
     if batch.destination == Destination::Here {
         return admit(app, intent, body, &batch.names, &build).await;
@@ -81,6 +89,8 @@ pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Cr
 pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Snapshot, Explanation)> {
     let batch = Batch::of(app, intent, body).await?;
     let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
+    // A dry run imports no blank disk, so the installer takes its place.
+    let body = &CreateVm { image: body.iso.clone().unwrap_or_else(|| body.image.clone()), ..body.clone() };
     let command = batch.command(snapshot.state(), &intent.project, body)?;
     let (Batch { ids, names, destination }, actor) = (batch, intent.actor());
     let explanation = if destination == Destination::Here {
@@ -146,7 +156,7 @@ async fn admit(
         // A restored VM has its size and its logins from the backup.
         if body.restore.is_none() {
             warnings.extend(limits::odd_size(&vm.spec.size));
-            warnings.extend(guest::login_warning(state, vm));
+            warnings.extend(guest::login_warning(state, vm).filter(|_| vm.iso.is_none()));
         }
         warnings.extend(metadata::protection_warning(vm));
         warnings.extend(replication::disk_loss_warning(vm));

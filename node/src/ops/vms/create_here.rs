@@ -7,7 +7,7 @@ use holm_model::scheduling::Scheduling;
 use holm_model::vm::VmPolicies;
 use holm_model::{Command, State as Model, VmId};
 
-use super::guest;
+use super::{guest, iso};
 use crate::ops::placement::convert::{to_requirement, to_toleration};
 use crate::ops::{Basis, Failure, Project, Result, images, replication};
 
@@ -66,9 +66,11 @@ pub fn template(
             .ok_or_else(|| Failure::unknown_reference("volumes", Kind::Volume, name))
     };
     let boots = image("image", &body.image)?;
+    let iso =
+        body.iso.as_deref().map(|name| iso::find(state, known, name).map(|image| image.id)).transpose()?;
     Ok(command::CreateVm {
         size: guest::size(body, flavor, boots)?,
-        guest: guest::guest(state, known, body, boots)?,
+        guest: NewGuest { iso, ..guest::guest(state, known, body, boots)? },
         id,
         name: name.to_owned(),
         flavor: flavor.map(|flavor| flavor.id).unwrap_or_default(),
@@ -143,7 +145,7 @@ fn named(body: &CreateVm) -> impl Iterator<Item = (Kind, &str)> {
     let flavor = Some(&body.flavor).filter(|flavor| !flavor.is_empty());
     let vms = body.different_host.iter().chain(&body.same_host);
     let of = |kind: Kind| move |name| (kind, name);
-    let one = [&body.image].into_iter().chain(&body.kernel).map(of(Kind::Image));
+    let one = [&body.image].into_iter().chain(&body.kernel).chain(&body.iso).map(of(Kind::Image));
     let one = one.chain(flavor.map(of(Kind::Flavor))).chain(body.node.iter().map(of(Kind::Node)));
     let one = one.chain(body.group.iter().map(of(Kind::Group))).chain(networks.map(of(Kind::Network)));
     let many = vms.map(of(Kind::Vm)).chain(body.volumes.iter().map(of(Kind::Volume)));

@@ -28,6 +28,7 @@ pub fn destination(state: &State, body: &CreateVm) -> Result<Destination> {
     let Some(name) = &body.cell else {
         let names_records_of_here = body.node.is_some()
             || body.restore.is_some()
+            || body.iso.is_some()
             || body.group.is_some()
             || !body.different_host.is_empty()
             || !body.same_host.is_empty()

@@ -74,7 +74,14 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     let seed = GuestSeed { ssh_keys, user_data };
     let restore = body.restore.as_ref().map(|restore| Box::new(to_request(restore)));
     let metadata = super::metadata::of_new_vm(body);
-    Ok(NewGuest { ports, seed: Some(seed).filter(|seed| !seed.is_empty()), off: body.off, metadata, restore })
+    Ok(NewGuest {
+        iso: None,
+        ports,
+        seed: Some(seed).filter(|seed| !seed.is_empty()),
+        off: body.off,
+        metadata,
+        restore,
+    })
 }
 
 /// A warning if the user may be unable to log in to the guest.

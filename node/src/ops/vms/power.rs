@@ -16,13 +16,13 @@ pub async fn start(app: &Shared, intent: &Intent, name: &str) -> Result<Admitted
 }
 
 pub async fn stop(app: &Shared, intent: &Intent, name: &str, body: &StopVm) -> Result<Admitted> {
-    let stop = stop_mode("a forced stop", body.force, body.timeout_s)?;
+    let stop = stop_mode("a forced stop", body.force, body.timeout_s, usual_timeout_s(app, intent, name))?;
     refuse_stop_before_upgrade(&app.raft.state().state, intent, name)?;
     set_power(app, intent, name, WantPower::Off, false, stop).await
 }
 
 pub async fn reboot(app: &Shared, intent: &Intent, name: &str, body: &RebootVm) -> Result<Admitted> {
-    let stop = stop_mode("a hard reboot", body.hard, body.timeout_s)?;
+    let stop = stop_mode("a hard reboot", body.hard, body.timeout_s, usual_timeout_s(app, intent, name))?;
     set_power(app, intent, name, WantPower::On, true, stop).await
 }
 
@@ -45,15 +45,29 @@ fn refuse_stop_before_upgrade(state: &State, intent: &Intent, name: &str) -> Res
     }
 }
 
+/// The time that the guest gets to shut down if the request names none.
+pub(super) fn usual_timeout_s(app: &Shared, intent: &Intent, name: &str) -> u32 {
+    let state = &app.raft.state().state;
+    intent
+        .project
+        .find_vm(state, name)
+        .map_or(DEFAULT_STOP_TIMEOUT_S, |vm| holm_model::guests::stop_timeout_s(state, vm))
+}
+
 /// `immediate` names the variant of the action that does not wait for the guest.
-fn stop_mode(immediate: &str, is_immediate: bool, timeout_s: Option<u32>) -> Result<StopMode> {
+pub(super) fn stop_mode(
+    immediate: &str,
+    is_immediate: bool,
+    timeout_s: Option<u32>,
+    usual_s: u32,
+) -> Result<StopMode> {
     match (is_immediate, timeout_s) {
         (true, Some(_)) => Err(Failure::invalid("timeout_s", format!("cannot be combined with {immediate}"))),
         (true, None) => Ok(StopMode::Force),
         (false, timeout_s) => {
             let hint = format!("use {immediate} to power the VM off immediately");
             check_stop_timeout(timeout_s).map_err(|failure| failure.hint(hint))?;
-            Ok(StopMode::Graceful { timeout_s: timeout_s.unwrap_or(DEFAULT_STOP_TIMEOUT_S) })
+            Ok(StopMode::Graceful { timeout_s: timeout_s.unwrap_or(usual_s) })
         }
     }
 }

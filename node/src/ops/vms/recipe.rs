@@ -36,10 +36,11 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         user_data: user_data.filter(|_| !origin.skips_user_data),
     });
     let request = request(state, project, name, &spec, shown_ports(state, &ports), seed);
-    let left_out = match request.volumes.as_slice() {
+    let mut left_out = match request.volumes.as_slice() {
         [] => Vec::new(),
         names => vec![format!("the data on its shared volumes ({})", names.join(", "))],
     };
+    left_out.extend(vm.iso.map(|_| "its ISO".to_owned()));
     let volumes = state.local_volumes_of(vm).map(|(volume, disk)| BackupVolume {
         name: volume.name.clone(),
         serial: volume.serial(),
@@ -69,6 +70,8 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         images: images.map(described).collect(),
         disk_bytes: None,
         paused_ms: 0,
+        frozen: false,
+        freeze_problem: None,
         left_out,
         volumes,
         profile: Some(spec.profile),
@@ -150,6 +153,7 @@ fn request(
         memory_mib: Some(size.memory_mib),
         disk_gib: Some(size.disk_gib),
         image: image_name(image),
+        iso: None,
         kernel: kernel.as_ref().map(image_name),
         cmdline: cmdline.clone(),
         cell: None,

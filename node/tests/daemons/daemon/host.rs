@@ -26,6 +26,18 @@ impl Daemon {
         Self::three_configured(|_| {}, configure).await
     }
 
+    /// Three voters that power their hosts off, which counts as a reboot. `more` returns further settings for a node's name.
+    pub async fn three_with_power_off(more: impl Fn(&str) -> String) -> Vec<Self> {
+        let configure = |daemon: &Self| {
+            let (file, dir) = (daemon.data_dir().join("holmd.toml"), daemon.path().display());
+            let settings = fs::read_to_string(&file).expect("the node has settings");
+            let section =
+                format!("\n[shutdown]\nenabled = true\ncommand = ['sh', '-c', '{COMMAND}', '{dir}']\n");
+            fs::write(file, settings + &section + &more(&daemon.name)).expect("the settings can be written");
+        };
+        Self::three_configured(|_| {}, configure).await
+    }
+
     /// How often the daemon has run its reboot command.
     pub fn reboots(&self) -> usize {
         fs::read(self.path().join("reboots")).map_or(0, |lines| lines.len())

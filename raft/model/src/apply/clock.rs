@@ -68,6 +68,7 @@ impl Cx<'_> {
         self.state.backups = self.state.backups.iter().map(|(vm, at)| (*vm, now.min(*at))).collect();
         self.step_backup_clock(now, c.by_ms);
         self.step_fleet_clock(|at| moved(at, c.by_ms));
+        self.step_shutdown_clock(|at| moved(at, c.by_ms));
         if self.state.alerts.is_enabled() {
             self.state.alerts.enabled_at = moved(self.state.alerts.enabled_at, c.by_ms);
         }

@@ -131,6 +131,7 @@ impl Cx<'_> {
                 off: new.off,
                 metadata: metadata.clone(),
                 restore: None,
+                iso: None,
             },
             from_top: false,
         })?;

@@ -129,7 +129,10 @@ impl Cx<'_> {
             vm.recovery.stopped_for = None;
             if let Some(operation) = self.job_that_keeps_off(&vm) {
                 self.change_operation(operation).starts_vm = true;
-            } else if vm.power.want == WantPower::Off && vm.status != VmStatus::Deleting {
+            } else if vm.power.want == WantPower::Off
+                && vm.status != VmStatus::Deleting
+                && !self.starts_after_shutdown(vm.id)
+            {
                 vm.power.want = WantPower::On;
                 vm.power.run += 1;
                 vm.task_state = Some(TaskState::PoweringOn);

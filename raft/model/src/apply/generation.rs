@@ -62,6 +62,7 @@ pub fn begin_generation(
     }
     cx.tell(number, source, kept);
     cx.end_reboot_after_recovery();
+    cx.end_shutdown_after_recovery(is_complete);
     cx.mark_down(off);
     cx.fail_migrations_after_recovery();
     if !is_complete {

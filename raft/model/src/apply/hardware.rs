@@ -7,11 +7,11 @@ use crate::apply::context::Cx;
 use crate::apply::resize::growth;
 use crate::command::{ReportHardware, SetVmPower};
 use crate::records::vm::{
-    Claim, DEFAULT_STOP_TIMEOUT_S, Hardware, Obstacle, PendingHardware, StopMode, Vm, VmSpec, VmStatus,
-    WantPower,
+    Claim, Hardware, Obstacle, PendingHardware, StopMode, Vm, VmSpec, VmStatus, WantPower,
 };
 use crate::rules::actions::VmPhase;
 use crate::rules::feasible::claim_of;
+use crate::rules::guests::stop_timeout_s;
 use crate::values::id::VolumeId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -88,7 +88,7 @@ impl Cx<'_> {
         let id = vm.id;
         self.put_vm(vm);
         if restarts {
-            let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
+            let stop = StopMode::Graceful { timeout_s: stop_timeout_s(self.state, &self.state.vms[&id]) };
             let reboot = SetVmPower {
                 vm: id,
                 want: WantPower::On,

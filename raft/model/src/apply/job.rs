@@ -4,7 +4,8 @@ use crate::apply::context::Cx;
 use crate::command::{DeleteVm, FinishJob};
 use crate::records::disk_snapshot::TakeSnapshot;
 use crate::records::operation::{CloneDisks, Job, JobResult, Operation, OperationResult, RestoreDisks, Work};
-use crate::records::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, TaskState, Vm, WantPower};
+use crate::records::vm::{StopMode, TaskState, Vm, WantPower};
+use crate::rules::guests::stop_timeout_s;
 use crate::values::id::OperationId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -30,7 +31,7 @@ impl Cx<'_> {
         vm.power.want = WantPower::Off;
         vm.recovery.next_restart_at = None;
         if vm.claim.is_some() {
-            vm.power.stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
+            vm.power.stop = StopMode::Graceful { timeout_s: stop_timeout_s(self.state, vm) };
             vm.task_state = Some(TaskState::PoweringOff);
             self.event(Kind::Vm, vm.id, &vm.name, "stopping", "");
         }
@@ -72,7 +73,11 @@ impl Cx<'_> {
         let mut vm = self.target_vm(operation);
         let is_useless = !result.may_have_succeeded() && operation.job().is_some_and(Job::creates_vm);
         self.end_operation(&mut vm, result);
-        if operation.starts_vm && !is_useless && vm.power.want == WantPower::Off {
+        if operation.starts_vm
+            && !is_useless
+            && vm.power.want == WantPower::Off
+            && !self.starts_after_shutdown(vm.id)
+        {
             (vm.power.want, vm.power.run) = (WantPower::On, vm.power.run + 1);
             vm.task_state = Some(TaskState::PoweringOn);
             self.event(Kind::Vm, vm.id, &vm.name, "starting", "");

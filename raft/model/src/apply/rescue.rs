@@ -2,8 +2,9 @@
 
 use crate::apply::context::{Cx, check_expected, wrong_state};
 use crate::command::SetVmRescue;
-use crate::records::vm::{DEFAULT_STOP_TIMEOUT_S, Rescue, StopMode, TaskState, Vm, WantPower};
+use crate::records::vm::{Rescue, StopMode, TaskState, Vm, WantPower};
 use crate::rules::actions::VmAction;
+use crate::rules::guests::stop_timeout_s;
 use crate::values::codes;
 use crate::values::id::{ImageId, NodeId, Revision};
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -59,11 +60,12 @@ impl Cx<'_> {
 
     /// Reboots a VM that is on, and starts one that is off.
     fn boot_again(&mut self, vm: &mut Vm, admitted: Option<Revision>) -> Result<(), Reason> {
+        self.check_not_shut_down()?;
         if vm.power.want == WantPower::Off {
             return self.power_on(vm, admitted).map(drop);
         }
         vm.power.run += 1;
-        vm.power.stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
+        vm.power.stop = StopMode::Graceful { timeout_s: stop_timeout_s(self.state, vm) };
         vm.task_state = Some(TaskState::Rebooting);
         vm.recovery.next_restart_at = None;
         Ok(())

@@ -17,6 +17,7 @@ use crate::values::reply::{Kind, Outcome, Reason};
 impl Cx<'_> {
     pub(super) fn begin_reboot(&mut self, c: &BeginReboot) -> Result<Outcome, Reason> {
         check_options(c.options)?;
+        self.check_not_shut_down()?;
         if c.nodes.is_empty() {
             return Err(invalid("nodes", codes::empty()));
         }
@@ -51,6 +52,7 @@ impl Cx<'_> {
 
     pub(super) fn resume_reboot(&mut self, c: &ResumeReboot) -> Result<Outcome, Reason> {
         check_options(c.options)?;
+        self.check_not_shut_down()?;
         let mut run =
             self.reboot_that_began(c.run).ok_or_else(|| wrong_state(codes::reboot_not_stopped()))?;
         match run.end.take().map(|end| end.result) {

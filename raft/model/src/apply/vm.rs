@@ -51,6 +51,11 @@ impl Cx<'_> {
         restore.as_deref().map(check_request).transpose()?;
         let metadata = if self.knows(7) { guest.metadata } else { VmMetadata::default() };
         metadata.check()?;
+        let iso = guest.iso.filter(|_| self.knows(8));
+        iso.map(|iso| self.image(iso)).transpose()?;
+        if !guest.off && restore.is_none() {
+            self.check_not_shut_down()?;
+        }
         self.check_quota(&usage)?;
         if !c.from_top {
             self.check_lent(&usage)?;
@@ -89,6 +94,7 @@ impl Cx<'_> {
             destination: None,
             handed_over: None,
             rescue: None,
+            iso,
             mirror: None,
             unconfirmed: None,
             has_failed_rebuild: false,
@@ -235,6 +241,7 @@ impl Cx<'_> {
         }
         if c.want == WantPower::On {
             self.check_has_restored_data(&vm)?;
+            self.check_not_shut_down()?;
         }
         vm.has_failed_rebuild = false;
         let what = match (c.want, c.reboot) {
@@ -369,7 +376,7 @@ fn power_cycle(vm: &mut Vm, stop: StopMode) -> Result<&'static str, Reason> {
     Ok("rebooting")
 }
 
-fn power_off(vm: &mut Vm, stop: StopMode) -> Result<&'static str, Reason> {
+pub(super) fn power_off(vm: &mut Vm, stop: StopMode) -> Result<&'static str, Reason> {
     if vm.claim.is_none() {
         return Err(wrong_state(codes::stop_of_unplaced_vm(&vm.name)));
     }

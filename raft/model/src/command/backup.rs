@@ -127,7 +127,7 @@ pub enum BackupReport {
 pub enum TurnEnd {
     Saved {
         snapshot: Digest,
-        content: Content,
+        content: Box<Content>,
     },
     /// The VM has nothing to save, or cannot be saved by design.
     Skipped(String),

@@ -170,6 +170,8 @@ impl Command {
             Self::AcceptStorage(_) => "AcceptStorage",
             Self::ChangeBackups(_) => "ChangeBackups",
             Self::ChangeFleet(_) => "ChangeFleet",
+            Self::EjectIso(_) => "EjectIso",
+            Self::ChangeShutdown(_) => "ChangeShutdown",
         }
     }
 }

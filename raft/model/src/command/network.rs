@@ -75,6 +75,9 @@ pub struct NewGuest {
     /// Creates the VM off, with this restore begun.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<Box<RestoreRequest>>,
+    /// An installer that the VM boots while its root disk has no system.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub iso: Option<crate::values::id::ImageId>,
 }
 
 impl NewGuest {

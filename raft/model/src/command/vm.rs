@@ -340,3 +340,12 @@ pub struct ResetVmState {
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
+
+/// Removes a VM's installer, and restarts the VM if it is on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EjectIso {
+    pub vm: VmId,
+    pub stop: StopMode,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected: Option<Revision>,
+}

@@ -44,6 +44,7 @@ pub enum AlertKind {
     BackupFailed,
     BackupCheckFailed,
     DrillFailed,
+    OnBattery,
 }
 
 impl AlertKind {
@@ -64,6 +65,7 @@ impl AlertKind {
             Self::BackupFailed => "backup-failed",
             Self::BackupCheckFailed => "backup-check-failed",
             Self::DrillFailed => "drill-failed",
+            Self::OnBattery => "on-battery",
         }
     }
 }

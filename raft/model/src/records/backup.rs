@@ -73,6 +73,12 @@ pub struct Content {
     pub chunk_bytes: BTreeMap<DiskId, u32>,
     /// The parts that the backup does not include.
     pub left_out: Vec<String>,
+    /// Whether the guest's agent had frozen its file systems.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_frozen: bool,
+    /// Why a guest with an agent was not frozen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub freeze_problem: Option<String>,
 }
 
 /// A VM as it was named in a backup.

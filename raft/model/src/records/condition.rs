@@ -19,6 +19,8 @@ pub const DISK_HUNG: &str = "DiskHung";
 pub const STORAGE_UNRECOGNISED: &str = "StorageUnrecognised";
 /// The node is to run real VMs, and its hypervisor cannot.
 pub const KVM_MISSING: &str = "KvmMissing";
+/// The node's UPS has no mains power.
+pub const ON_BATTERY: &str = "OnBattery";
 /// Two hosts report as this node. Found by the cluster.
 pub const IDENTITY_CLONED: &str = "IdentityCloned";
 /// Claims on the node exceed its inventory. Found by the cluster.

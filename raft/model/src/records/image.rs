@@ -20,6 +20,17 @@ pub const PROTECTED: &str = "holm:protected";
 /// The property that is `true` if the image contains the disk of a VM. Only operators may download such an image.
 pub const FROM_VM: &str = "holm:from_vm";
 
+/// The property that is `true` if the VMs of the image get the boot helper.
+pub const BOOT_HELPER: &str = "holm:boot_helper";
+/// The property of a CD or DVD image. It is [`ISO_UEFI`] if a VM can boot it.
+pub const ISO: &str = "holm:iso";
+pub const ISO_UEFI: &str = "uefi";
+/// OpenStack's property that is `windows` for a Windows guest.
+pub const OS_TYPE: &str = "os_type";
+/// The property that is `true` if the guest runs `qemu-guest-agent` on vsock. OpenStack's `hw_qemu_guest_agent` means a serial port,
+/// and existing VMs may have it.
+pub const GUEST_AGENT: &str = "holm:guest_agent";
+
 /// An image whose file has not arrived. It reserves the id and the name, and no VM can use it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueuedImage {

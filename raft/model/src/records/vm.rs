@@ -37,7 +37,9 @@ use crate::records::migration_facts::KeptWidth;
 use crate::records::mirror::Mirror;
 use crate::values::codes;
 use crate::values::defaults::is_default;
-use crate::values::id::{DiskId, Epoch, GroupId, NodeId, OperationId, Revision, Timestamp, VmId, VolumeId};
+use crate::values::id::{
+    DiskId, Epoch, GroupId, ImageId, NodeId, OperationId, Revision, Timestamp, VmId, VolumeId,
+};
 use crate::values::message::Message;
 use crate::values::resources::Resources;
 
@@ -125,6 +127,9 @@ pub struct Vm {
     pub clone_of: Option<VmId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rescue: Option<Rescue>,
+    /// The installer that the VM has until it is ejected. Always `None` before cluster version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub iso: Option<ImageId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Box<Mirror>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -379,6 +384,10 @@ pub struct Claim {
 pub const VMM_OVERHEAD_MIB: u64 = 16;
 /// Time that a guest has to answer the power button before it is powered off, unless the user gives another.
 pub const DEFAULT_STOP_TIMEOUT_S: u32 = 60;
+/// The same for Windows, which may install updates when it shuts down.
+pub const WINDOWS_STOP_TIMEOUT_S: u32 = 300;
+/// A VM with this tag gets the device for a guest agent at its next start.
+pub const GUEST_AGENT_TAG: &str = "guest-agent";
 /// A VM that failed to build on this many hosts goes to ERROR, or pauses if it failed over; Nova's `max_attempts`.
 pub const MAX_BUILD_HOSTS: usize = 3;
 /// A VM that its policy restarted [`RESTARTS_MAX`] times within this long is in a crash loop.

@@ -44,6 +44,8 @@ pub enum Requirement {
     NodeDown,
     InCell,
     InRescue,
+    /// The VM has no installer.
+    NoIso,
     /// Every volume that is made from an image has its data.
     VolumesFilled,
     /// No clone is copying the VM's disks.
@@ -96,6 +98,7 @@ impl Requirement {
             Self::StorageRecognised => unrecognised_storage(state, vm).is_none(),
             Self::DisksMatch => obstacle_to_copy(state, vm).is_none(),
             Self::InCell => state.top.is_some(),
+            Self::NoIso => vm.iso.is_none(),
             Self::InRescue => VmPhase::additional(state, vm).any(|phase| phase == VmPhase::Rescued),
         }
     }
@@ -117,6 +120,7 @@ impl Requirement {
             Self::DisksMatch => obstacle_to_copy(state, vm).unwrap_or_default(),
             Self::InCell => codes::vm_not_in_a_cell(&name),
             Self::InRescue => codes::vm_not_rescued(&name),
+            Self::NoIso => codes::vm_has_iso(&name),
         }
     }
 }

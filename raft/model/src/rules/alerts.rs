@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::records::alert::{AlertKey, AlertKind, NO_BACKUP_TAG, Subject};
 use crate::records::cell::Cell;
+use crate::records::condition::ON_BATTERY;
 use crate::records::node::Node;
+use crate::records::shutdown::ShutdownPhase;
 use crate::records::vm::{Vm, VmStatus};
 use crate::rules::backup_alerts;
 use crate::rules::disk_faults::{missing_besides_vms, missing_disk, obstacle_to_copy};
@@ -20,8 +22,13 @@ pub const PLANNED_WORK_MS: u64 = 3_600_000;
 /// How far below the threshold the use of a disk must fall to resolve its alert.
 const DISK_MARGIN_PERCENT: u8 = 2;
 
-const NODE_KINDS: [AlertKind; 4] =
-    [AlertKind::DiskMissing, AlertKind::NodeDown, AlertKind::NodeUnusable, AlertKind::DiskFilling];
+const NODE_KINDS: [AlertKind; 5] = [
+    AlertKind::DiskMissing,
+    AlertKind::NodeDown,
+    AlertKind::NodeUnusable,
+    AlertKind::DiskFilling,
+    AlertKind::OnBattery,
+];
 const VM_KINDS: [AlertKind; 5] = [
     AlertKind::DiskMissing,
     AlertKind::SnapshotsFailing,
@@ -71,12 +78,19 @@ fn of_node(state: &State, readings: &Readings, kind: AlertKind, node: &Node) -> 
     match kind {
         AlertKind::NodeDown if node.up => Verdict::Clear,
         AlertKind::NodeDown if has_planned_work(node, readings.now) => Verdict::Undecided,
+        AlertKind::NodeDown if is_powering_off(state) => Verdict::Undecided,
         AlertKind::NodeDown => Verdict::Problem(codes::alert_node_down(&node.name)),
         _ if !node.up => Verdict::Undecided,
         AlertKind::NodeUnusable => match node.refusing_condition() {
             Some((_, it)) => Verdict::Problem(codes::alert_node_unusable(&node.name, &it.message)),
             None => Verdict::Clear,
         },
+        AlertKind::OnBattery if state.version() >= 7 => {
+            match node.conditions().find(|(name, _)| *name == ON_BATTERY) {
+                Some((_, it)) => Verdict::Problem(codes::alert_on_battery(&node.name, &it.message)),
+                None => Verdict::Clear,
+            }
+        }
         AlertKind::DiskFilling => of_disk(state, readings, node),
         AlertKind::DiskMissing if state.has_trash() => {
             missing_besides_vms(state, node.id).next().map_or(Verdict::Clear, Verdict::Problem)
@@ -174,6 +188,10 @@ fn needs_backup(state: &State, vm: &Vm) -> bool {
     state.alerts.policy.backup_max_age_s > 0 && !vm.metadata.tags.contains(NO_BACKUP_TAG)
 }
 
+fn is_powering_off(state: &State) -> bool {
+    state.shutdown.as_ref().is_some_and(|it| it.phase == ShutdownPhase::Off && it.powers_off)
+}
+
 fn has_planned_work(node: &Node, now: Timestamp) -> bool {
     let began =
         node.maintenance.iter().map(|work| work.since).chain(node.drain.map(|drain| drain.since)).max();
@@ -196,6 +214,7 @@ pub fn recovery(state: &State, (kind, subject): AlertKey) -> Message {
                 codes::alert_disk_has_space(&node.name, &state.alerts.policy.disk_percent)
             }
             (Some(node), AlertKind::DiskMissing) => codes::alert_no_disk_missing(&node.name),
+            (Some(node), AlertKind::OnBattery) => codes::alert_power_back(&node.name),
             (Some(node), _) => codes::alert_node_usable(&node.name),
         },
         Subject::Cell(cell) => match state.cells.cells.get(&cell) {

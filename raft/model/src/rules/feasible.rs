@@ -10,6 +10,7 @@ use crate::records::group::{GroupPolicy, ServerGroup};
 use crate::records::host_devices::HeldDevices;
 use crate::records::node::Node;
 pub use crate::records::node_status::{compute_status, has_status};
+use crate::records::shutdown::ShutdownPhase;
 use crate::records::vm::{MAX_BUILD_HOSTS, VMM_OVERHEAD_MIB, Vm, VmSpec, VmStatus};
 use crate::rules::device_choice::{all_of, choose_cpus, choose_devices};
 use crate::rules::required_node::required_node;
@@ -92,6 +93,13 @@ pub fn may_be_fenced(state: &State, node: &Node) -> Result<(), Refusal> {
     }
     if state.freeze.is_some() {
         return Err(codes::cluster_frozen());
+    }
+    // While VMs are being stopped, a fence moves those that are already off to their other copy, which can then start alone.
+    if state
+        .holding_shutdown()
+        .is_some_and(|it| it.phase == ShutdownPhase::Off || state.vms_on(node.id).any(Vm::is_on))
+    {
+        return Err(codes::cluster_shut_down());
     }
     if state.nodes.len() < FAILOVER_NODES_MIN {
         return Err(codes::fencing_needs_nodes(&FAILOVER_NODES_MIN));

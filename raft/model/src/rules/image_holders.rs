@@ -41,6 +41,7 @@ pub fn needed_on(state: &State, node: NodeId) -> BTreeSet<ImageId> {
             && (vm.spec.policies.disk_loss == DiskLoss::Recreate || vm.spec.size.disk_gib == 0);
         if is_here || may_fail_over {
             needed.insert(vm.spec.image);
+            needed.extend(vm.iso);
         }
         if is_here && (vm.rescue.is_some() || vm.operation.is_some()) {
             needed.extend(state.images.keys().filter(|id| state.needs_other_image(vm, **id)));
@@ -62,7 +63,7 @@ pub fn in_use(state: &State) -> BTreeSet<ImageId> {
     let of_vms = state
         .vms
         .values()
-        .flat_map(|vm| [Some(vm.spec.image), vm.spec.kernel, vm.rescue.map(|it| it.image)])
+        .flat_map(|vm| [Some(vm.spec.image), vm.spec.kernel, vm.iso, vm.rescue.map(|it| it.image)])
         .flatten();
     let of_snapshots = state.snapshots.values().map(|snapshot| snapshot.image);
     let of_volumes = state.volumes.values().filter_map(|volume| volume.file.image);

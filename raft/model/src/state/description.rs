@@ -24,6 +24,7 @@ impl State {
             fault: _,
             observed: _,
             rescue: _,
+            iso: _,
             has_failed_rebuild: _,
             kept_width: _,
             // The placement and the disks.

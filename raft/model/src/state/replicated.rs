@@ -25,6 +25,7 @@ use crate::records::port::Port;
 use crate::records::project::Project;
 use crate::records::rolling_reboot::RollingReboot;
 use crate::records::security_group::SecurityGroup;
+use crate::records::shutdown::Shutdown;
 use crate::records::trash::TrashItem;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
@@ -144,6 +145,9 @@ pub struct State {
     /// The latest rolling reboot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reboot: Option<Shared<RollingReboot>>,
+    /// The latest shutdown of the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shutdown: Option<Shared<Shutdown>>,
     /// Projects by name; `default` only once it has a description.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub projects: OrdMap<String, Project>,

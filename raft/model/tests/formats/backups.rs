@@ -67,6 +67,8 @@ fn backup() -> Backup {
         uploaded_bytes: 1,
         chunk_bytes: [(vm().into(), 65_536)].into(),
         left_out: vec!["a shared volume".into()],
+        is_frozen: false,
+        freeze_problem: None,
     };
     Backup { id: ID, repository: REPOSITORY, sequence: 0, content, damage: Some("a pack is missing".into()) }
 }
@@ -92,7 +94,7 @@ fn changes() -> Vec<BackupChange> {
         summary: text(),
     };
     let ends = [
-        TurnEnd::Saved { snapshot: ID, content: backup().content },
+        TurnEnd::Saved { snapshot: ID, content: backup().content.into() },
         TurnEnd::Skipped(text()),
         TurnEnd::Deferred,
         TurnEnd::Yielded,
@@ -160,6 +162,18 @@ fn every_change_needs_version_7_and_is_written_unchanged() {
         Command::ReportCell(ReportCell {
             summary: Some(CellSummary { backups, ..Default::default() }),
             ..report
+        }),
+        command(BackupChange::ReportTurn {
+            operation: OPERATION,
+            sequence: 1,
+            report: BackupReport::End(TurnEnd::Saved {
+                snapshot: ID,
+                content: Box::new(Content {
+                    is_frozen: true,
+                    freeze_problem: Some("no reply".into()),
+                    ..backup().content
+                }),
+            }),
         }),
     ];
     for (number, command) in changes().into_iter().map(command).chain(additions).enumerate() {

@@ -13,6 +13,7 @@ mod fields;
 mod fleet;
 mod full;
 mod history;
+mod iso;
 mod jobs;
 mod members;
 mod messages;
@@ -28,6 +29,7 @@ mod rolling_reboot;
 mod rotation;
 mod samples;
 mod security_groups;
+mod shutdown;
 mod trash;
 mod trouble;
 mod version;
@@ -185,6 +187,8 @@ fn snapshots_are_read_and_written_unchanged() {
         trash::commands(),
         backups::commands(),
         fleet::commands(),
+        shutdown::commands(),
+        iso::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

@@ -146,6 +146,8 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::trash::commands());
     samples.extend(super::backups::commands());
     samples.extend(super::fleet::commands());
+    samples.extend(super::shutdown::commands());
+    samples.extend(super::iso::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -159,6 +161,8 @@ pub fn samples() -> Vec<Command> {
             Command::InitCluster(_)
             | Command::ChangeBackups(_)
             | Command::ChangeFleet(_)
+            | Command::ChangeShutdown(_)
+            | Command::EjectIso(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)
             | Command::RestoreTrash(_)

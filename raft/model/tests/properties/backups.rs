@@ -69,7 +69,7 @@ fn success(run: &Run, n: u64) -> TurnEnd {
                 save.pending[0].vm.map(|id| SavedVm { id, name: "vm".into(), project: "default".into() });
             let content =
                 Content { vm, schedule: run.schedule.clone(), date: save.date, ..Content::default() };
-            TurnEnd::Saved { snapshot: digest(n), content }
+            TurnEnd::Saved { snapshot: digest(n), content: content.into() }
         }
         Task::Check { .. } => TurnEnd::Checked(Checked {
             cursor: None,

@@ -455,7 +455,14 @@ fn guest(vm: u8) -> NewGuest {
         let volumes = vec![vm::RestoredVolume { name, serial, size_gib: 2, packed_bytes: 9, sha256 }];
         Box::new(vm::RestoreRequest { volumes, ..restore_request(true) })
     });
-    NewGuest { ports, seed: None, off: vm.is_multiple_of(5), restore, metadata: Default::default() }
+    NewGuest {
+        ports,
+        seed: None,
+        off: vm.is_multiple_of(5),
+        restore,
+        metadata: Default::default(),
+        iso: None,
+    }
 }
 pub fn restore_request(has_disk: bool) -> vm::RestoreRequest {
     vm::RestoreRequest {

@@ -29,7 +29,7 @@ fn has_restic(test: &str) -> bool {
     let help = Command::new("restic").args(["restore", "--help"]).output();
     let is_usable = help.is_ok_and(|help| String::from_utf8_lossy(&help.stdout).contains("--sparse"));
     if !is_usable {
-        writeln!(std::io::stderr(), "SKIPPED: {test}: there is no restic 0.15 or later").unwrap();
+        drop(writeln!(std::io::stderr(), "SKIPPED: {test}: there is no restic 0.15 or later"));
     }
     is_usable
 }

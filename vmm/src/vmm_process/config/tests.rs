@@ -31,6 +31,7 @@ pub fn spec(boot: Boot) -> StartSpec {
         start_order: 0,
         again: false,
         keeps_root_disk: false,
+        extras: Default::default(),
         is_replicated: false,
     }
 }

@@ -33,6 +33,7 @@ fn clusters_are_printed_in_all_formats() {
         matched_index,
     };
     let cluster = Cluster {
+        shutdown: None,
         id: id(1),
         name: "river".into(),
         created_at: at("08:00:00"),

@@ -102,6 +102,8 @@ impl Source {
         record.disk_bytes = sizes[0];
         record.vm.disk_gib = record.vm.disk_gib.max(record.disk_bytes.map(gib));
         record.paused_ms = u64::try_from(captured.paused.as_millis()).unwrap_or(u64::MAX);
+        record.frozen = captured.freeze == Some(Ok(()));
+        record.freeze_problem = captured.freeze.clone().and_then(|freeze| freeze.err());
         Ok(captured)
     }
 }

@@ -4,7 +4,7 @@ use super::Condition::{
     self, Booted, CanRetry, InError, Off, On, StartsAfterDrain, StartsAfterJob, StartsAfterMigration,
 };
 use super::Requirement::{
-    self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoUnfinishedClone, NodeDown,
+    self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoIso, NoUnfinishedClone, NodeDown,
     StorageRecognised, Unprotected, VolumesFilled,
 };
 use super::VmPhase::{
@@ -166,7 +166,7 @@ pub const TABLE: &[Row] = &[
         name: "move",
         phases: &[Building, Starting, Running, Paused, Stopping, Stopped, Failed, Leaving],
         conditional: &[],
-        requires: &[InCell, NoUnfinishedClone, DisksMatch],
+        requires: &[InCell, NoIso, NoUnfinishedClone, DisksMatch],
     },
     Row {
         action: VmAction::Evacuate,
@@ -260,6 +260,6 @@ pub const TABLE: &[Row] = &[
         name: "migrate",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[VolumesFilled, NoUnfinishedClone, DisksMatch],
+        requires: &[VolumesFilled, NoIso, NoUnfinishedClone, DisksMatch],
     },
 ];

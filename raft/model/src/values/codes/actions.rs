@@ -8,6 +8,8 @@ codes! {
     next_explain(vm);
     next_show(vm);
     vm_not_rescued(vm);
+    vm_has_iso(vm);
+    vm_has_no_iso(vm);
     vm_not_in_a_cell(vm);
     vm_protected(vm);
     node_has_protected_vm(node, vm);

@@ -1,5 +1,9 @@
 //! Every format, plain and packed, gives the disk that `qemu-img` reads in it; damage is refused.
 
+mod boot;
+mod vma;
+mod vma_writer;
+
 use std::fs::File;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};

@@ -1,0 +1,15 @@
+//! The arguments of `holm support-bundle`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+#[derive(Debug, Args)]
+pub struct SupportBundle {
+    /// The archive to write, which must not exist [default: holm-support-CLUSTER-TIME.tar.gz].
+    #[arg(value_name = "FILE")]
+    pub file: Option<PathBuf>,
+    /// On a top, collect from this cell instead.
+    #[arg(long)]
+    pub cell: Option<String>,
+}

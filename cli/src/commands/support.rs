@@ -1,0 +1,94 @@
+//! `holm support-bundle`: writes the files that a node has collected into one archive.
+
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use holm_api::support::{SupportBundle, SupportBundleQuery};
+use serde::Serialize;
+
+use crate::args::support;
+use crate::client::path;
+use crate::commands::Context;
+use crate::error::Error;
+use crate::output::text::{self, Now};
+use crate::output::{self, Record};
+use crate::progress::Progress;
+
+#[derive(Serialize)]
+struct Written {
+    file: String,
+    size_bytes: u64,
+    /// The parts that could not be collected.
+    missing: Vec<String>,
+}
+
+impl Record for Written {
+    const COLUMNS: &'static [&'static str] = &["FILE", "SIZE"];
+
+    fn name(&self) -> String {
+        self.file.clone()
+    }
+
+    fn row(&self, _: Now) -> Vec<String> {
+        vec![self.name(), text::bytes(self.size_bytes)]
+    }
+
+    fn detail(&self, now: Now) -> String {
+        self.row(now).join("  ") + "\n"
+    }
+}
+
+pub async fn run(cx: &Context, typed: support::SupportBundle) -> Result<(), Error> {
+    let progress = Progress::new();
+    progress.step("collecting from all nodes");
+    let target = path::with_query("/v1/support-bundle", &SupportBundleQuery { cell: typed.cell }, &[]);
+    let bundle: SupportBundle = cx.client.for_store().get(&target).await?;
+    drop(progress);
+    let time: String = bundle.collected_at.0.chars().take(19).filter(char::is_ascii_alphanumeric).collect();
+    let folder = format!("holm-support-{}-{time}", bundle.cluster.replace('/', "-"));
+    let file = typed.file.unwrap_or_else(|| format!("{folder}.tar.gz").into());
+    let size_bytes = write(&file, &folder, &bundle).map_err(|error| Error::Failed {
+        detail: format!("cannot write {}: {error}", file.display()),
+        hint: Some("name another file, as in `holm support-bundle /tmp/support.tar.gz`".to_owned()),
+    })?;
+    let written = Written { file: file.display().to_string(), size_bytes, missing: bundle.missing };
+    output::warn(&written.missing.iter().map(|part| format!("the bundle lacks {part}")).collect::<Vec<_>>());
+    let sentence = format!(
+        "wrote {} ({}). It has no secrets, but it has names and addresses",
+        written.file,
+        text::bytes(size_bytes)
+    );
+    cx.output.done(&written, &sentence)
+}
+
+/// Returns the size of the archive.
+fn write(file: &Path, folder: &str, bundle: &SupportBundle) -> io::Result<u64> {
+    let SupportBundle { cluster, collected_by, collected_at, files, missing } = bundle;
+    let mut summary = format!(
+        "Cluster {cluster}, collected by {collected_by} at {collected_at} with holm {}\n",
+        env!("CARGO_PKG_VERSION")
+    );
+    summary.extend(missing.iter().map(|part| format!("Missing: {part}\n")));
+    let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));
+    for (name, content) in
+        files.iter().map(|(name, content)| (name.as_str(), content)).chain([("README.txt", &summary)])
+    {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(content.len() as u64);
+        header.set_mode(0o644);
+        header.set_mtime(text::unix_ms(collected_at).unwrap_or(0).unsigned_abs() / 1000);
+        // This refuses a path with `..`.
+        archive.append_data(&mut header, format!("{folder}/{name}"), content.as_bytes())?;
+    }
+    let bytes = archive.into_inner()?.finish()?;
+    let mut target = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file)?;
+    target
+        .write_all(&bytes)
+        .and_then(|()| target.sync_all())
+        .inspect_err(|_| drop(std::fs::remove_file(file)))?;
+    Ok(bytes.len() as u64)
+}

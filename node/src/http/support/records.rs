@@ -1,0 +1,94 @@
+//! The files of a support bundle that describe the whole cluster.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use axum::extract::State;
+use holm_model::event::Since;
+use holm_wording::Worded;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use crate::app::Shared;
+use crate::http::check::{self, records::observe};
+use crate::http::cluster::members;
+use crate::ops::{self, Result, run_blocking, timestamp};
+
+/// The fields of a VM that hold none of its user's own text, except names.
+const VM_FIELDS: &str = "id name project status task_state phase node node_up cell epoch flavor pending image iso volumes disks ports \
+     availability availability_in_force copies replication last_backup_at restart_policy start_order recovery operation migration power \
+     run fault observed excluded refusals created_at updated_at";
+
+/// Returns the files, and the parts that are missing.
+pub async fn collect(app: &Shared) -> (BTreeMap<String, String>, Vec<String>) {
+    let (mut files, mut missing) = (BTreeMap::new(), Vec::new());
+    let published = app.raft.state();
+    let (report, cluster) =
+        tokio::join!(check::check(State(app.clone())), members::cluster(app, &published.state));
+    let app = app.clone();
+    let parts = [
+        ("the check", report.map(|report| vec![("check.json", json(&report.0))])),
+        ("the members", cluster.map(|cluster| vec![("cluster.json", json(&cluster))])),
+        (
+            "the records",
+            run_blocking(move || records(&app, &published.state)).await.and_then(|records| records),
+        ),
+    ];
+    for (what, part) in parts {
+        match part {
+            Ok(part) => files.extend(part.into_iter().map(|(name, text)| (name.to_owned(), text))),
+            Err(failure) => missing.push(format!("{what}: {}", failure.detail)),
+        }
+    }
+    (files, missing)
+}
+
+fn records(app: &Shared, state: &holm_model::State) -> Result<Vec<(&'static str, String)>> {
+    let observed = observe(app, state)?;
+    let allowed = |vm: &holm_api::Vm| -> Map<String, Value> {
+        let vm = serde_json::to_value(vm).expect("a VM is plain data");
+        VM_FIELDS
+            .split_whitespace()
+            .filter_map(|field| Some((field.to_owned(), vm.get(field)?.clone())))
+            .collect()
+    };
+    let mut alerts = String::new();
+    for alert in state.alerts.resolved.iter().map(|alert| &**alert).chain(state.alerts.firing.values()) {
+        let end = alert
+            .resolution
+            .as_ref()
+            .map_or("firing".to_owned(), |end| format!("until {}", timestamp(end.at)));
+        let _ = writeln!(
+            alerts,
+            "{} {} ({end}) {}",
+            timestamp(alert.since),
+            alert.kind.as_str(),
+            alert.message.worded()
+        );
+    }
+    let mut events = String::new();
+    if let Since::Events(all) = state.events.since(state.events.oldest()) {
+        for it in all {
+            let (at, message) = (timestamp(it.at), it.message.worded());
+            let _ = writeln!(
+                events,
+                "{at} {} {:?} {} {} by {}: {message}",
+                it.revision, it.kind, it.name, it.what, it.actor
+            );
+        }
+    }
+    let mut files = vec![
+        ("nodes.json", json(&observed.nodes)),
+        ("cells.json", json(&observed.cells)),
+        ("policy.json", json(&observed.policy)),
+        ("vms.json", json(&observed.vms.iter().map(allowed).collect::<Vec<_>>())),
+        ("alerts.log", alerts),
+        ("events.log", events),
+    ];
+    files.extend(ops::shutdown::shown(state).ok().map(|shutdown| ("shutdown.json", json(&shutdown))));
+    Ok(files)
+}
+
+fn json(value: &impl Serialize) -> String {
+    serde_json::to_string_pretty(value).expect("a record is plain data") + "\n"
+}

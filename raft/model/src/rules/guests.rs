@@ -1,0 +1,43 @@
+//! The properties of a guest that follow from its image and its tags.
+
+use std::collections::BTreeMap;
+
+use crate::records::image::{BOOT_HELPER, GUEST_AGENT, OS_TYPE};
+use crate::records::vm::{DEFAULT_STOP_TIMEOUT_S, GUEST_AGENT_TAG, Vm, WINDOWS_STOP_TIMEOUT_S};
+use crate::state::replicated::State;
+
+pub fn is_windows(state: &State, vm: &Vm) -> bool {
+    let os_type = state.images.get(&vm.spec.image).and_then(|image| image.properties.get(OS_TYPE));
+    os_type
+        .or_else(|| vm.spec.image_properties.get(OS_TYPE))
+        .is_some_and(|os| os.eq_ignore_ascii_case("windows"))
+}
+
+/// The time that the guest gets to shut down, unless a request names another one.
+pub fn stop_timeout_s(state: &State, vm: &Vm) -> u32 {
+    if state.version() >= 7 && is_windows(state, vm) {
+        WINDOWS_STOP_TIMEOUT_S
+    } else {
+        DEFAULT_STOP_TIMEOUT_S
+    }
+}
+
+/// Whether the disk that the VM boots now needs the boot helper.
+pub fn needs_boot_helper(state: &State, vm: &Vm) -> bool {
+    let rescue = vm.rescue.and_then(|rescue| state.images.get(&rescue.image));
+    state.version() >= 7
+        && vm.spec.kernel.is_none()
+        && is_set(rescue.map_or(&vm.spec.image_properties, |image| &image.properties), BOOT_HELPER)
+}
+
+/// A node of an earlier release could not receive a guest with the agent's device.
+pub fn has_guest_agent(state: &State, vm: &Vm) -> bool {
+    state.version() >= 7
+        && (vm.metadata.tags.contains(GUEST_AGENT_TAG) || is_set(&vm.spec.image_properties, GUEST_AGENT))
+}
+
+pub fn is_set(properties: &BTreeMap<String, String>, key: &str) -> bool {
+    properties
+        .get(key)
+        .is_some_and(|value| ["true", "yes"].iter().any(|word| value.eq_ignore_ascii_case(word)))
+}

@@ -1,0 +1,146 @@
+//! Backups from Proxmox give their disks and their VM, or are refused with the cause.
+
+use std::fs::{self, File};
+use std::path::Path;
+
+use holm_vmm::disk_image::{Appliance, Refusal, make, make_checked, open_vm_archive};
+
+use super::vma_writer::{HEADER_BYTES, archive, seal};
+use super::{disk, run, sha256, skipped};
+
+const CONFIG: &str = "#a note: with a colon
+boot: order=ide2;virtio1;net0
+cores: 2
+sockets: 2
+efidisk0: local:vm-100-disk-2,size=1M
+hostpci0: 0000:01:00
+ide2: local:iso/debian.iso,media=cdrom
+memory: 3072
+name: till
+net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1
+net1: e1000=BC:24:11:00:00:02,bridge=$(reboot),tag=20
+ostype: win11
+scsi0: local:vm-100-disk-0,size=1M
+scsi1: local:vm-100-disk-3,backup=0,size=1M
+virtio1: local:vm-100-disk-1,size=14M
+
+[before-update]
+memory: 512
+";
+
+/// Opens a file as an import does.
+fn open(dir: &Path, name: &str) -> Result<Appliance, Refusal> {
+    let (source, target) = (dir.join(name), dir.join(format!("{name}.unpacked")));
+    let _ = fs::remove_file(&target);
+    let made = make_checked(&source, &target, Some(name))?;
+    assert!(made.is_vm_archive, "{name}");
+    open_vm_archive(if made.converted { &target } else { &source })
+}
+
+fn small_archive() -> Vec<u8> {
+    let mut data = vec![0; 70 << 16];
+    [0, 5000, 65 << 16].into_iter().for_each(|at| data[at] = 1);
+    archive(CONFIG, &[("drive-virtio1", &data), ("drive-scsi0", &[2; 512])])
+}
+
+#[test]
+fn archive_gives_its_disks_and_its_vm_with_each_compression() {
+    if skipped("vzdump archives", &["qemu-img", "gzip", "zstd", "lzop"]) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name);
+    disk(&path("system"));
+    fs::write(path("data"), [2; 8192]).unwrap();
+    let system = fs::read(path("system")).unwrap();
+    let disks = [("drive-efidisk0", &[3; 512][..]), ("drive-scsi0", &[2; 8192]), ("drive-virtio1", &system)];
+    fs::write(path("a.vma"), archive(CONFIG, &disks)).unwrap();
+    run(dir.path(), "gzip -k a.vma; zstd -q a.vma; lzop a.vma; lzop --crc32 -9 -o b.vma.lzo a.vma");
+    for name in ["a.vma", "a.vma.gz", "a.vma.zst", "a.vma.lzo", "b.vma.lzo"] {
+        let vm = open(dir.path(), name).unwrap_or_else(|error| panic!("{name}: {error}"));
+        assert_eq!(
+            (vm.name.as_deref(), vm.vcpus, vm.memory_mib, vm.is_windows),
+            (Some("till"), Some(4), Some(3072), true)
+        );
+        let interfaces: Vec<_> =
+            vm.interfaces.iter().map(|it| format!("{} {}", it.network, it.mac)).collect();
+        assert_eq!(interfaces, ["vmbr0 bc:24:11:00:00:01", "net1-vlan20 bc:24:11:00:00:02"]);
+        assert!(
+            matches!(&vm.warnings[..], [disks, devices] if disks.ends_with(": scsi1") && devices.ends_with(": hostpci0"))
+        );
+        assert_eq!(vm.disks.len(), 2);
+        for (disk, expected) in vm.disks.iter().zip(["system", "data"]) {
+            disk.copy_to(&mut File::create(path("disk.qcow2")).unwrap()).unwrap();
+            run(
+                dir.path(),
+                &format!(
+                    "rm -f made; qemu-img check -q disk.qcow2; qemu-img compare -q -F raw disk.qcow2 {expected}"
+                ),
+            );
+            make(&path("disk.qcow2"), &path("made")).unwrap();
+            assert_eq!(sha256(&path("made")), sha256(&path(expected)), "{name}");
+        }
+    }
+    for name in ["a.vma.gz", "a.vma.zst", "a.vma.lzo"] {
+        let mut bytes = fs::read(path(name)).unwrap();
+        fs::write(path("short"), &bytes[..bytes.len() - 1]).unwrap();
+        assert!(open(dir.path(), "short").is_err(), "{name}");
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        fs::write(path("changed"), bytes).unwrap();
+        assert!(open(dir.path(), "changed").is_err(), "{name}");
+    }
+}
+
+#[test]
+fn truncated_or_damaged_archive_is_refused_with_the_cause() {
+    let (dir, whole) = (tempfile::tempdir().unwrap(), small_archive());
+    let second =
+        HEADER_BYTES + 4 + whole[HEADER_BYTES + 4..].windows(4).position(|it| it == b"VMAE").unwrap();
+    let flipped = |at: usize| [&whole[..at], &[!whole[at]], &whole[at + 1..]].concat();
+    for (bytes, cause) in [
+        (whole[..9000].to_vec(), "truncated"),
+        (whole[..HEADER_BYTES].to_vec(), "truncated"),
+        (whole[..second].to_vec(), "a part of its disk virtio1 is missing"),
+        (whole[..second + 100].to_vec(), "truncated"),
+        (whole[..whole.len() - 1].to_vec(), "truncated"),
+        (flipped(12400), "its header has a wrong checksum"),
+        (flipped(second + 50), "has a wrong checksum"),
+        ([&whole[..], &whole[second..]].concat(), "repeats a part of a disk"),
+    ] {
+        fs::write(dir.path().join("a.vma"), bytes).unwrap();
+        let refusal = open(dir.path(), "a.vma").err().expect(cause).to_string();
+        assert!(refusal.contains(cause), "{cause}: {refusal}");
+    }
+}
+
+/// The checksums are repaired after each change, so that the parser behind them gets the damage. `HOLM_FUZZ_ROUNDS` makes it longer.
+#[test]
+fn mutated_archives_never_panic_and_accepted_ones_can_be_read() {
+    let (dir, whole) = (tempfile::tempdir().unwrap(), small_archive());
+    let rounds = std::env::var("HOLM_FUZZ_ROUNDS").map_or(2000, |text| text.parse().unwrap());
+    let mut seed = 50_u64;
+    let mut below = |limit: usize| {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (seed >> 33) as usize % limit
+    };
+    let extents: Vec<usize> = (0..whole.len()).filter(|at| whole[*at..].starts_with(b"VMAE")).collect();
+    let mut fields = vec![4..8, 48..60, 2044..2052, 3068..3076, 4128..4200, 12288..12288 + CONFIG.len() + 60];
+    fields.extend(extents.iter().flat_map(|at| [at + 4..at + 8, at + 40..at + 512]));
+    let (file, mut accepted) = (dir.path().join("a.vma"), 0);
+    for _ in 0..rounds {
+        let mut bytes = whole.clone();
+        for _ in 0..=below(3) {
+            let field = &fields[below(fields.len())];
+            bytes[field.start + below(field.len())] = [0, 1, 255, below(256) as u8][below(4)];
+        }
+        seal(&mut bytes[..HEADER_BYTES], 32);
+        extents.iter().for_each(|at| seal(&mut bytes[*at..at + 512], 24));
+        fs::write(&file, bytes).unwrap();
+        if let Ok(vm) = open_vm_archive(&file) {
+            accepted += 1;
+            vm.disks.iter().for_each(|disk| disk.copy_to(&mut std::io::sink()).unwrap());
+        }
+    }
+    assert!((rounds / 20..rounds * 19 / 20).contains(&accepted), "{accepted} of {rounds} were accepted");
+}
