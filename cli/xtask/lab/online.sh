@@ -4,16 +4,6 @@ source /lab/hosts.sh
 
 declare -A ids nodes=([left]=host1 [right]=host2)
 
-# type_here VM_ID COMMAND: types a command at a console on this host, and prints its output.
-type_here() {
-    local folder=/var/lib/holm/vms/$1 id=$RANDOM$RANDOM end=$((SECONDS + 90))
-    echo "$id $2" | socat -t 1 - "UNIX-CONNECT:$(jq -r .console_socket "$folder/shim.json"),shut-none" >/dev/null
-    until tr -d '\r' <"$folder/console.log" | sed -n "s/^$id: \(.*\);$/\1/p" | grep ''; do
-        [ $SECONDS -lt $end ] || return 1
-        sleep 0.5
-    done
-}
-
 # inside VM COMMAND
 inside() {
     on "${nodes[$1]}" type_here "${ids[$1]}" "$2"

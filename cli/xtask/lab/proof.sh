@@ -70,6 +70,21 @@ logged_in() {
     done
 }
 
+# type_here VM_ID COMMAND [SECONDS]: types a command at a console on this host, and prints its output.
+type_here() {
+    local folder=/var/lib/holm/vms/$1 id=$RANDOM$RANDOM end=$((SECONDS + ${3:-90}))
+    echo "$id $2" | socat -t 1 - "UNIX-CONNECT:$(jq -r .console_socket "$folder/shim.json"),shut-none" >/dev/null
+    until tr -d '\r' <"$folder/console.log" | sed -n "s/^$id: \(.*\);$/\1/p" | grep ''; do
+        [ $SECONDS -lt $end ] || return 1
+        sleep 0.5
+    done
+}
+
+# has_printed VM PATTERN [COUNT]: the guest's console has printed at least this many matching lines.
+has_printed() {
+    [ "$(holm vm log "$1" | grep -ac "$2")" -ge "${3:-1}" ]
+}
+
 # Has to be the last line of a proof that calls `same`.
 no_differences() {
     [ $differences = 0 ] || fail "$differences differences"

@@ -31,7 +31,7 @@ const MEMORY_MIB: u32 = 6144;
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `scheduled-backup`, `rollout`, `failed-pause`, `vlan`, `migrate`,
     /// `migrate-upgraded`, `rolling-reboot`, `copies`, `copies-encrypted`, `networks`, `networks-encrypted`,
-    /// `security-groups`, `systemd`, `package`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
+    /// `bios-disk`, `iso`, `guest-agent`, `power-failure`, `security-groups`, `systemd`, `package`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
     /// restores it. `hypervisor` boots the same image without Holm, to check that the lab itself works.
@@ -99,6 +99,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let host = store.part(if needs.old_kernel { Part::OldHost } else { Part::Host })?;
     let image = store.part(match arguments.image {
         _ if needs.busybox => Part::Busybox,
+        _ if needs.installed => Part::Installed,
         Image::Fast => Part::Fast,
         Image::Debian => Part::Debian,
     })?;
@@ -179,7 +180,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, changes, cloud-image, copies, copies-encrypted, failed-pause, hypervisor, install, migrate, migrate-upgraded, networks, networks-encrypted, old-kernel, openstack, package, rolling-reboot, rollout, scheduled-backup, security-groups, systemd, trash, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, failed-pause, guest-agent, hypervisor, install, iso, migrate, migrate-upgraded, networks, networks-encrypted, old-kernel, openstack, package, power-failure, rolling-reboot, rollout, scheduled-backup, security-groups, systemd, trash, vlan, web-console"
         );
     }
 }

@@ -20,6 +20,8 @@ pub struct Needs {
     pub two_hosts: bool,
     /// `busybox`: `/images` holds the small guest of `busybox.sh` instead of Debian's cloud image.
     pub busybox: bool,
+    /// `installed`: `/images` holds the disks and the installer of `installed.sh` instead.
+    pub installed: bool,
     /// `unequal-cpus`: of two hosts, the first has 39 physical address bits and the second 46.
     pub unequal_cpus: bool,
 }
@@ -44,10 +46,11 @@ impl Needs {
                 "real-time" => needs.real_time = true,
                 "two-hosts" => needs.two_hosts = true,
                 "busybox" => needs.busybox = true,
+                "installed" => needs.installed = true,
                 "unequal-cpus" => needs.unequal_cpus = true,
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
-                     `real-time`, `two-hosts`, `unequal-cpus` or `busybox`"
+                     `real-time`, `two-hosts`, `unequal-cpus`, `installed` or `busybox`"
                 ),
             }
         }

@@ -28,6 +28,8 @@ pub enum Part {
     Fast,
     /// A kernel and a root disk with only busybox.
     Busybox,
+    /// Disks that were installed for a BIOS, and an installer.
+    Installed,
 }
 
 impl Part {
@@ -38,6 +40,7 @@ impl Part {
             Self::Debian => "debian",
             Self::Fast => "fast",
             Self::Busybox => "busybox",
+            Self::Installed => "installed",
         }
     }
 
@@ -46,6 +49,7 @@ impl Part {
             Self::Host | Self::OldHost => "host.sh",
             Self::Debian | Self::Fast => "image.sh",
             Self::Busybox => "busybox.sh",
+            Self::Installed => "installed.sh",
         }
     }
 
@@ -56,6 +60,7 @@ impl Part {
             Self::Debian => "a guest image similar to Debian's cloud image",
             Self::Fast => "a guest image similar to Debian's cloud image that boots faster",
             Self::Busybox => "a guest with Debian's cloud kernel and busybox",
+            Self::Installed => "disks that were installed for a BIOS, and an installer",
         }
     }
 }

@@ -8,13 +8,16 @@ use nix::unistd::Uid;
 const TOOLS: &[(&str, &str)] = &[
     ("cc", "gcc"),
     ("cpio", "cpio"),
+    ("grub-mkstandalone", "grub-common grub-efi-amd64-bin"),
     ("mcopy", "mtools"),
     ("mkfs.ext4", "e2fsprogs"),
     ("mkfs.vfat", "dosfstools"),
     ("mmdebstrap", "mmdebstrap"),
     ("qemu-img", "qemu-utils"),
     ("qemu-system-x86_64", "qemu-system-x86"),
+    ("sfdisk", "fdisk"),
     ("sgdisk", "gdisk"),
+    ("xorriso", "xorriso"),
     ("xz", "xz-utils"),
     ("zstd", "zstd"),
 ];
