@@ -3,6 +3,8 @@
 use std::fs;
 use std::io::Read;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use nix::sys::signal::{Signal, kill};
 
 use crate::alerts::receivers::until;
@@ -25,17 +27,12 @@ fn bundle(site: &Cluster, options: &str) -> (String, String) {
     (String::from_utf8_lossy(&bytes).into_owned(), messages)
 }
 
-/// The lines of the private keys in the nodes' directories.
-fn private_keys(directory: &std::path::Path, found: &mut Vec<String>) {
-    for entry in fs::read_dir(directory).unwrap().flatten() {
-        if entry.path().is_dir() {
-            private_keys(&entry.path(), found);
-        } else if entry.metadata().is_ok_and(|it| it.is_file() && it.len() < 16384) {
-            let text = fs::read_to_string(entry.path()).unwrap_or_default();
-            let bodies = text.split("PRIVATE KEY-----\n").skip(1).filter_map(|rest| rest.lines().next());
-            found.extend(bodies.filter(|line| !line.starts_with("-----")).map(str::to_owned));
-        }
-    }
+/// The secret number of a node's key in PKCS #8, in the forms that a program might print.
+fn spellings_of_key(node: &serde_json::Value) -> [String; 3] {
+    let key = fs::read(format!("{}/private.key", node["data_dir"].as_str().unwrap())).unwrap();
+    let number = &key[36..66];
+    let decimal = format!("{number:?}").trim_matches(['[', ']']).to_owned();
+    [STANDARD.encode(number), number.iter().map(|byte| format!("{byte:02x}")).collect(), decimal]
 }
 
 /// Returns the secrets that Holm has generated.
@@ -86,9 +83,7 @@ fn plant_secrets(site: &mut Cluster) -> Vec<String> {
             .to_owned(),
     );
     secrets.extend(["node token create", "cell token create"].map(|line| site.good(line).trim().to_owned()));
-    let before = secrets.len();
-    private_keys(&site.dev.path(), &mut secrets);
-    assert!(secrets.len() >= before + 3, "each node has a key");
+    secrets.extend(site.dev.nodes().iter().flat_map(spellings_of_key));
     secrets
 }
 
