@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes the disks that people bring from other hypervisors: `installed.sh FOLDER` writes these files.
 #   bios.qcow2          Debian, installed for a BIOS with grub-pc. It has the guest agent, and a newer kernel in /root/kernel.deb.
+#   agent.qcow2         the kernel and the guest agent of that system, on a disk that is much faster to copy
 #   layout-NAME.qcow2   a disk with a GRUB configuration that only prints `layout NAME`
 #   installer.iso       asks a question on the serial console, and then writes a UEFI system without EFI/BOOT to the first disk
 #
@@ -64,6 +65,31 @@ done
 INIT
 }
 
+# agent_disk SYSTEM
+agent_disk() {
+    local disk=$work/agent.img files=$work/agent version file
+    version=$(kernel_version "$1")
+    mkdir -p "$files"/{boot/grub,dev,proc,run,sys,usr/{bin,lib,lib64,sbin},var}
+    ln -s usr/{bin,lib,lib64,sbin} "$files/"
+    ln -s /run "$files/var/run"
+    ln -s busybox "$files/usr/bin/sh"
+    {
+        echo /boot/{vmlinuz,initrd.img}-"$version" /usr/bin/busybox /usr/sbin/{init,modprobe,qemu-ga} "/usr/lib/modules/$version/modules.dep.bin"
+        chroot "$1" ldd /usr/sbin/{modprobe,qemu-ga}
+        chroot "$1" modprobe --set-version "$version" --show-depends vmw_vsock_virtio_transport
+    } | grep -o '/[^ :]*' | while read -r file; do
+        mkdir -p "$files/$(dirname "$file")"
+        chroot "$1" cat "$file" >"$files/$file"
+        chmod 755 "$files/$file"
+    done
+    printf 'linux /boot/vmlinuz-%s root=/dev/vda1 %s\ninitrd /boot/initrd.img-%s\nboot\n' "$version" "$cmdline" "$version" \
+        >"$files/boot/grub/grub.cfg"
+    truncate -s 48M "$disk"
+    echo '2048,,83,*' | sfdisk --quiet "$disk"
+    file_system "$disk" 1 47 "$files"
+    qemu-img convert -f raw -O qcow2 "$disk" "$folder/agent.qcow2"
+}
+
 bios_disk() {
     local disk=$work/bios.img mounted=$work/mounted whole
     truncate -s 1500M "$disk"
@@ -82,6 +108,7 @@ bios_disk() {
     printf 'AUTO_MODULES=no\nMICROCODE=no\nINCLUDE_MODULES="virtio_pci virtio_blk"\n' >"$mounted/etc/tiny-initramfs/tiny-initramfs.conf"
     chroot "$mounted" sh -ec "dpkg -i /root/old.deb; rm /root/old.deb; grub-install --target=i386-pc $whole; update-grub" >"$work/grub.log" 2>&1 ||
         { cat "$work/grub.log" && false; }
+    agent_disk "$mounted"
     umount -R "$mounted"
     qemu-img convert -f raw -O qcow2 "$disk" "$folder/bios.qcow2"
 }

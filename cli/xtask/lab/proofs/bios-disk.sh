@@ -26,7 +26,7 @@ for layout in gpt separate-boot logical lvm; do
     create $layout /images/layout-$layout.qcow2 --memory 256M
     until_so 120 "the configuration of $layout runs" has_printed $layout "layout $layout"
     holm vm log $layout | grep -ao "Holm's boot helper.*"
-    holm vm stop $layout --force
+    holm vm delete $layout --purge
 done
 
 create debian /images/bios.qcow2 --memory 512M --disk 2G

@@ -37,8 +37,8 @@ interrupt_freeze() {
 }
 
 start_cluster
-run on host1 holm image import /images/bios.qcow2 --name debian
-create_on_host1 db --image debian --memory 256M --disk 2G --no-network --tag guest-agent
+run on host1 holm image import /images/agent.qcow2 --name debian
+create_on_host1 db --image debian --memory 160M --no-network --tag guest-agent
 id=$(field db .id) node=host1
 until_so 400 "the guest has booted" has_printed db '^online'
 until_so 120 "the agent reports addresses" reports_addresses
