@@ -138,6 +138,7 @@ async fn until(turn: &Turn, id: VmId, limit: Duration, text: Option<&str>) -> Re
 }
 
 /// The VM with its disks and its size, and without anything that it could take from the original: networks, shared volumes, devices.
+#[allow(clippy::result_large_err, reason = "it runs once in a turn")]
 fn request(state: &State, drill: &Drill, backup: &Backup, record: &VmBackup) -> Result<CreateVm, TurnEnd> {
     let (name, digest) = (Drill::name_of(drill.vm), backup.id.to_string());
     let mut images = record.images.iter().map(|saved| {

@@ -126,6 +126,7 @@ async fn capture(turn: &Turn, save: &Save, item: Item) -> Result<(Source, Captur
     Ok((source, captured.map_err(|error| capture_failed(item, error))?))
 }
 
+#[allow(clippy::result_large_err, reason = "it runs once in a turn")]
 fn save_vm(
     turn: &Turn,
     repository: &holm_restic::Repository,
