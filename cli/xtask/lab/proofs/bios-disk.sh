@@ -18,7 +18,7 @@ create() {
 }
 
 kernels() {
-    holm vm log debian | sed -n 's/^online \([0-9]*\.[0-9]*\).*/\1/p' | xargs
+    holm vm log debian | sed -n 's/.*online \([0-9]*\.[0-9]*\).*/\1/p' | xargs
 }
 
 start_node
@@ -30,11 +30,11 @@ for layout in gpt separate-boot logical lvm; do
 done
 
 create debian /images/bios.qcow2 --memory 512M --disk 2G
-until_so 300 "Debian has booted" has_printed debian '^online'
+until_so 300 "Debian has booted" has_printed debian 'online '
 id=$(holm vm show debian -o json | jq -r .id)
 run type_here "$id" 'dpkg --force-unsafe-io -i /root/kernel.deb; sync' 1500 || fail "the kernel was not installed"
 # This system has no service for the power button.
 run holm vm reboot debian --hard
-until_so 300 "Debian has booted again" has_printed debian '^online' 2
+until_so 300 "Debian has booted again" has_printed debian 'online ' 2
 same "kernels" "$(kernels)" "6.1 6.12"
 no_differences

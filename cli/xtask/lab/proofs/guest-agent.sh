@@ -38,9 +38,9 @@ interrupt_freeze() {
 
 start_cluster
 run on host1 holm image import /images/agent.qcow2 --name debian
-create_on_host1 db --image debian --memory 160M --no-network --tag guest-agent
+create_on_host1 db --image debian --memory 384M --no-network --tag guest-agent
 id=$(field db .id) node=host1
-until_so 400 "the guest has booted" has_printed db '^online'
+until_so 400 "the guest has booted" has_printed db 'online '
 until_so 120 "the agent reports addresses" reports_addresses
 run holm vm guest db
 backup_is_frozen
@@ -61,6 +61,6 @@ same "a write without a daemon" "$(inside 'touch /b && sync && echo written')" "
 
 inside '(sleep 2; busybox reboot -f) >/dev/null 2>&1 &'
 on host2 start_holmd
-until_so 400 "the guest has rebooted" has_printed db '^online' 2
+until_so 400 "the guest has rebooted" has_printed db 'online ' 2
 until_so 120 "the agent reports addresses after the reboot" reports_addresses
 no_differences
