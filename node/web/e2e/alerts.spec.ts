@@ -74,10 +74,11 @@ test('a webhook is added, tested, alerted and deleted', async ({ page, newCluste
   await expect(row(page, 'ops')).toContainText(/failing.*undelivered alert.*503/);
   await expectAccessible(page);
 
-  receiver.status = 200;
   await link(page, 'Replace ops').click();
   await field(page, 'URL').fill(`${receiver.origin}/other`);
   await submit(page, 'Replace target');
+  // Any earlier, and a retry could deliver the alert to the old URL.
+  receiver.status = 200;
   await expect(row(page, 'ops')).toContainText('Last sent');
   expect(receiver.requests.at(-1)).toMatchObject({ url: '/other', body: expect.stringContaining('backup-too-old') });
 
