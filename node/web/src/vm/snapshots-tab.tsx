@@ -16,7 +16,10 @@ import { DeleteSnapshotPanel, RestorePanel } from './snapshot-panels';
 const TONES: Record<string, Tone> = { ready: 'good', missing: 'bad' };
 
 export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
-  const query = useQuery(vm.id, (signal) => list('/v1/vms/{vm}/snapshots', { path: { vm: vm.id }, signal }));
+  const query = useQuery(vm.id, (signal) => list('/v1/vms/{vm}/snapshots', { path: { vm: vm.id }, signal }), {
+    // The end of a deletion has no event.
+    refreshMs: (snapshots) => (snapshots.some((snapshot) => snapshot.state === 'deleting') ? 1000 : undefined),
+  });
   const canChange = may('PATCH /v1/vms/{vm}');
   const target = canChange ? query.data?.find((snapshot) => snapshot.id === param('on')) : undefined;
   const schedule = vm.snapshot_schedule;
