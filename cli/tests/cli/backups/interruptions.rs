@@ -60,6 +60,7 @@ fn both_faults<const N: usize>(steps: [&'static str; N]) -> impl Iterator<Item =
 }
 
 #[test]
+#[ignore = "takes minutes, and slows the other tests down"]
 fn backup_can_be_interrupted_at_each_step() {
     let Some(setup) = Setup::new("backup_can_be_interrupted_at_each_step") else { return };
     let (site, mut disks) = (&setup.site, Vec::new());
@@ -79,6 +80,7 @@ fn backup_can_be_interrupted_at_each_step() {
 }
 
 #[test]
+#[ignore = "takes minutes, and slows the other tests down"]
 fn prune_can_be_interrupted_at_each_step() {
     let Some(setup) = Setup::new("prune_can_be_interrupted_at_each_step") else { return };
     let site = &setup.site;

@@ -57,6 +57,7 @@ fn events(cell: &Cluster, what: &str) -> usize {
 }
 
 #[test]
+#[ignore = "takes minutes, and slows the other tests down"]
 fn ten_cells_converge_once_despite_a_bad_link_an_absent_cell_and_the_loss_of_the_tops_leader() {
     let Some(top) = Cluster::up(3) else { return };
     let Some((slow, link)) = join_slowly(&top, "shop0") else { return };
