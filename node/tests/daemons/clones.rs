@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::cells::{listed, top_with_cells, until_listed};
 use crate::daemon::Daemon;
-use crate::snapshots::{SNAPSHOTS, assert_succeeded, perform, used_gib};
+use crate::snapshots::{SNAPSHOTS, assert_succeeded, perform, until_ended, used_gib};
 
 const JSON: (&str, &str) = ("content-type", "application/json");
 
@@ -181,8 +181,12 @@ async fn failed_clone_leaves_no_vm_volume_or_file() {
     let root = File::options().write(true).open(&disks(&daemon, "web").await[0]);
     root.and_then(|root| root.set_len(2 << 30)).expect("the disk can grow");
     let before = (files(&daemon), used_gib(&daemon).await);
-    let failed = perform(&daemon, "/v1/vms/web/clone", json!({"name": "web2"})).await;
-    assert_eq!(failed["result"]["code"], "failed", "{failed}");
+    let begun = daemon.post("/v1/vms/web/clone", json!({"name": "web2"})).await;
+    // The request is refused if the node has already reported the file's size.
+    if begun.json["message_code"] != "root_disk_larger" {
+        let failed = until_ended(&daemon, &begun.expect(202).json).await;
+        assert_eq!(failed["result"]["code"], "failed", "{failed}");
+    }
     until_only(&daemon, &before).await;
     daemon.get("/v1/vms/web2").await.expect(404);
     daemon.get("/v1/volumes/web2-data").await.expect(404);

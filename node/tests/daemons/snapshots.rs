@@ -94,7 +94,7 @@ pub async fn perform(daemon: &Daemon, path: &str, body: Value) -> Value {
     until_ended(daemon, &daemon.post(path, body).await.expect(202).json).await
 }
 
-async fn until_ended(daemon: &Daemon, begun: &Value) -> Value {
+pub async fn until_ended(daemon: &Daemon, begun: &Value) -> Value {
     let path = format!("/v1/operations/{}", begun["id"].as_str().expect("an operation has an id"));
     let ended = async |daemon: &Daemon| {
         Some(daemon.get(&path).await.expect(200).json).filter(|now| now["state"] != "running")
