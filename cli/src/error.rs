@@ -92,6 +92,12 @@ impl From<holm_store::Error> for Error {
     }
 }
 
+impl From<holm_store::download::Error> for Error {
+    fn from(error: holm_store::download::Error) -> Self {
+        Self::Failed { detail: error.detail, hint: Some(error.hint) }
+    }
+}
+
 impl Error {
     /// A failure without a hint.
     pub fn failed(detail: impl Into<String>) -> Self {

@@ -3,6 +3,7 @@
 pub mod backup_fetches;
 pub mod checks;
 pub mod fetches;
+pub mod image_downloads;
 pub mod imports;
 pub mod mirrored_files;
 pub mod mirrors;
@@ -23,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::backup_fetches::BackupFetches;
 use self::fetches::Fetches;
+use self::image_downloads::ImageDownloads;
 use self::imports::Imports;
 use self::mirrors::Mirrors;
 use self::networks::HostNetworks;
@@ -54,6 +56,8 @@ pub struct App {
     pub lease: Arc<Current>,
     /// Imports that are storing images here.
     pub imports: Arc<Imports>,
+    /// The images that this node downloads from web servers.
+    pub image_downloads: ImageDownloads,
     /// The copies of replicated VMs on this host.
     pub mirrors: Mirrors,
     /// The networks of this host's VMs.
@@ -128,6 +132,7 @@ impl App {
             web,
             lease: Arc::new(Current::new(run_dir)),
             imports: Arc::default(),
+            image_downloads: ImageDownloads::default(),
             networks: HostNetworks::default(),
             replication_links: ReplicationLinks::default(),
             storage: OwnStorage::default(),

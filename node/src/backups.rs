@@ -5,6 +5,7 @@
 mod cache;
 mod drill;
 mod maintenance;
+mod restore;
 mod save;
 mod schedule;
 mod turn;
@@ -29,7 +30,12 @@ const PERIOD: Duration = Duration::from_secs(2);
 
 /// Runs until cancelled.
 pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
-    let work = futures::future::join3(take_turns(&app, &images), schedule::run(&app), cache::run(&app));
+    let work = futures::future::join4(
+        take_turns(&app, &images),
+        restore::run(&app),
+        schedule::run(&app),
+        cache::run(&app),
+    );
     stop.run_until_cancelled(work.boxed()).await;
 }
 

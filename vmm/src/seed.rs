@@ -32,6 +32,8 @@ pub struct Seed {
     pub ssh_keys: Vec<String>,
     /// User data as the user wrote them: cloud-config, a script, or whatever else cloud-init takes.
     pub user_data: Option<String>,
+    /// The password of the default user, in the format of crypt(3).
+    pub password_hash: Option<String>,
     /// Whether the guest gets a boot hook that puts added vCPUs and interfaces to use.
     pub has_boot_hook: bool,
     /// Whether DHCP identifies the guest by its MAC address. The default is its machine id, which a clone shares with its source.
@@ -71,8 +73,17 @@ fn files(seed: &Seed, vm: VmId, name: &str, nics: &[Nic]) -> Files {
         ("user-data", seed.user_data.clone().unwrap_or_default()),
         ("network-config", format!("{network:#}\n")),
     ];
-    files.extend(seed.has_boot_hook.then(|| ("vendor-data", BOOT_HOOK.to_owned())));
+    files.extend(vendor_data(seed).map(|text| ("vendor-data", text)));
     Files(files)
+}
+
+/// The password is vendor data, so that it also reaches a clone, which gets no user data. The user's own settings override it.
+fn vendor_data(seed: &Seed) -> Option<String> {
+    let Some(hash) = &seed.password_hash else { return seed.has_boot_hook.then(|| BOOT_HOOK.to_owned()) };
+    let config = format!("#cloud-config\n{}\n", json!({"password": hash, "chpasswd": {"expire": false}}));
+    let mut parts = vec![json!({"type": "text/cloud-config", "content": config})];
+    parts.extend(seed.has_boot_hook.then(|| json!({"type": "text/cloud-boothook", "content": BOOT_HOOK})));
+    Some(format!("#cloud-config-archive\n{:#}\n", Value::from(parts)))
 }
 
 /// The interfaces are found by their MAC and named `eth0`, `eth1` and so on: cloud-init on Fedora and its like
@@ -197,6 +208,20 @@ mod tests {
         assert_eq!(with[..3], without);
         assert_eq!(with[3].0, "vendor-data");
         assert!(with[3].1.starts_with("#cloud-boothook\n#!/bin/sh\n"));
+    }
+
+    #[test]
+    fn password_joins_the_boot_hook_in_the_vendor_data() {
+        let seed = Seed { password_hash: Some("$6$a$b".into()), has_boot_hook: true, ..Seed::default() };
+        let text = vendor_data(&seed).unwrap();
+        let parts: Value =
+            serde_json::from_str(text.strip_prefix("#cloud-config-archive\n").unwrap()).unwrap();
+        let config = parts[0]["content"].as_str().unwrap().strip_prefix("#cloud-config\n").unwrap();
+        assert_eq!(
+            config.parse::<Value>().unwrap(),
+            json!({"password": "$6$a$b", "chpasswd": {"expire": false}})
+        );
+        assert_eq!(parts[1], json!({"type": "text/cloud-boothook", "content": BOOT_HOOK}));
     }
 
     #[test]

@@ -42,6 +42,7 @@ const RENAMED: &[(&str, &str, &str)] = &[
     ("security-group allow", "remote_group", "to"),
     ("security-group allow", "remote_subnet", "from"),
     ("security-group allow", "remote_subnet", "to"),
+    ("vm create", "password_hash", "password"),
     ("vm create", "networks", "names"),
     ("vm create", "node_selector", "selectors"),
     ("vm interface", "networks", "network"),

@@ -94,6 +94,12 @@ pub struct Guest {
     /// Allow SSH logins with the public key in this file. Can be repeated.
     #[arg(long = "ssh-key", value_name = "FILE")]
     pub ssh_keys: Vec<PathBuf>,
+    /// Ask for a console password for the image's default user. Only its hash leaves this machine.
+    #[arg(long, conflicts_with_all = ["password_file", "iso"])]
+    pub password: bool,
+    /// Read the console password from this file. Use `-` for standard input.
+    #[arg(long, value_name = "FILE", conflicts_with = "iso")]
+    pub password_file: Option<PathBuf>,
     /// A file with user data for cloud-init, which begins with `#cloud-config` or `#!`. Use `-` for standard input.
     #[arg(long, value_name = "FILE")]
     pub user_data: Option<PathBuf>,

@@ -2,12 +2,9 @@
 
 mod appliance;
 pub mod catalog;
-mod checksum;
-mod checksum_file;
+pub mod checksum;
 mod create;
-mod download;
 pub mod import;
-mod kind;
 mod list;
 mod push;
 mod queued;
@@ -15,7 +12,6 @@ mod set;
 mod show;
 mod source;
 
-pub use self::checksum::Expected;
 pub use self::import::{download_and_import, import, is_held};
 pub use self::source::Source;
 use super::{Context, named};

@@ -17,6 +17,7 @@ mod log;
 mod migrate;
 mod move_to_cell;
 mod networks;
+mod password;
 pub mod pending;
 mod port_forward;
 pub mod power;

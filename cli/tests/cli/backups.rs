@@ -4,6 +4,7 @@ mod faults;
 mod interruptions;
 mod schedules;
 mod site_loss;
+mod unattended;
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;

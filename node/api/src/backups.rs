@@ -8,7 +8,7 @@ pub use holm_model::backup::{Protection, Retention};
 
 pub use self::catalog::{
     Backup, BackupFileQuery, BackupListQuery, BackupStatus, CreateBackup, DeleteBackupQuery, FetchBackup,
-    FetchProgress, PLACE_PREFIX,
+    FetchProgress, PLACE_PREFIX, RestoreBackup,
 };
 pub use self::repository::{
     BackupRepository, BackupWindow, CheckRepository, CreateBackupRepository, PASSPHRASE_MIN,

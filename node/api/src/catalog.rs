@@ -22,6 +22,29 @@ pub struct CatalogImage {
     pub checksum_path: String,
 }
 
+impl CatalogImage {
+    /// Replaces the official address. A mirror of one distribution takes precedence over a mirror of all.
+    ///
+    /// # Errors
+    /// The name of an unknown distribution among `places`.
+    pub fn on_mirror<'a>(mut self, places: impl Iterator<Item = &'a str>) -> Result<Self, &'a str> {
+        let (mut own, mut common) = (None, None);
+        for place in places.map(|place| place.trim().trim_end_matches('/')) {
+            match place.split_once('=').filter(|(distribution, _)| !distribution.contains('/')) {
+                Some((distribution, base)) if distribution == self.distribution => {
+                    own = Some(base.to_owned())
+                }
+                Some((distribution, _)) if all().iter().any(|known| known.distribution == distribution) => {}
+                Some((distribution, _)) => return Err(distribution),
+                None if place.is_empty() => {}
+                None => common = Some(format!("{place}/{}", self.distribution)),
+            }
+        }
+        self.base_url = own.or(common).unwrap_or(self.base_url);
+        Ok(self)
+    }
+}
+
 /// The image catalogue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ImageCatalog {

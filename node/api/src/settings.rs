@@ -124,6 +124,7 @@ impl Settings {
             publish,
             ssh_keys,
             user_data,
+            password_hash,
             description,
             tags,
             metadata,
@@ -170,6 +171,7 @@ impl Settings {
             .with(Setting::PublishedPort, publish)
             .with(Setting::SshKey, ssh_keys)
             .with(Setting::UserData, user_data)
+            .with(Setting::Password, password_hash)
             .with(Setting::Description, unless_empty(description))
             .with(Setting::Tag, tags)
             .with(Setting::Metadata, pairs(metadata))

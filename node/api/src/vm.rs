@@ -137,6 +137,10 @@ pub struct CreateVm {
     /// User data for the guest's cloud-init, such as `#cloud-config` and YAML. The maximum is 64 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user_data: Option<String>,
+    /// The console password of the image's default user, as a bcrypt or SHA-512 hash, for example from `openssl passwd -6`.
+    /// The API never accepts the password itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_hash: Option<String>,
     /// One line of text about the VM, of at most 1024 bytes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,

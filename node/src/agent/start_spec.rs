@@ -90,6 +90,7 @@ fn seed(state: &State, vm: &Vm) -> Option<Seed> {
             .collect(),
         ssh_keys: given.map(|given| given.ssh_keys.clone()).unwrap_or_default(),
         user_data: given.and_then(|given| given.user_data.clone()).filter(|_| runs_user_data),
+        password_hash: given.and_then(|given| given.password_hash.clone()),
         has_boot_hook: vm.spec.profile == GuestProfile::Current,
         sends_mac_to_dhcp: vm.spec.profile == GuestProfile::Current,
     })

@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::{BeginRestore, CreateVm, Origin, RestoreVolume, VmBackup, text};
+use holm_api::{BeginRestore, CreateVm, Origin, VmBackup, text};
 use holm_model::alert::NO_BACKUP_TAG;
 use holm_model::backup::{Backup, Drill};
 use holm_model::command::TurnEnd;
@@ -16,6 +16,7 @@ use holm_wording::Worded;
 
 use super::turn::{Ending, Turn, failed};
 use crate::ops::backups::files;
+use crate::ops::backups::restore::from_repository;
 use crate::ops::vms::disk::fetch::fetch;
 use crate::ops::vms::{create, power};
 use crate::ops::{Caller, Intent, Project};
@@ -140,7 +141,7 @@ async fn until(turn: &Turn, id: VmId, limit: Duration, text: Option<&str>) -> Re
 /// The VM with its disks and its size, and without anything that it could take from the original: networks, shared volumes, devices.
 #[allow(clippy::result_large_err, reason = "it runs once in a turn")]
 fn request(state: &State, drill: &Drill, backup: &Backup, record: &VmBackup) -> Result<CreateVm, TurnEnd> {
-    let (name, digest) = (Drill::name_of(drill.vm), backup.id.to_string());
+    let name = Drill::name_of(drill.vm);
     let mut images = record.images.iter().map(|saved| {
         let same = state.images.values().filter(|image| image.sha256 == saved.sha256);
         let found =
@@ -152,28 +153,15 @@ fn request(state: &State, drill: &Drill, backup: &Backup, record: &VmBackup) -> 
             ))
         })
     });
-    let volume = |(at, saved): (usize, &holm_api::BackupVolume)| RestoreVolume {
-        name: format!("{name}-{}", at + 1),
-        serial: saved.serial.clone(),
-        size_gib: saved.size_gib,
-        packed_bytes: 0,
-        sha256: digest.clone(),
+    let origin = Origin {
+        instance_id: Some(record.guest_instance_id()),
+        skips_user_data: true,
+        predecessors: Vec::new(),
     };
-    let restore = BeginRestore {
-        source: record.id,
-        taken_at: record.taken_at.clone(),
-        place: None,
-        disk_sha256: record.disk_bytes.map(|_| digest.clone()),
-        packed_bytes: None,
-        off: true,
-        origin: Origin {
-            instance_id: Some(record.guest_instance_id()),
-            skips_user_data: true,
-            predecessors: Vec::new(),
-        },
-        volumes: record.volumes.iter().enumerate().map(volume).collect(),
-        profile: Some(record.profile.unwrap_or_default()),
-    };
+    let mut restore = BeginRestore { origin, ..from_repository(backup, record) };
+    for (at, volume) in restore.volumes.iter_mut().enumerate() {
+        volume.name = format!("{name}-{}", at + 1);
+    }
     Ok(CreateVm {
         image: images.next().transpose()?.unwrap_or_default(),
         kernel: images.next().transpose()?,

@@ -2,6 +2,7 @@
 
 mod catalog;
 mod convert;
+mod downloads;
 mod import;
 mod queued;
 pub(super) mod range;
@@ -11,5 +12,13 @@ mod uploads;
 use crate::http::server::Route;
 
 pub fn routes() -> Vec<Route> {
-    [catalog::routes(), import::routes(), records::routes(), queued::routes(), uploads::routes()].concat()
+    [
+        catalog::routes(),
+        downloads::routes(),
+        import::routes(),
+        records::routes(),
+        queued::routes(),
+        uploads::routes(),
+    ]
+    .concat()
 }

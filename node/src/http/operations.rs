@@ -87,9 +87,20 @@ async fn cancel(
 /// The response to a write that has begun an operation.
 pub async fn begun(app: &App, accepted: &Accepted) -> Result<Answer<Operation>> {
     let Outcome::Operation(id) = accepted.done.outcome else { return Err(Failure::unexpected(accepted)) };
+    begun_with(app, accepted, id, Vec::new()).await
+}
+
+/// As [`begun`], for a write whose outcome is not the operation itself.
+pub async fn begun_with(
+    app: &App,
+    accepted: &Accepted,
+    id: OperationId,
+    warnings: Vec<String>,
+) -> Result<Answer<Operation>> {
     let state = &accepted.published.state;
     let operation = state.operations.get(&id).ok_or_else(|| Failure::gone(Kind::Operation, accepted))?;
-    let shown = Renderer::new(&app.raft, state, &[operation]).await.render(operation);
+    let mut shown = Renderer::new(&app.raft, state, &[operation]).await.render(operation);
+    shown.warnings.extend(warnings);
     Ok(Answer::accepted(StatusCode::ACCEPTED, accepted, shown).location(format!("/v1/operations/{id}")))
 }
 

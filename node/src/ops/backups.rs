@@ -6,6 +6,7 @@ pub mod files;
 pub mod layout;
 pub mod render;
 pub mod repositories;
+pub mod restore;
 pub mod schedules;
 pub mod store;
 

@@ -4,6 +4,7 @@ mod appliance;
 pub mod blank;
 pub mod changes;
 pub mod download;
+pub mod from_web;
 pub mod import;
 mod inspect;
 pub mod uploads;

@@ -67,8 +67,20 @@ fn vm(name: &str, flavor: &str, image: &str) -> Value {
 fn names_and_sizes() -> Vec<Case> {
     let flavors = "/v1/flavors";
     let invalid = |body, field| Case::post(flavors, body, 422, "invalid_field", Some(field));
+    let download = |body, code, field| Case::post("/v1/image-downloads", body, 422, code, Some(field));
     let long = "a".repeat(64);
     vec![
+        download(json!({"source": "/etc/passwd", "name": "a"}), "invalid_field", "source"),
+        download(json!({"source": "http://127.0.0.1:9/a.img"}), "missing_field", "name"),
+        download(json!({"source": "debian:13", "name": "two words"}), "invalid_field", "name"),
+        download(json!({"source": "debian:13", "checksum": "abc"}), "invalid_field", "checksum"),
+        Case::post(
+            "/v1/vms",
+            json!({"name": "a", "image": "a", "memory_mib": 64, "password_hash": "the password itself"}),
+            422,
+            "invalid_field",
+            Some("password_hash"),
+        ),
         invalid(flavor("", 1, 64, 0), "name"),
         invalid(flavor(&long, 1, 64, 0), "name"),
         invalid(flavor("two words", 1, 64, 0), "name"),

@@ -1,7 +1,8 @@
 //! A place where files are kept: a directory (a USB disk, NFS), or a bucket of an S3-compatible store. A file appears under
-//! its name only when it is whole.
+//! its name only when it is whole. `download` reads files from web servers.
 
 mod directory;
+pub mod download;
 mod error;
 mod link;
 pub mod mounts;

@@ -84,24 +84,11 @@ fn unknown(name: &str) -> Error {
     )
 }
 
-/// Replaces the official address. A mirror of one distribution takes precedence over a mirror of all.
-fn on_mirror(mut image: CatalogImage, mirror: &Mirror) -> Result<CatalogImage, Error> {
-    let (mut own, mut common) = (None, None);
-    for place in mirror.places.iter().map(|place| place.trim().trim_end_matches('/')) {
-        match place.split_once('=').filter(|(distribution, _)| !distribution.contains('/')) {
-            Some((distribution, base)) if distribution == image.distribution => own = Some(base.to_owned()),
-            Some((distribution, _))
-                if catalog::all().iter().any(|known| known.distribution == distribution) => {}
-            Some((distribution, _)) => {
-                return Err(Error::usage(
-                    format!("--mirror or HOLM_IMAGE_MIRROR names the unknown distribution `{distribution}`"),
-                    "use almalinux, alpine, debian, fedora or ubuntu",
-                ));
-            }
-            None if place.is_empty() => {}
-            None => common = Some(format!("{place}/{}", image.distribution)),
-        }
-    }
-    image.base_url = own.or(common).unwrap_or(image.base_url);
-    Ok(image)
+fn on_mirror(image: CatalogImage, mirror: &Mirror) -> Result<CatalogImage, Error> {
+    image.on_mirror(mirror.places.iter().map(String::as_str)).map_err(|distribution| {
+        Error::usage(
+            format!("--mirror or HOLM_IMAGE_MIRROR names the unknown distribution `{distribution}`"),
+            "use almalinux, alpine, debian, fedora or ubuntu",
+        )
+    })
 }

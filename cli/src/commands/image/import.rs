@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use holm_api::{CreateImageQuery, Image, ImageKind, ListQuery, Node};
+use holm_api::{CreateImageQuery, Image, ImageKind, ListQuery, Node, image_kind};
+use holm_store::download::{Checksums, Download, Expected};
 use parking_lot::Mutex;
 use tokio::time::interval;
 
-use super::checksum::{Checksums, Expected};
-use super::download::Download;
 use super::source::Source;
-use super::{appliance, catalog, checksum_file, kind};
+use super::{appliance, catalog, checksum};
 use crate::args::image::{Import, Kind};
 use crate::client::path;
 use crate::client::upload::{Upload, counted};
@@ -142,13 +141,13 @@ async fn blocking<T: Send + 'static>(
 
 async fn expected(typed: &Import, source: &Source) -> Result<Option<Expected>, Error> {
     let Some(sums) = &typed.checksum_file else {
-        return typed.sha256.as_deref().map(Expected::typed).transpose();
+        return typed.sha256.as_deref().map(checksum::typed).transpose();
     };
     let sums = sums.clone();
     // A name such as `latest` may be listed only under the name that it redirects to.
     let redirected = source.download().and_then(|download| download.final_name.clone());
     let names: Vec<String> = source.name.clone().into_iter().chain(redirected).collect();
-    blocking(move || checksum_file::find(&checksum_file::read(&sums)?, &names)).await.map(Some)
+    blocking(move || checksum::listed(&sums, &names)).await.map(Some)
 }
 
 /// The file's name without the endings of formats and packings.
@@ -199,11 +198,11 @@ async fn upload(
     let compared = expected.map_or(Ok(()), |expected| sums.lock().compare(expected));
     if let Err(error) = compared {
         cx.client.delete_upload(node, &upload).await;
-        return Err(error);
+        return Err(error.into());
     }
     let mut query = CreateImageQuery {
         name: name.into(),
-        kind: typed.kind.map_or_else(|| kind::guess(&source.head), ImageKind::from),
+        kind: typed.kind.map_or_else(|| image_kind::guess(&source.head), ImageKind::from),
         file_name: source.name.clone(),
         upload: Some(upload.id),
         allow_damaged: typed.allow_damaged,

@@ -9,13 +9,12 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
+use holm_api::image_kind;
+use holm_store::download::{Checksums, Download, is_address};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
-use super::checksum::Checksums;
-use super::download::Download;
-use super::kind;
 use crate::error::Error;
 use crate::store::{self, Store};
 use crate::{secrets, text_file};
@@ -46,12 +45,6 @@ enum Origin {
     Stored(Arc<dyn Store>, String, Arc<Mutex<Option<String>>>),
 }
 
-/// Whether the argument is a web address.
-pub fn is_address(typed: &str) -> bool {
-    let scheme = typed.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
-    scheme.is_some_and(|scheme| scheme == "http" || scheme == "https")
-}
-
 impl Source {
     /// Opens the source that was typed, and reads its beginning. `has_checksum` promises that the caller verifies it.
     ///
@@ -78,7 +71,7 @@ impl Source {
             }
         };
         let mut head = Vec::new();
-        let read = reader.by_ref().take(kind::LOOKED_AT as u64).read_to_end(&mut head);
+        let read = reader.by_ref().take(image_kind::LOOKED_AT as u64).read_to_end(&mut head);
         let source = Self { origin, name, size_bytes, head, rest: Some(reader) };
         let shown = secrets::hide_password(typed);
         read.map_err(|error| source.failure().unwrap_or_else(|| Error::file("read", &shown)(error)))?;
@@ -100,7 +93,7 @@ impl Source {
 
     /// The error of a download that is interrupted now.
     pub fn failure(&self) -> Option<Error> {
-        self.download()?.failure()
+        self.download()?.failure().map(Error::from)
     }
 
     /// Opens a file of a store, and reads its beginning.
@@ -109,7 +102,7 @@ impl Source {
     /// When it cannot be read.
     pub fn kept(store: Arc<dyn Store>, name: String, size_bytes: u64) -> io::Result<Self> {
         let (mut reader, mut head) = (store.open(&name)?, Vec::new());
-        reader.by_ref().take(kind::LOOKED_AT as u64).read_to_end(&mut head)?;
+        reader.by_ref().take(image_kind::LOOKED_AT as u64).read_to_end(&mut head)?;
         let size_bytes = Some(size_bytes);
         Ok(Self {
             origin: Origin::Stored(store, name, Arc::default()),
@@ -170,7 +163,7 @@ impl Source {
         if let Some(failure) =
             self.download().filter(|download| download.has_ended()).and_then(Download::failure)
         {
-            return Err(failure);
+            return Err(failure.into());
         }
         let kept_failure = match &self.origin {
             // The store has retried already.

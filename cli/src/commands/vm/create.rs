@@ -10,7 +10,7 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 
 use super::wait::{self, Goal};
-use super::{copies, iso, networks, set, user_data};
+use super::{copies, iso, networks, password, set, user_data};
 use crate::args::vm_create::{Create, OnNoHost as Typed};
 use crate::client::path;
 use crate::commands::{Context, image, ssh_keys};
@@ -84,6 +84,7 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
     let scheduling = typed.scheduling;
     let keep = set::request(&typed.keep)?;
     let guest = typed.guest;
+    let password_hash = password::hash(&guest)?;
     let user_data = guest.user_data.as_deref().map(user_data::read).transpose()?;
     let ssh_keys = guest.ssh_keys.iter().map(|file| ssh_keys::read(file)).collect::<Result<Vec<_>, _>>()?;
     Ok(CreateVm {
@@ -100,6 +101,7 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         keypairs: guest.keypairs,
         default_ssh_keys: ssh_keys::own().into_iter().collect(),
         user_data,
+        password_hash,
         image: typed.image.unwrap_or_default(),
         iso: typed.iso,
         kernel: typed.kernel,

@@ -9,7 +9,6 @@ mod choose;
 mod create;
 mod disk;
 mod fetch;
-mod fit;
 mod identity;
 mod images;
 mod settings;
@@ -48,7 +47,7 @@ pub async fn from_source(cx: &Context, typed: &Restore, source: Source) -> Resul
     let backup = &begun.entry.kept.backup;
     if let Some(restore) = &begun.vm.restore {
         output::note(&format!("the restore of VM {} is operation {}", begun.vm.name, restore.operation));
-        volumes::warn_about_differences(backup, &begun.vm, restore);
+        holm_api::restore::volume_warnings(backup, &begun.vm.name, restore).for_each(|text| warn(&text));
     }
     let mut vm = match give_disk(cx, typed, &source, &begun).await {
         Ok(vm) => vm,

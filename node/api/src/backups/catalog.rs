@@ -159,3 +159,17 @@ pub struct FetchProgress {
     pub done_bytes: u64,
     pub total_bytes: u64,
 }
+
+/// Body of `POST /v1/backups/{backup}/restore`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct RestoreBackup {
+    /// The name of the new VM, or of the existing one with `replace_disk`. The default is the name in the backup.
+    pub name: Option<String>,
+    /// Gives the disks to the existing VM that the backup was made of. It must be off, and its present disks move to the trash.
+    pub replace_disk: bool,
+    /// The only node on which a new VM may run.
+    pub node: Option<String>,
+    /// Leaves the VM off, even if it was running when the backup was made.
+    pub off: bool,
+}

@@ -43,6 +43,7 @@ pub enum Setting {
     StartDelay,
     SshKey,
     UserData,
+    Password,
     InstanceId,
     Description,
     Tag,
@@ -91,6 +92,7 @@ impl Setting {
             Self::StartDelay => "start delay",
             Self::SshKey => "SSH key",
             Self::UserData => "user data",
+            Self::Password => "console password",
             Self::InstanceId => "instance id",
             Self::Description => "description",
             Self::Tag => "tag",
@@ -109,6 +111,7 @@ impl Setting {
             | Self::Protection
             | Self::SshKey
             | Self::UserData
+            | Self::Password
             | Self::Description => self.name().to_owned(),
             _ => format!("{} {value}", self.name()),
         }

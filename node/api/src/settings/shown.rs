@@ -57,6 +57,7 @@ impl Settings {
             // The record does not show these.
             ssh_keys: Vec::new(),
             user_data: None,
+            password_hash: None,
             cell: None,
             allow_reserved_ports: false,
             keypairs: Vec::new(),

@@ -243,6 +243,7 @@ const VM: &[Field] = &[
     field("user_data_file", File, "A file with the user data, relative to this one.")
         .api("user_data")
         .initial(),
+    field("password_hash", Text, "The hash of its console password.").fixed().open(),
     field("tags", TEXTS, "Its tags."),
     field("metadata", Pairs, "Pairs for your own use."),
     field("protected", Flag, "Refuses its deletion and its rebuild."),

@@ -122,7 +122,8 @@ impl Plan {
                 base.and_then(|base| base.get(name).copied().or((!field.is_open).then(|| digest(None))));
             let is_local_edit = left.is_some_and(|left| left != CHANGING && left != digest(from));
             let shown = |it: Option<&Setting>| {
-                it.filter(|it| name != "user_data" && !it.text.is_empty()).map(|it| shortened(&it.text))
+                it.filter(|it| name != "user_data" && name != "password_hash" && !it.text.is_empty())
+                    .map(|it| shortened(&it.text))
             };
             let (action, effect, reason) = classify(name, field.role, &wanted.record, live);
             let setting = Some(name.clone());
@@ -168,7 +169,7 @@ impl Plan {
         }
         if changes.iter().any(|change| change.action == Action::Replace) {
             // The new VM comes from the file alone.
-            let omitted = ["user_data", "ssh_keys"]
+            let omitted = ["user_data", "ssh_keys", "password_hash"]
                 .into_iter()
                 .find(|it| old.contains_key(*it) && !new.contains_key(*it));
             let kept = changes.iter().find(|it| it.action == Action::Keep).and_then(|it| it.setting.clone());

@@ -75,6 +75,7 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         | Setting::StartDelay
         | Setting::SshKey
         | Setting::UserData
+        | Setting::Password
         | Setting::InstanceId
         | Setting::SnapshotSchedule => Handling::Abandon,
     }

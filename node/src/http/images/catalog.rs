@@ -12,8 +12,8 @@ pub fn routes() -> Vec<Route> {
 
 /// List the image catalogue.
 ///
-/// Nodes do not download these images. A client downloads one, verifies its checksum, and imports it under `image_name`. A new VM
-/// can then refer to it by either name.
+/// `POST /v1/image-downloads` imports one. A client can also download it, verify its checksum, and import it under `image_name`.
+/// A new VM can then refer to it by either name.
 #[documented(get, path = "/v1/image-catalog", tag = "images", responses((status = 200, body = ImageCatalog)))]
 async fn list_catalog() -> Json<ImageCatalog> {
     Json(ImageCatalog { items: catalog::all() })

@@ -77,6 +77,19 @@ pub async fn prepare(app: &App, intent: Intent, image: NewImage) -> Result<Prepa
     Ok(Prepared::New(Box::new(Import { query, sha256, properties, intent, turn, queued, is_declared_raw })))
 }
 
+/// Imports a file that this node reads itself.
+pub async fn from_stream(
+    app: &Shared,
+    intent: Intent,
+    image: NewImage,
+    file: ByteStream,
+) -> Result<(Accepted, Vec<String>)> {
+    match prepare(app, intent, image).await? {
+        Prepared::New(import) => import.run(app.clone(), file).await,
+        Prepared::Repeated(accepted) => Ok((accepted, Vec::new())),
+    }
+}
+
 impl Import {
     /// Stores the file and creates the record. Also returns the reasons why VMs may not boot from the image.
     ///
@@ -96,7 +109,7 @@ impl Import {
 }
 
 /// Whether a node that is up has the image's bytes. After a restore none has, and an import of the same file brings them back.
-pub(super) fn is_held(state: &Model, image: &image::Image) -> bool {
+pub fn is_held(state: &Model, image: &image::Image) -> bool {
     image.holders.iter().any(|holder| state.nodes.get(holder).is_some_and(|node| node.up))
 }
 

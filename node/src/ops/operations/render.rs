@@ -73,6 +73,7 @@ impl<'a> Renderer<'a> {
         }
         let idle = match operation.work {
             _ if !self.progress.covers(node) => Step::Unknown,
+            Work::Restore(ref restore) if restore.request.is_unattended => Step::WaitingForNode,
             Work::Restore(_) => Step::WaitingForClient,
             Work::Job(_) | Work::Migration(_) | Work::Mirror(_) | Work::Backup(_) => Step::WaitingForNode,
         };

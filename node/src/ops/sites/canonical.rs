@@ -143,6 +143,7 @@ fn vm(state: &State, project: &str, it: &mut SiteVm, has_default_network: bool) 
     let checked = request.user_data.as_deref().map(user_data::check).transpose();
     request.user_data =
         checked.map_err(|refusal| Failure::invalid("user_data", refusal))?.map(|read| read.text);
+    request.password_hash = guest::password_hash(request)?;
     request.publish =
         publish::read_all("publish", &request.publish)?.iter().map(ToString::to_string).collect();
     let default = has_default_network

@@ -143,6 +143,7 @@ fn vm(state: &State, project: &Project, it: &Vm, is_on: bool) -> SiteVm {
         volumes: volume_names(state, &it.spec.volumes),
         // A restored VM withholds it from its guest, but still has it.
         user_data: state.seeds.get(&it.id).and_then(|seed| seed.user_data.clone()),
+        password_hash: state.seeds.get(&it.id).and_then(|seed| seed.password_hash.clone()),
         off: !is_on,
         ..request
     };
@@ -174,6 +175,7 @@ pub fn export(state: &State, project: &Project, query: &ExportQuery) -> Result<S
         .clone()
         .unwrap_or_else(|| if let [only] = own[..] { only.name.clone() } else { "site".to_owned() });
     crate::ops::checked_name(&name)?;
+    let mut with_password = Vec::new();
     let (mut declared, mut left_out, mut with_user_data) = (Vec::new(), Vec::new(), Vec::new());
     for (key, Live { mut record, foreign, .. }) in records(state, project, &name) {
         match (&mut record, foreign) {
@@ -188,6 +190,7 @@ pub fn export(state: &State, project: &Project, query: &ExportQuery) -> Result<S
                 network.encrypted = None
             }
             (Record::Vm(vm), _) => {
+                with_password.extend(vm.request.password_hash.take().map(|_| vm.request.name.clone()));
                 with_user_data.extend(vm.request.user_data.take().map(|_| vm.request.name.clone()));
                 for port in vm.request.networks.iter_mut().flatten().filter(|_| !query.with_addresses) {
                     let is_lan = state
@@ -199,6 +202,12 @@ pub fn export(state: &State, project: &Project, query: &ExportQuery) -> Result<S
             _ => {}
         }
         declared.push(Declared { line: 0, record });
+    }
+    if !with_password.is_empty() {
+        let names = with_password.join(", ");
+        left_out.push(format!(
+            "the console passwords of these VMs are left out: {names}. Add `password_hash` to them"
+        ));
     }
     if !with_user_data.is_empty() {
         let names = with_user_data.join(", ");

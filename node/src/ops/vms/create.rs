@@ -210,6 +210,12 @@ fn names(body: &CreateVm) -> Result<Vec<String>> {
 fn check(body: &CreateVm) -> Result<()> {
     metadata::of_new_vm(body).check()?;
     replication::check_creation(body)?;
+    if guest::password_hash(body)?.is_some() && body.iso.is_some() {
+        return Err(Failure::invalid(
+            "password_hash",
+            "does not apply to an ISO. Choose the password in its installer",
+        ));
+    }
     if body.restore.is_some() && body.count.is_some() {
         return Err(Failure::invalid("restore", "cannot be used when you create several VMs"));
     }

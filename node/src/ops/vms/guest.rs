@@ -1,7 +1,7 @@
 //! Resolves the size of a VM without a flavor, its networks, and the keys and user data for its guest: from the names
 //! in a request to the values that the cluster records.
 
-use holm_api::{CreateVm, PortRequest, user_data};
+use holm_api::{CreateVm, PortRequest, password, user_data};
 use holm_model::command::{NewGuest, NewPort};
 use holm_model::flavor::{Flavor, Size};
 use holm_model::guest::GuestSeed;
@@ -53,6 +53,13 @@ pub fn keys(state: &Model, project: &str, body: &CreateVm) -> Result<Vec<String>
     body.keypairs.iter().map(keypair).chain(given).collect()
 }
 
+pub fn password_hash(body: &CreateVm) -> Result<Option<String>> {
+    let check = |text| {
+        password::checked_hash(text).ok_or_else(|| Failure::invalid("password_hash", password::NOT_A_HASH))
+    };
+    body.password_hash.as_deref().map(check).transpose()
+}
+
 /// The guest's networks, and its data for cloud-init.
 pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Result<NewGuest> {
     let ports = ports(state, project, &[], body.networks.as_deref(), &body.publish)?;
@@ -71,7 +78,7 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     let user_data = body.user_data.as_deref().map(user_data::check).transpose();
     let user_data =
         user_data.map_err(|refusal| Failure::invalid("user_data", refusal))?.map(|read| read.text);
-    let seed = GuestSeed { ssh_keys, user_data };
+    let seed = GuestSeed { ssh_keys, user_data, password_hash: password_hash(body)? };
     let restore = body.restore.as_ref().map(|restore| Box::new(to_request(restore)));
     let metadata = super::metadata::of_new_vm(body);
     Ok(NewGuest {
@@ -88,10 +95,11 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
 pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
     let image = state.images.get(&vm.spec.image)?;
     if let Some(seed) = state.seeds.get(&vm.id) {
-        if image.kind == ImageKind::Kernel && seed.user_data.is_some() {
-            let name = &image.name;
+        if image.kind == ImageKind::Kernel && (seed.user_data.is_some() || seed.password_hash.is_some()) {
+            let (name, given) =
+                (&image.name, if seed.user_data.is_some() { "user data" } else { "password" });
             return Some(format!(
-                "image `{name}` is a kernel, so the user data only works if it contains cloud-init"
+                "image `{name}` is a kernel, so the {given} only works if it contains cloud-init"
             ));
         }
         let omits_default = seed.user_data.as_deref().is_some_and(user_data::omits_default_user);
@@ -102,7 +110,7 @@ pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
     }
     let fix = match state.version() {
         1 => "To use SSH keys, install this release on every node and run `holm cluster upgrade`",
-        _ => "Run `holm keypair create NAME`, and create the VM with `--keypair NAME`",
+        _ => "Run `holm keypair create NAME`, and create the VM with `--keypair NAME` or `--password`",
     };
     Some(format!("no SSH key was given, so you may not be able to log in to the guest. {fix}"))
 }

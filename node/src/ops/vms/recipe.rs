@@ -31,8 +31,9 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         // A restore knows this from the disk in the backup.
         has_booted: _,
     } = state.describe(vm);
-    let seed = seed.map(|GuestSeed { ssh_keys, user_data }| GuestSeed {
+    let seed = seed.map(|GuestSeed { ssh_keys, user_data, password_hash }| GuestSeed {
         ssh_keys,
+        password_hash,
         user_data: user_data.filter(|_| !origin.skips_user_data),
     });
     let request = request(state, project, name, &spec, shown_ports(state, &ports), seed);
@@ -145,7 +146,8 @@ fn request(
     let image_name =
         |id: &ImageId| state.images.get(id).map_or_else(|| id.to_string(), |image| image.name.clone());
     let shared: Vec<_> = volumes.iter().copied().filter(|id| state.disk_of_volume(*id).is_none()).collect();
-    let (ssh_keys, user_data) = seed.map(|seed| (seed.ssh_keys, seed.user_data)).unwrap_or_default();
+    let (ssh_keys, user_data, password_hash) =
+        seed.map(|seed| (seed.ssh_keys, seed.user_data, seed.password_hash)).unwrap_or_default();
     CreateVm {
         name,
         flavor: flavor_name.clone(),
@@ -179,6 +181,7 @@ fn request(
         networks: Some(ports.into_iter().map(Port::into_request).collect()),
         ssh_keys,
         user_data,
+        password_hash,
         keypairs: Vec::new(),
         default_ssh_keys: Vec::new(),
         // Earlier releases refuse these fields inside the request of a backup.

@@ -84,7 +84,7 @@ fn rescue_warnings(state: &State, vm: &Vm) -> Vec<String> {
                 .to_owned(),
         );
     }
-    if state.seeds.get(&vm.id).is_none_or(|seed| seed.ssh_keys.is_empty()) {
+    if state.seeds.get(&vm.id).is_none_or(|seed| seed.ssh_keys.is_empty() && seed.password_hash.is_none()) {
         warnings.push(format!(
             "VM {} has no SSH keys, and a rescue does not run user data. You can log in only if the image has its own login",
             vm.name

@@ -38,7 +38,8 @@ pub async fn close(app: &App, intent: &Intent, name: &str, abandon: bool) -> Res
 
 /// How to continue or abandon the VM's unfinished restore.
 pub fn advice(state: &State, vm: &vm::Vm) -> Option<String> {
-    let (operation, restore) = state.awaited_restore(vm)?;
+    let (operation, restore) =
+        state.awaited_restore(vm).filter(|(_, restore)| !restore.request.is_unattended)?;
     let off =
         if restore.request.off { ". The VM stays off afterwards if you continue with --off" } else { "" };
     Some(operation.advice()?.worded() + off)
@@ -71,6 +72,7 @@ pub fn to_request(body: &BeginRestore) -> vm::RestoreRequest {
         },
         volumes: body.volumes.iter().map(volume).collect(),
         profile: body.profile,
+        is_unattended: body.is_unattended,
     }
 }
 

@@ -20,8 +20,11 @@ impl Cx<'_> {
         may_be_fenced(self.state, &node).map_err(wrong_state)?;
         node.fence = Some(Fence { at: self.at, revision: self.revision, lost: Default::default() });
         node.fenced_at = Some(self.at);
+        // A node that is already down has been so since an earlier time.
+        if node.up || !self.knows(8) {
+            node.up_changed_at = self.at;
+        }
         node.up = false;
-        node.up_changed_at = self.at;
         node.revision = self.revision;
         self.event(Kind::Node, c.node, &node.name, "fenced", codes::node_fenced());
         self.state.nodes.insert(c.node, node.clone());

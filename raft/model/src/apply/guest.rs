@@ -58,6 +58,7 @@ impl Cx<'_> {
 pub(super) fn check_seed(seed: &GuestSeed, image: &Image, rules: u32) -> Result<(), Reason> {
     limits::count("ssh_keys", seed.ssh_keys.len())?;
     seed.ssh_keys.iter().try_for_each(|key| limits::ssh_key("ssh_keys", key))?;
+    limits::text("password_hash", seed.password_hash.as_deref().unwrap_or_default(), limits::PATH_MAX)?;
     let Some(user_data) = &seed.user_data else { return Ok(()) };
     if user_data.len() > limits::USER_DATA_MAX {
         let (is, most) = (user_data.len(), limits::USER_DATA_MAX);

@@ -45,6 +45,13 @@ impl Cx<'_> {
 
     pub(super) fn finish_job(&mut self, c: &FinishJob) -> Result<Outcome, Reason> {
         let operation = self.running_operation(c.operation, None)?;
+        if let (Some(restore), JobResult::Failed { reason }) = (operation.restore(), &c.result)
+            && restore.request.is_unattended
+            && operation.node == Some(c.node)
+        {
+            self.abandon_restore(&operation, OperationResult::Failed { reason: limits::clip(reason) });
+            return Ok(Outcome::Operation(c.operation));
+        }
         if operation.node != Some(c.node) || operation.job().is_none() {
             return Err(Reason::StaleReport);
         }

@@ -106,19 +106,22 @@ impl Cx<'_> {
                 }
                 self.put_vm(vm);
             }
-            Work::Restore(restore) => {
-                let mut vm = self.target_vm(&operation);
-                let id = vm.id;
-                self.end_operation(&mut vm, result);
-                self.event(Kind::Vm, id, &vm.name, "restore-abandoned", "");
-                self.put_vm(vm);
-                if restore.created_vm {
-                    let deleted = self.discard_vm(&DeleteVm { vm: id, expected: None });
-                    deleted.expect("a VM that exists can be deleted");
-                }
-            }
+            Work::Restore(_) => self.abandon_restore(&operation, result),
         }
         Ok(Outcome::Operation(c.operation))
+    }
+
+    /// Ends a restore without its disk, and deletes a VM that it created.
+    pub(super) fn abandon_restore(&mut self, operation: &Operation, result: OperationResult) {
+        let mut vm = self.target_vm(operation);
+        let id = vm.id;
+        self.end_operation(&mut vm, result);
+        self.event(Kind::Vm, id, &vm.name, "restore-abandoned", "");
+        self.put_vm(vm);
+        if operation.restore().is_some_and(|restore| restore.created_vm) {
+            let deleted = self.discard_vm(&DeleteVm { vm: id, expected: None });
+            deleted.expect("a VM that exists can be deleted");
+        }
     }
 
     /// Gives the operation of a VM that has been placed its node.

@@ -14,18 +14,21 @@ pub struct GuestSeed {
     /// The user's own text, as cloud-init reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user_data: Option<String>,
+    /// The password of the default user, in the format of crypt(3). From cluster version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_hash: Option<String>,
 }
 
 impl GuestSeed {
-    /// Length of keys and user data, in bytes.
+    /// Length of all texts, in bytes.
     pub fn bytes(&self) -> u64 {
         let keys: usize = self.ssh_keys.iter().map(String::len).sum();
-        (keys + self.user_data.as_ref().map_or(0, String::len)) as u64
+        (keys + self.user_data.iter().chain(&self.password_hash).map(String::len).sum::<usize>()) as u64
     }
 
-    /// Whether there are neither keys nor user data.
+    /// Whether there are no keys, no user data and no password.
     pub fn is_empty(&self) -> bool {
-        self.ssh_keys.is_empty() && self.user_data.is_none()
+        self.ssh_keys.is_empty() && self.user_data.is_none() && self.password_hash.is_none()
     }
 }
 

@@ -243,6 +243,13 @@ fn recovery_of_vm(state: &State, kind: AlertKind, vm: &Vm) -> Message {
             codes::alert_backup_current(&name(vm))
         }
         (AlertKind::BackupTooOld, _) => codes::alert_backup_not_due(&name(vm)),
+        (AlertKind::VmFailedOver, Some(node))
+            if vm.status != VmStatus::Shutoff
+                && vm.spec.size.disk_gib > 0
+                && !vm.spec.policies.is_replicated =>
+        {
+            codes::disk_recreated(&codes::alert_vm_runs(&name(vm), &node.name))
+        }
         (_, Some(node)) if vm.status != VmStatus::Shutoff => codes::alert_vm_runs(&name(vm), &node.name),
         _ => codes::alert_vm_stopped(&name(vm)),
     }

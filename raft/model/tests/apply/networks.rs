@@ -304,6 +304,7 @@ fn a_disk_smaller_than_its_image_is_refused_with_both_sizes() {
 fn user_data_is_deleted_with_its_vm_and_never_printed() {
     let mut state = cluster();
     let seed = GuestSeed {
+        password_hash: None,
         ssh_keys: vec!["ssh-ed25519 AAAA anna".into()],
         user_data: Some("#cloud-config\npassword: secret\n".into()),
     };
@@ -351,7 +352,8 @@ fn entries_of_earlier_rules_make_no_ports_and_no_networks() {
 #[test]
 fn vms_of_a_batch_get_the_seed_of_the_first() {
     let mut state = cluster();
-    let seed = GuestSeed { ssh_keys: vec!["ssh-ed25519 AAAA anna".into()], user_data: None };
+    let seed =
+        GuestSeed { ssh_keys: vec!["ssh-ed25519 AAAA anna".into()], user_data: None, password_hash: None };
     let mut items: Vec<CreateVm> = (1..=3).map(create).collect();
     items[0].guest.seed = Some(seed.clone());
     tell(&mut state, Command::CreateVms(CreateVms { items, atomic: true })).unwrap();

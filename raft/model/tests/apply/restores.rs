@@ -161,6 +161,7 @@ impl Cluster {
 
 fn request() -> RestoreRequest {
     RestoreRequest {
+        is_unattended: false,
         source: SOURCE,
         taken_at: "2027-01-31T02:00:00.000Z".into(),
         place: Some("/mnt/my nas/till".into()),
@@ -395,4 +396,23 @@ fn existing_vm_needs_a_volume_with_the_serial_number_or_the_name_and_enough_spac
     }
     cluster.done(begin_with(request_with_volume("data", "data", 3)));
     cluster.done(begin_with(request_with_volume("old-data", "another", 2)));
+}
+
+#[test]
+fn only_an_unattended_restore_fails_by_the_report_of_its_node() {
+    for is_unattended in [false, true] {
+        let request = RestoreRequest { is_unattended, ..request() };
+        let begin = Command::BeginRestore(BeginRestore { vm: VM, request: request.clone(), expected: None });
+        assert_eq!(begin.needs_version(), if is_unattended { 7 } else { 6 });
+        let mut cluster = Cluster::with_vm(Some(request));
+        let (operation, reason) = (cluster.operation(), "the share is not mounted".to_owned());
+        let result = operation::JobResult::Failed { reason: reason.clone() };
+        let report = |node| Command::FinishJob(FinishJob { operation, node, result: result.clone() });
+        assert!(cluster.apply(report(NodeId(2))).is_err());
+        assert_eq!(cluster.apply(report(NODE)).is_ok(), is_unattended);
+        if is_unattended {
+            assert_eq!(cluster.result(operation), &OperationResult::Failed { reason });
+            assert_eq!(cluster.vm().status, vm::VmStatus::Deleting);
+        }
+    }
 }

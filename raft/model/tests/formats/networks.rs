@@ -97,6 +97,7 @@ pub fn disk_image() -> Command {
 
 fn guest() -> Command {
     let seed = GuestSeed {
+        password_hash: None,
         ssh_keys: vec!["ssh-ed25519 AAAA anna".into()],
         user_data: Some("#cloud-config\n".into()),
     };

@@ -12,6 +12,7 @@ fn request() -> RestoreRequest {
     let (source, taken_at) = (VmId(uuid(70)), "2027-01-31T02:00:00.125Z".to_owned());
     let predecessor = Predecessor { vm: source, cluster: "shop".into(), taken_at: Some(taken_at.clone()) };
     RestoreRequest {
+        is_unattended: false,
         source,
         taken_at,
         place: Some("/mnt/nas/till".into()),
@@ -70,6 +71,14 @@ fn restore_with_volumes_is_read_and_written_unchanged() {
     let committed = committed("entry-CreateVm-restore-volumes.mp", &bytes);
     assert_eq!(Entry::decode(&committed).unwrap(), entry);
     assert_eq!(bytes, committed);
+}
+
+#[test]
+fn unattended_restore_needs_version_7_and_is_written_unchanged() {
+    let entry = entry(create(RestoreRequest { is_unattended: true, ..request() }));
+    assert_eq!(entry.proposal.command.needs_version(), 7);
+    let committed = committed("entry-CreateVm-restore-unattended.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }
 
 #[test]

@@ -117,7 +117,11 @@ fn item(state: &State, number: u128, source: Source) -> TrashItem {
     let mut described = state.describe(state.vms.values().next().unwrap());
     described.snapshot_schedule = Some(ScheduleSettings { every_s: 3600, keep: 3, max_pause_s: 60 });
     (described.origin.skips_user_data, described.is_on, described.has_booted) = (true, true, true);
-    described.seed = Some(guest::GuestSeed { ssh_keys: vec!["ssh-ed25519 AAAA".into()], user_data: None });
+    described.seed = Some(guest::GuestSeed {
+        ssh_keys: vec!["ssh-ed25519 AAAA".into()],
+        user_data: None,
+        password_hash: None,
+    });
     described.metadata.description = "The till".into();
     let (network, mac) = (NetworkId(uuid(50)), port::Mac([0x52, 0x54, 0, 1, 2, 3]));
     described.ports = vec![port::Port {

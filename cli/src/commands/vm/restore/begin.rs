@@ -1,5 +1,6 @@
 //! Begins a restore in the cluster, or finds the one that an interrupted command began.
 
+use holm_api::restore::identity::for_disk;
 use holm_api::vm::Power;
 use holm_api::{BeginRestore, Cluster, Code, Origin, Vm, VmBackup, VmStatus};
 use hyper::Method;
@@ -62,6 +63,7 @@ pub fn request(typed: &Restore, source: &Source, entry: &Entry, origin: Origin) 
         origin,
         volumes: volumes::request(&entry.kept),
         profile: Some(entry.kept.backup.profile.unwrap_or_default()),
+        is_unattended: false,
     }
 }
 
@@ -181,10 +183,7 @@ impl<'a> Step<'a, '_> {
         if created_vm {
             settings::warn_if_lacking(backup, &vm);
         }
-        match created_vm {
-            true => identity::warn_if_created_as_new_machine(&entry.kept, &vm),
-            false => identity::warn_if_new_machine(&entry.kept, &vm),
-        }
+        identity::warn_if_new_machine(&entry.kept, &vm, created_vm);
         Ok(Begun { vm, entry, created_vm })
     }
 
@@ -205,14 +204,14 @@ impl<'a> Step<'a, '_> {
                 backup.id, backup.cluster
             ));
         }
-        let body = request(typed, source, entry, identity::for_disk(backup, &vm, is_own));
+        let body = request(typed, source, entry, for_disk(backup, &(&vm).into(), is_own));
         let (target, look) =
             (path::of("vms", &vm.id.to_string(), "/restore")?, format!("holm vm show {name}"));
         // A cell has a version of its own.
         if here.tracks_restores || vm.cell.is_some() {
             match cx.client.write(Method::PUT, &target, &body, &look).await {
                 Ok(vm) => {
-                    identity::warn_if_new_machine(&entry.kept, &vm);
+                    identity::warn_if_new_machine(&entry.kept, &vm, false);
                     return Ok(Begun { vm, entry, created_vm: false });
                 }
                 Err(error) if has_code(&error, Code::NoSuchRoute) => {}

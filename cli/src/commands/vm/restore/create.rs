@@ -1,11 +1,12 @@
 //! Creates the VM of a backup, off. Each setting that the cluster refuses is left out and named, unless it restricts the VM.
 
+use holm_api::restore::fit::{self, Fitting, Setting};
+use holm_api::restore::identity::for_new_vm;
 use holm_api::{Code, CreateVm, Node, Problem, Vm};
 use hyper::Method;
 use serde::de::IgnoredAny;
 
 use super::choose::Destination;
-use super::fit::{self, Setting};
 use super::source::Source;
 use super::{begin, identity, images, settings, volumes, warn};
 use crate::args::vm_backup::Restore;
@@ -33,12 +34,13 @@ pub async fn run(
     if kept.disk.is_none() && backup.vm.disk_gib != Some(0) {
         warn(&format!("the backup has no disk, so VM {name} starts from its image"));
     }
-    let mut body = request(cx, typed, source, entry, name).await?;
-    let mut is_copy =
+    let body = request(cx, typed, source, entry, name).await?;
+    let is_copy =
         cx.client.find::<IgnoredAny>(&path::of("vms", &backup.id.to_string(), "")?).await?.is_some();
     let mut is_tracked = here.tracks_restores;
-    let mut is_on_default = false;
+    let mut fitting = Fitting::new(body, is_copy, typed.node.is_some());
     let vm: Vm = loop {
+        let body = &mut fitting.body;
         // Like volumes and the tracking of restores, tags and descriptions need cluster version 6.
         if !is_tracked {
             volumes::refuse_untracked(backup)?;
@@ -48,15 +50,15 @@ pub async fn run(
             warn(&format!(
                 "VM {name} is restored as a pinned VM with one copy, because two copies need cluster version 6"
             ));
-            Setting::Copies.remove(&mut body, 0);
+            Setting::Copies.remove(body, 0);
         }
-        let origin = identity::for_new_vm(kept, &body, here, is_copy);
+        let origin = for_new_vm(backup, identity::has_booted(kept), body, here.id, fitting.is_copy);
         if origin.skips_user_data || !is_tracked && identity::has_booted(kept) {
             body.user_data = None;
         }
         body.restore = is_tracked.then(|| begin::request(typed, source, entry, origin));
         let problem =
-            match cx.client.write(Method::POST, "/v1/vms", &body, &format!("holm vm show {name}")).await {
+            match cx.client.write(Method::POST, "/v1/vms", body, &format!("holm vm show {name}")).await {
                 Ok(vm) => break vm,
                 Err(Error::Problem(problem)) => problem,
                 Err(error) => return Err(error),
@@ -69,31 +71,16 @@ pub async fn run(
         if problem.field.as_deref() == Some("security_groups") && problem.code == Code::UnknownReference {
             return Err(missing_group(name, &problem));
         }
-        // A node that the user typed is not a setting of the backup.
-        let setting =
-            Setting::refused_in(&problem).filter(|setting| *setting != Setting::Node || typed.node.is_none());
-        let setting = setting.filter(|setting| *setting != Setting::Network || !is_on_default);
-        let Some(setting) = setting.filter(|setting| !setting.items(&body).is_empty()) else {
+        let Some(setting) = fitting.removable(problem.code, problem.field.as_deref()) else {
             return Err(Error::Problem(problem));
         };
-        let (at, problem) = first_refused(cx, &body, setting, problem).await?;
-        warn(&left_out(&body, setting, at, &problem));
-        setting.remove(&mut body, at);
-        if setting == Setting::Network && body.networks.is_none() {
-            body.networks = fit::restricted_default(&backup.vm).map(|port| vec![port]);
-            is_on_default = true;
-        }
-        is_copy |= setting == Setting::Mac;
-        // Extra addresses can be shared, so the cluster would let a copy take over the address of its original.
-        while is_copy && let Some(item) = Setting::ExtraAddress.items(&body).first() {
-            warn(&format!("VM {name} is restored without {item}, because the original VM may still use it"));
-            Setting::ExtraAddress.remove(&mut body, 0);
-        }
+        let (at, problem) = first_refused(cx, &fitting.body, setting, problem).await?;
+        fitting.leave_out(&backup.vm, setting, at, reason(&problem)).iter().for_each(|warning| warn(warning));
     };
     output::warn(&vm.warnings);
     settings::warn_if_flavor_differs(cx, backup, &vm).await?;
     if is_tracked {
-        identity::warn_if_created_as_new_machine(kept, &vm);
+        identity::warn_if_new_machine(kept, &vm, true);
     } else {
         warn(&format!(
             "{UNTRACKED} If this command is interrupted, run `holm vm delete {name}` and restore again"
@@ -169,10 +156,11 @@ async fn first_refused(
     let (mut accepted, mut refused) = (0, count);
     while refused - accepted > 1 {
         let length = accepted.midpoint(refused);
-        let mut shorter = body.clone();
-        (length..count).rev().for_each(|at| setting.remove(&mut shorter, at));
+        let shorter = setting.shortened(body, length);
         match cx.client.dry_run::<IgnoredAny>("/v1/vms", &shorter, "holm vm list", true).await {
-            Err(Error::Problem(problem)) if Setting::refused_in(&problem) == Some(setting) => {
+            Err(Error::Problem(problem))
+                if Setting::refused_by(problem.code, problem.field.as_deref()) == Some(setting) =>
+            {
                 (refused, reason) = (length, problem);
             }
             Err(error) if error.exit_code() != 1 => return Err(error),
@@ -182,10 +170,8 @@ async fn first_refused(
     Ok((accepted, reason))
 }
 
-/// The detail of `problem` without the field of the request, which the user did not type.
 fn reason(problem: &Problem) -> &str {
-    let field = problem.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
-    problem.detail.strip_prefix(&field).unwrap_or(&problem.detail)
+    fit::reason(problem.field.as_deref(), &problem.detail)
 }
 
 /// Without its groups, the VM would accept every connection.
@@ -194,10 +180,4 @@ fn missing_group(name: &str, problem: &Problem) -> Error {
     let hint = "create the group with `holm security-group create`, add its rules, and repeat this command. A backup of a \
                 VM has only the names of its groups";
     Error::Failed { detail, hint: Some(hint.to_owned()) }
-}
-
-fn left_out(body: &CreateVm, setting: Setting, at: usize, problem: &Problem) -> String {
-    let (name, item, reason) = (&body.name, &setting.items(body)[at], reason(problem));
-    let instead = setting.replacement(body).map(|instead| format!(". {instead}")).unwrap_or_default();
-    format!("VM {name} is restored without {item} ({reason}){instead}")
 }

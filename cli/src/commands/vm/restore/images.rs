@@ -70,7 +70,7 @@ pub async fn ensure(cx: &Context, medium: &Medium, image: &BackupImage) -> Resul
         properties: image.properties.clone().into_iter().collect(),
         ..Import::default()
     };
-    let expected = crate::commands::image::Expected::typed(&image.sha256)?;
+    let expected = crate::commands::image::checksum::typed(&image.sha256)?;
     let imported = import(cx, &typed, &name, &mut source, Some(&expected)).await?;
     output::note(&format!("imported image {name}, which the VM was created from"));
     Ok(imported.id.to_string())

@@ -3,10 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::{Restore, RestoreVolume, Vm, VmBackup};
+use holm_api::{RestoreVolume, Vm, VmBackup};
 use serde::de::IgnoredAny;
 
-use super::warn;
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::backup::record::BackupRecord;
@@ -46,22 +45,6 @@ pub fn refuse_untracked(backup: &VmBackup) -> Result<(), Error> {
                 .to_owned(),
         ),
     })
-}
-
-/// Warns about volumes that have another name than in the backup, and about those that the backup does not contain.
-pub fn warn_about_differences(backup: &VmBackup, vm: &Vm, restore: &Restore) {
-    for (saved, name) in
-        backup.volumes.iter().zip(&restore.volumes).filter(|(saved, name)| saved.name != **name)
-    {
-        let why = if restore.created_vm { ", because its name is taken" } else { "" };
-        warn(&format!(
-            "volume {} of the backup is restored as volume {name}{why}. The guest sees the same serial number, {}",
-            saved.name, saved.serial
-        ));
-    }
-    for name in &restore.kept_volumes {
-        warn(&format!("volume {name} of VM {} is not in the backup, and keeps its current data", vm.name));
-    }
 }
 
 /// Waits for a while until the volumes of a deleted VM's unfinished restore are gone, so that the next restore gets their names.

@@ -61,6 +61,9 @@ pub struct RestoreRequest {
     /// The hardware profile of a VM that the restore creates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<GuestProfile>,
+    /// Whether the VM's node completes the restore from the repository in `place`, without a client. From cluster version 7.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_unattended: bool,
 }
 
 /// A local volume in a backup.

@@ -76,6 +76,30 @@ fn failover_raises_its_alert_in_the_entry_of_the_fence() {
 }
 
 #[test]
+fn end_of_a_failover_reports_a_recreated_disk() {
+    let mut site = watched();
+    site.fence(A);
+    site.settle();
+    let id = site.state.vms.values().next().unwrap().id;
+    site.state.vms.get_mut(&id).unwrap().spec.policies.is_replicated = false;
+    assert_eq!(
+        alerts::recovery(&site.state, of_db(VmFailedOver)).worded(),
+        "VM db runs again, on node b. The VM's disk is recreated from its image"
+    );
+}
+
+#[test]
+fn fence_keeps_the_time_at_which_its_node_went_down() {
+    let mut site = watched();
+    site.set_up(A, false);
+    let down_at = holm_model::Timestamp(0);
+    site.state.nodes.get_mut(&A).unwrap().up_changed_at = down_at;
+    site.fence(A);
+    assert!(site.state.nodes[&A].fenced_at > Some(down_at));
+    assert_eq!(site.state.nodes[&A].up_changed_at, down_at);
+}
+
+#[test]
 fn cluster_without_a_target_records_no_alert() {
     let mut site = Site::protected();
     site.fence(A);

@@ -1,7 +1,6 @@
-//! Guesses by its first bytes whether a file is a kernel or a disk. Only a default for `--kind`: the node inspects the
-//! whole file.
+//! Guesses by its first bytes whether a file is a kernel or a disk. The node then inspects the whole file.
 
-use holm_api::ImageKind;
+use crate::image::ImageKind;
 
 /// Number of bytes at a file's start that [`guess`] needs.
 pub const LOOKED_AT: usize = 0x206;

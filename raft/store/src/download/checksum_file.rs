@@ -1,35 +1,10 @@
-//! `--checksum-file`: checksums as distributions publish them.
-
-use std::fs::File;
-use std::io;
+//! Checksums as distributions publish them.
 
 use super::checksum::Expected;
-use super::download;
-use super::source::is_address;
-use crate::error::Error;
-use crate::{secrets, text_file};
+use super::failure::Error;
 
 /// Largest checksum file.
-const MAX_BYTES: u64 = 4 << 20;
-
-/// Reads the file or web address `typed`.
-///
-/// # Errors
-/// When it cannot be read, or is too large.
-pub fn read(typed: &str) -> Result<String, Error> {
-    let text = match is_address(typed) {
-        true => text_file::read(download::open(typed)?, MAX_BYTES),
-        false => File::open(typed).and_then(|file| text_file::read(file, MAX_BYTES)),
-    };
-    let shown = secrets::hide_password(typed);
-    text.map_err(|error| match error.kind() {
-        io::ErrorKind::FileTooLarge => Error::usage(
-            format!("--checksum-file {shown}: {error}"),
-            "give the list of checksums, such as SHA256SUMS, or give the checksum itself with --sha256",
-        ),
-        _ => Error::file("read", shown)(error),
-    })
-}
+pub const MAX_BYTES: u64 = 4 << 20;
 
 /// Finds the checksum of the first of `names` that `text` lists, in lines `HEX  NAME`, `HEX *NAME` or
 /// `SHA256 (NAME) = HEX`.
@@ -42,14 +17,14 @@ pub fn find(text: &str, names: &[String]) -> Result<Expected, Error> {
         names.iter().find_map(|name| lines.iter().find(|(of, _)| of.is_some_and(|of| base_name(of) == name)));
     match (found, lines.as_slice()) {
         (Some((_, expected)), _) | (None, [(None, expected)]) => Ok(expected.clone()),
-        (None, []) => Err(Error::usage(
+        (None, []) => Err(Error::new(
             "the checksum file does not contain a SHA-256 or SHA-512 checksum",
             "use the distribution's SHA256SUMS, SHA512SUMS or CHECKSUM file",
         )),
         (None, lines) => {
             let name = names.first().map_or("", String::as_str);
             let listed: Vec<_> = lines.iter().filter_map(|(of, _)| *of).take(3).collect();
-            Err(Error::usage(
+            Err(Error::new(
                 format!("the checksum file has no checksum for {name:?}. It lists {} …", listed.join(", ")),
                 "check that the image and the checksums are from the same release, and that the image still \
                  has its original file name",

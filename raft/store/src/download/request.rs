@@ -11,8 +11,8 @@ use ureq::tls::{RootCerts, TlsConfig};
 use ureq::{Agent, Body};
 use url::Url;
 
-use crate::error::Error;
-use crate::secrets;
+use super::address::hide_password;
+use super::failure::Error;
 
 /// Time limit for connecting, and for each wait for the server.
 const WAIT_LIMIT: Duration = Duration::from_secs(30);
@@ -36,12 +36,12 @@ impl Address {
     /// # Errors
     /// When `typed` is not a valid address.
     pub fn parse(typed: &str) -> Result<Self, Error> {
-        let shown = secrets::hide_password(typed);
-        let url = Url::parse(typed).map_err(|error| Error::Failed {
-            detail: format!("cannot download {shown}: {error}"),
-            hint: Some(
-                "check the address. In a password, write `/` as %2F, `?` as %3F and `#` as %23".into(),
-            ),
+        let shown = hide_password(typed);
+        let url = Url::parse(typed).map_err(|error| {
+            Error::new(
+                format!("cannot download {shown}: {error}"),
+                "check the address. In a password, write `/` as %2F, `?` as %3F and `#` as %23",
+            )
         })?;
         // Use the host's own certificate authorities: a site's mirror may have a certificate of the site.
         let tls = TlsConfig::builder().root_certs(RootCerts::PlatformVerifier).build();
@@ -52,7 +52,7 @@ impl Address {
             .timeout_per_read(Some(WAIT_LIMIT))
             .max_redirects(0)
             .user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")));
-        Ok(Self { agent: holm_store::proxy::agent(config), url, shown })
+        Ok(Self { agent: crate::proxy::agent(config), url, shown })
     }
 
     /// The name of the file in the typed address.
@@ -105,7 +105,7 @@ impl Address {
                 "check the address, this machine's network, and the variables http_proxy, https_proxy and no_proxy"
             }
         };
-        Error::Failed { detail: format!("cannot download {}: {error}", self.shown), hint: Some(hint.into()) }
+        Error::new(format!("cannot download {}: {error}", self.shown), hint)
     }
 }
 

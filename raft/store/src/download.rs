@@ -1,6 +1,10 @@
 //! Downloads a file from a web address. After a lost connection the download resumes only if the server confirms that the
 //! file is unchanged, so the bytes of two files are never joined.
 
+mod address;
+mod checksum;
+pub mod checksum_file;
+mod failure;
 mod request;
 mod version;
 
@@ -12,9 +16,11 @@ use parking_lot::Mutex;
 use ureq::http::StatusCode;
 use ureq::http::header::{IF_RANGE, RANGE};
 
+pub use self::address::{hide_password, is_address};
+pub use self::checksum::{Checksums, Expected};
+pub use self::failure::Error;
 use self::request::{Address, Reply};
 use self::version::{Verdict, Version};
-use crate::error::Error;
 
 /// After this long without a connection, in the middle of a file, the download fails.
 const CUT_LIMIT: Duration = Duration::from_secs(120);
@@ -108,19 +114,19 @@ impl Download {
         let (why, hint) = match self.interruption.lock().clone()? {
             Interruption::Retrying(why) | Interruption::Lost(why) => (
                 format!("the download was interrupted ({why})"),
-                "check this machine's network, and run the command again",
+                "check this machine's network, and try again",
             ),
             Interruption::Replaced => (
                 "the file changed on the server during the download".to_owned(),
-                "run the command again to import the new file",
+                "repeat the import to get the new file",
             ),
             Interruption::NotResumable(why) => (
                 format!("the download was interrupted, and {why}"),
-                "use another mirror, or download the file yourself and import it with --sha256 or --checksum-file",
+                "use another mirror, or download the file yourself and import it with its checksum",
             ),
         };
         let detail = format!("cannot download {}: {why}. The image was not imported", self.address.shown);
-        Some(Error::Failed { detail, hint: Some(hint.into()) })
+        Some(Error::new(detail, hint))
     }
 
     /// Records the state of the download. The first final failure is kept.

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use holm_api::{Availability, Code, CreateVm, PortRequest, Problem};
+use crate::network::PortRequest;
+use crate::problem::Code;
+use crate::vm::{Availability, CreateVm};
 
 /// A field of the request that a VM can run without. Security groups and bandwidth limits are never left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,12 +28,12 @@ pub enum Setting {
 }
 
 impl Setting {
-    /// The setting that `problem` refuses, if a VM can run without it.
-    pub fn refused_in(problem: &Problem) -> Option<Self> {
-        Some(match problem.field.as_deref() {
+    /// The setting that a refusal with this code and field is about, if a VM can run without it.
+    pub fn refused_by(code: Code, field: Option<&str>) -> Option<Self> {
+        Some(match field {
             // Volumes are the only records that another VM can hold exclusively.
-            None if problem.code == Code::InUse => Self::Volume,
-            Some("flavor") if problem.code == Code::UnknownReference => Self::Flavor,
+            None if code == Code::InUse => Self::Volume,
+            Some("flavor") if code == Code::UnknownReference => Self::Flavor,
             Some("node") => Self::Node,
             Some("availability_zone") => Self::Zone,
             Some("group") => Self::Group,
@@ -121,8 +123,15 @@ impl Setting {
         }
     }
 
+    /// `body` with only the first `length` items of this setting.
+    pub fn shortened(self, body: &CreateVm, length: usize) -> CreateVm {
+        let mut shorter = body.clone();
+        (length..self.items(body).len()).rev().for_each(|at| self.remove(&mut shorter, at));
+        shorter
+    }
+
     /// Describes the replacement for one item that is removed from `body`, if there is one.
-    pub fn replacement(self, body: &CreateVm) -> Option<&'static str> {
+    fn replacement(self, body: &CreateVm) -> Option<&'static str> {
         match self {
             Self::Flavor => Some("The VM keeps its sizes"),
             Self::Node => Some("The VM may run on any node"),
@@ -137,9 +146,64 @@ impl Setting {
     }
 }
 
+/// The request for the VM of a backup, while the refused settings are removed from it.
+pub struct Fitting {
+    pub body: CreateVm,
+    /// Whether the VM of the backup still exists in this cluster.
+    pub is_copy: bool,
+    /// A node that the user chose is not a setting of the backup.
+    is_node_chosen: bool,
+    is_on_default: bool,
+}
+
+impl Fitting {
+    pub fn new(body: CreateVm, is_copy: bool, is_node_chosen: bool) -> Self {
+        Self { body, is_copy, is_node_chosen, is_on_default: false }
+    }
+
+    /// The setting that may be left out after a refusal with this code and field.
+    pub fn removable(&self, code: Code, field: Option<&str>) -> Option<Setting> {
+        Setting::refused_by(code, field).filter(|setting| match setting {
+            Setting::Node if self.is_node_chosen => false,
+            Setting::Network if self.is_on_default => false,
+            _ => !setting.items(&self.body).is_empty(),
+        })
+    }
+
+    /// Removes the item of `setting` at position `at`, and returns the warnings. `saved` is the request in the backup.
+    pub fn leave_out(&mut self, saved: &CreateVm, setting: Setting, at: usize, reason: &str) -> Vec<String> {
+        let body = &mut self.body;
+        let name = body.name.clone();
+        let instead = setting.replacement(body).map(|instead| format!(". {instead}")).unwrap_or_default();
+        let mut warnings =
+            vec![format!("VM {name} is restored without {} ({reason}){instead}", setting.items(body)[at])];
+        setting.remove(body, at);
+        if setting == Setting::Network && body.networks.is_none() {
+            body.networks = restricted_default(saved).map(|port| vec![port]);
+            self.is_on_default = true;
+        }
+        self.is_copy |= setting == Setting::Mac;
+        // Extra addresses can be shared, so the cluster would let a copy take over the address of its original.
+        while self.is_copy
+            && let Some(item) = Setting::ExtraAddress.items(body).first()
+        {
+            warnings.push(format!(
+                "VM {name} is restored without {item}, because the original VM may still use it"
+            ));
+            Setting::ExtraAddress.remove(body, 0);
+        }
+        warnings
+    }
+}
+
+/// The detail of a refusal without the field of the request, which the user did not type.
+pub fn reason<'a>(field: Option<&str>, detail: &'a str) -> &'a str {
+    field.and_then(|field| detail.strip_prefix(field)?.strip_prefix(": ")).unwrap_or(detail)
+}
+
 /// The interface on the network `default` for a VM that has lost all networks of `saved`, if these restricted it. It has
 /// all their security groups and their lowest limits.
-pub fn restricted_default(saved: &CreateVm) -> Option<PortRequest> {
+fn restricted_default(saved: &CreateVm) -> Option<PortRequest> {
     let ports = || saved.networks.iter().flatten();
     let groups: BTreeSet<&String> = ports().flat_map(|port| port.security_groups.iter().flatten()).collect();
     let port = PortRequest {

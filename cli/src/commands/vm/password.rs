@@ -1,0 +1,61 @@
+//! `--password` and `--password-file`. The password is hashed here, so the cluster never receives it.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use crate::args::vm_create::Guest;
+use crate::error::Error;
+use crate::text_file;
+
+/// bcrypt ignores further bytes.
+const MAX_BYTES: usize = 72;
+/// The same as in the web page. A guest needs about a tenth of a second to check it.
+const COST: u32 = 10;
+
+/// # Errors
+/// When the password cannot be read, or cannot be typed at a console.
+pub fn hash(typed: &Guest) -> Result<Option<String>, Error> {
+    let password = match &typed.password_file {
+        Some(file) if file == Path::new("-") && typed.user_data.as_ref() == Some(file) => {
+            return Err(Error::usage(
+                "--password-file and --user-data both read standard input",
+                "give a file to one of them",
+            ));
+        }
+        Some(file) => read(file)?,
+        None if typed.password => ask()?,
+        None => return Ok(None),
+    };
+    if password.is_empty() || password.len() > MAX_BYTES || password.contains(char::is_control) {
+        let detail =
+            format!("the password must be one line of 1 to {MAX_BYTES} bytes, without control characters");
+        return Err(Error::usage(detail, "choose another password"));
+    }
+    let parts = bcrypt::hash_with_result(password, COST).map_err(|error| Error::failed(error.to_string()))?;
+    Ok(Some(parts.format_for_version(bcrypt::Version::TwoY)))
+}
+
+fn read(file: &Path) -> Result<String, Error> {
+    let text = match file == Path::new("-") {
+        true => text_file::read(io::stdin(), 4096),
+        false => File::open(file).and_then(|opened| text_file::read(opened, 4096)),
+    };
+    let text = text.map_err(Error::file("read", file))?;
+    if text.contains(char::REPLACEMENT_CHARACTER) {
+        return Err(Error::usage(format!("{} is not valid UTF-8", file.display()), "save the file as UTF-8"));
+    }
+    Ok(text.trim_end_matches('\n').to_owned())
+}
+
+fn ask() -> Result<String, Error> {
+    let prompt = |text| {
+        rpassword::prompt_password(text)
+            .map_err(|_| Error::usage("--password needs a terminal", "use --password-file"))
+    };
+    let password = prompt("Console password: ")?;
+    match prompt("Repeat the password: ")? == password {
+        true => Ok(password),
+        false => Err(Error::usage("the two passwords differ", "run the command again")),
+    }
+}

@@ -1,0 +1,35 @@
+//! The hashes of console passwords.
+
+/// cloud-init takes a text with any other beginning for the password itself.
+const SCHEMES: [&str; 4] = ["$2a$", "$2y$", "$5$", "$6$"];
+const HASH_MAX: usize = 160;
+const SHORTEST_DIGEST: usize = 43;
+
+/// The reason for which [`checked_hash`] refuses a text. It never quotes the text, which may be a password.
+pub const NOT_A_HASH: &str = "must be a bcrypt or SHA-512 hash, for example from `openssl passwd -6`";
+
+/// Returns the hash as cloud-init recognises it, or none if `text` is not a supported hash.
+pub fn checked_hash(text: &str) -> Option<String> {
+    let text = text.trim();
+    // These two prefixes name the same algorithm.
+    let hash = text.strip_prefix("$2b$").map_or_else(|| text.to_owned(), |rest| format!("$2y${rest}"));
+    let (salt, digest) = SCHEMES.iter().find_map(|scheme| hash.strip_prefix(scheme))?.rsplit_once('$')?;
+    let is_plain = hash.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"$./=".contains(&byte));
+    (is_plain && !salt.is_empty() && digest.len() >= SHORTEST_DIGEST && hash.len() <= HASH_MAX)
+        .then_some(hash)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_complete_hashes_that_cloud_init_knows_are_accepted() {
+        let digest = "a".repeat(53);
+        assert_eq!(checked_hash(&format!("$2b$10${digest}\n")), Some(format!("$2y$10${digest}")));
+        assert!(checked_hash(&format!("$6$rounds=9000$salt${digest}")).is_some());
+        for text in ["secret", "$6$salt$short", "$y$j9T$salt$DIGEST", "$6$$DIGEST", "$6$a\nroot:$DIGEST"] {
+            assert_eq!(checked_hash(&text.replace("DIGEST", &digest)), None, "{text}");
+        }
+    }
+}

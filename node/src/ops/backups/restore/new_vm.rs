@@ -1,0 +1,148 @@
+//! Creates the VM of a backup, off. Each setting that the cluster refuses is left out and named, unless it restricts the VM.
+
+use holm_api::restore::fit::{self, Fitting, Setting};
+use holm_api::restore::identity;
+use holm_api::settings::{Difference, Settings};
+use holm_api::{BackupImage, Code, CreateImageQuery, CreateVm};
+use holm_model::VmId;
+use holm_model::reply::Outcome;
+
+use super::request::Restoring;
+use crate::ops::backups::files;
+use crate::ops::images::import::{self, NewImage, is_held};
+use crate::ops::vms::create;
+use crate::ops::{Accepted, Failure, Intent, Result, checked_name};
+
+pub async fn create(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
+    let Restoring { app, body, record, state, .. } = this;
+    let (name, mut warnings) = (this.name(), Vec::new());
+    checked_name(name)?;
+    if record.disk_bytes.is_none() && record.vm.disk_gib != Some(0) {
+        warnings.push(format!("the backup has no disk, so VM {name} starts from its image"));
+    }
+    let request = request(this, &mut warnings).await?;
+    let cluster = state.cluster.as_ref().map(|cluster| cluster.id.0).unwrap_or_default();
+    let mut fitting = Fitting::new(request, state.vms.contains_key(&VmId(record.id)), body.node.is_some());
+    let mut intent = this.intent.clone();
+    let created = loop {
+        let origin = identity::for_new_vm(record, this.has_booted(), &fitting.body, cluster, fitting.is_copy);
+        fitting.body.user_data.take_if(|_| origin.skips_user_data);
+        fitting.body.restore = Some(this.request(origin));
+        let failure = match create::create(app, &intent, &fitting.body).await {
+            Ok(created) => break created,
+            Err(failure) => failure,
+        };
+        let Some(setting) = fitting.removable(failure.code, failure.field.as_deref()) else {
+            return Err(explained(failure, name));
+        };
+        let (at, failure) = first_refused(this, &fitting.body, setting, failure).await?;
+        let reason = fit::reason(failure.field.as_deref(), &failure.detail);
+        warnings.extend(fitting.leave_out(&record.vm, setting, at, reason));
+        intent = intent.next_try();
+    };
+    warnings.extend(created.warnings);
+    if let Some(flavor) = state.find_flavor(&fitting.body.flavor) {
+        let differences = Settings::of_backup(record)
+            .differences(&Settings::default().with_extra_specs(&flavor.extra_specs));
+        let lacking = differences.iter().flat_map(Difference::missing);
+        warnings.extend(lacking.map(|item| {
+            format!("VM {name} is restored without {item}, because flavor {} does not have it", flavor.name)
+        }));
+    }
+    Ok((created.accepted, warnings))
+}
+
+/// The request of the backup, with the images and the node of this cluster.
+async fn request(this: &Restoring<'_>, warnings: &mut Vec<String>) -> Result<CreateVm> {
+    let mut images = Vec::new();
+    for saved in &this.record.images {
+        images.push(Box::pin(ensure_image(this, saved, warnings)).await?);
+    }
+    let mut images = images.into_iter();
+    let mut node = this.record.vm.node.clone().filter(|_| this.body.node.is_none());
+    // The loss of that node may be the reason for the restore.
+    if let Some(down) = node.take_if(|name| this.state.find_node(name).is_some_and(|node| !node.up)) {
+        warnings.push(format!("node `{down}` is down, so the VM may run on any node"));
+    }
+    Ok(CreateVm {
+        name: this.name().to_owned(),
+        image: images.next().unwrap_or_default(),
+        kernel: images.next(),
+        node: this.body.node.clone().or(node),
+        off: true,
+        // The VM gets its protection after its disks.
+        protected: false,
+        ..this.record.request()
+    })
+}
+
+/// Returns the id of the image. If no node has its bytes, the one in the backup is imported.
+async fn ensure_image(
+    this: &Restoring<'_>,
+    saved: &BackupImage,
+    warnings: &mut Vec<String>,
+) -> Result<String> {
+    let Restoring { app, intent, state, .. } = this;
+    let project = intent.project.known(state)?;
+    let is_usable =
+        |image: &&holm_model::image::Image| state.find_usable_image(project, &image.id.to_string()).is_some();
+    let same = || state.images.values().filter(|image| image.sha256 == saved.sha256).filter(is_usable);
+    if let Some(held) = same().find(|image| is_held(state, image)) {
+        return Ok(held.id.to_string());
+    }
+    let name = match (
+        same().find(|image| image.project == project),
+        state.find_usable_image(project, &saved.name),
+    ) {
+        (Some(lost), _) => lost.name.clone(),
+        (None, Some(_)) => format!("{:.54}-{:.8}", saved.name, saved.sha256),
+        (None, None) => saved.name.clone(),
+    };
+    // A VM was made from this image, whatever a new import would refuse.
+    let query = CreateImageQuery {
+        name: name.clone(),
+        kind: saved.kind,
+        file_name: None,
+        upload: None,
+        allow_damaged: true,
+    };
+    let (properties, sha256) = (saved.properties.clone(), Some(saved.sha256.clone()));
+    let image = NewImage { query, properties, sha256, queued: None, is_declared_raw: false };
+    let file = files::image(app, &this.backup, &saved.sha256).await?.content;
+    let own = Intent::new(intent.caller.clone(), intent.project.clone(), &[]);
+    let (accepted, _) = import::from_stream(app, own, image, file).await?;
+    let Outcome::Image(id) = accepted.done.outcome else { return Err(Failure::unexpected(&accepted)) };
+    warnings.push(format!("image {name} was imported from the backup, because the VM was created from it"));
+    Ok(id.to_string())
+}
+
+/// The position of the first item of `setting` that the cluster refuses, and the reason. A refusal names only the field, so dry
+/// runs with shorter lists find the item.
+async fn first_refused(
+    this: &Restoring<'_>,
+    body: &CreateVm,
+    setting: Setting,
+    of_all: Failure,
+) -> Result<(usize, Failure)> {
+    let last = setting.items(body).len() - 1;
+    for at in 0..last {
+        match create::explain(this.app, this.intent, &setting.shortened(body, at + 1)).await {
+            Err(failure) if Setting::refused_by(failure.code, failure.field.as_deref()) == Some(setting) => {
+                return Ok((at, failure));
+            }
+            Err(failure) if failure.code == Code::Unavailable => return Err(failure),
+            Ok(_) | Err(_) => {}
+        }
+    }
+    Ok((last, of_all))
+}
+
+fn explained(failure: Failure, name: &str) -> Failure {
+    match (failure.code, failure.field.as_deref()) {
+        (Code::NameTaken, _) => failure.hint(format!("choose another name, or replace the disks of VM {name}")),
+        // Without its groups, the VM would accept every connection.
+        (Code::UnknownReference, Some("security_groups")) => failure
+            .hint("create the group, add its rules, and repeat the restore. A backup of a VM has only the names of its groups"),
+        _ => failure,
+    }
+}

@@ -1,0 +1,65 @@
+//! The request that begins a restore from a repository.
+
+use holm_api::backups::{PLACE_PREFIX, RestoreBackup};
+use holm_api::{BeginRestore, Origin, RestoreVolume, VmBackup};
+use holm_model::State;
+use holm_model::backup::Backup;
+
+use crate::app::Shared;
+use crate::ops::Intent;
+
+/// A request, with the backup that it names.
+pub struct Restoring<'a> {
+    pub app: &'a Shared,
+    pub intent: &'a Intent,
+    pub body: &'a RestoreBackup,
+    pub backup: Backup,
+    pub record: VmBackup,
+    /// The state at the beginning of the request.
+    pub state: &'a State,
+}
+
+impl Restoring<'_> {
+    pub fn name(&self) -> &str {
+        self.body.name.as_deref().unwrap_or(&self.record.vm.name)
+    }
+
+    pub fn has_booted(&self) -> bool {
+        self.record.disk_bytes.is_some() || self.record.was_on
+    }
+
+    pub fn request(&self, origin: Origin) -> BeginRestore {
+        let repository = self.state.vault.repositories.get(&self.backup.repository).map_or("", |it| &it.name);
+        BeginRestore {
+            place: Some(format!("{PLACE_PREFIX}{repository}:{}", self.backup.id)),
+            off: self.body.off || !self.record.was_on,
+            origin,
+            is_unattended: true,
+            ..from_repository(&self.backup, &self.record)
+        }
+    }
+}
+
+/// Describes the disks of a backup for a restore. Their digest is the backup's id, which ties the restore to this backup.
+pub fn from_repository(backup: &Backup, record: &VmBackup) -> BeginRestore {
+    let digest = backup.id.to_string();
+    let volume = |saved: &holm_api::BackupVolume| RestoreVolume {
+        name: saved.name.clone(),
+        serial: saved.serial.clone(),
+        size_gib: saved.size_gib,
+        packed_bytes: 0,
+        sha256: digest.clone(),
+    };
+    BeginRestore {
+        source: record.id,
+        taken_at: record.taken_at.clone(),
+        place: None,
+        disk_sha256: record.disk_bytes.map(|_| digest.clone()),
+        packed_bytes: None,
+        off: true,
+        origin: Origin::default(),
+        volumes: record.volumes.iter().map(volume).collect(),
+        profile: Some(record.profile.unwrap_or_default()),
+        is_unattended: false,
+    }
+}
