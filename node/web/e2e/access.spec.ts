@@ -1,16 +1,10 @@
 import { createServer } from 'node:net';
-import type { Page } from '@playwright/test';
 import type { Cluster } from './fixtures/cluster';
-import { button, expectAccessible, expectLoaded, field, link, pageHead, row, submit } from './fixtures/page';
+import { button, expectAccessible, expectLoaded, field, link, pageHead, row, signIn, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 // The nodes' certificates come from the cluster's own authority.
 test.use({ ignoreHTTPSErrors: true });
-
-async function signIn(page: Page, login: string): Promise<void> {
-  await page.getByLabel('Login').fill(login);
-  await button(page, 'Sign in').click();
-}
 
 async function closedCluster(cluster: Cluster): Promise<Cluster> {
   await cluster.createVms({ name: 'web' });
@@ -82,8 +76,11 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
     'Volumes',
     'Networks',
     'Security groups',
+    'Flavors',
+    'Backups',
     'Trash',
     'Operations',
+    'Projects',
     'Access',
   ]);
   await link(page, 'Create VM').click();
@@ -151,22 +148,4 @@ test('an administrator follows a link, gives access and adds a node', async ({ p
     'simulated',
   ]);
   await expect(page.getByText('added has joined and is up.')).toBeVisible();
-});
-
-test('a top shows its cell and the VMs in it', async ({ page, newCluster }) => {
-  const [top, cell] = [await newCluster(1), await newCluster(1)];
-  await cell.createVms({ name: 'till' });
-  await Promise.all([top.close(), cell.close()]);
-  await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name harbour --accept-equal-names`);
-
-  const proxy = await top.proxy();
-  await page.goto(proxy.replace(/#.*/, ''));
-  await expect(page.getByText('Open the link that holm ui printed')).toBeVisible();
-  await page.goto(proxy);
-  await link(page, 'Cells').click();
-  await expect(row(page, 'harbour')).toContainText(/connected.*1 of 1 up/);
-  await link(page, 'VMs').click();
-  await expect(row(page, 'till')).toContainText('harbour/n1');
-  await link(page, 'till').click();
-  await expect(page.getByRole('region', { name: 'In the cluster' })).toContainText('harbour');
 });

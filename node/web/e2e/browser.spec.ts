@@ -1,5 +1,17 @@
 import type { Page, Request } from '@playwright/test';
-import { button, expectAccessible, expectLoaded, link, row, screenshot } from './fixtures/page';
+import {
+  button,
+  chooseAction,
+  command,
+  expectAccessible,
+  expectLoaded,
+  field,
+  link,
+  notices,
+  row,
+  screenshot,
+  submit,
+} from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 function isStream(request: Request): boolean {
@@ -46,7 +58,9 @@ test('the first view needs less than 150 KiB and no inline script', async ({ pag
   console.log(`The first view transferred ${kib.toFixed(1)} KiB.`);
   expect(kib).toBeGreaterThan(50);
   expect(kib).toBeLessThan(150);
-  expect([...firstOfEach.keys()].filter((name) => /terminal|plot|alerts-page|trash-page/.test(name))).toEqual([]);
+  expect(
+    [...firstOfEach.keys()].filter((name) => /terminal|plot|bcrypt|create-panel|(?<!vms|overview)-page/.test(name)),
+  ).toEqual([]);
   await screenshot(page, 'overview');
 });
 
@@ -121,7 +135,18 @@ test('pages fit on a phone', async ({ page, cluster }) => {
   const overflow = (): Promise<number> => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
   await expectLoaded(page);
   expect(await overflow()).toBe(0);
-  for (const section of ['Overview', 'Images', 'Trash', 'Nodes', 'Alerts', 'Access', 'VMs']) {
+  for (const section of [
+    'Overview',
+    'Images',
+    'Backups',
+    'Trash',
+    'Nodes',
+    'Alerts',
+    'Cells',
+    'Projects',
+    'Access',
+    'VMs',
+  ]) {
     await button(page, 'Menu').click();
     await link(page.getByRole('navigation', { name: 'Main' }), section).click();
     await expect(page.getByRole('heading', { level: 1 })).toHaveText(section);
@@ -132,4 +157,28 @@ test('pages fit on a phone', async ({ page, cluster }) => {
   await expect(page.getByRole('region', { name: 'Machine' })).toBeVisible();
   expect(await overflow()).toBe(0);
   await expectAccessible(page);
+});
+
+test('on a phone, the console stays readable and commands break between words', async ({ page, cluster }) => {
+  await cluster.createVms({ name: 'web' });
+  await page.setViewportSize({ width: 390, height: 740 });
+  await page.goto(cluster.url('vms/web/console?do=resize'));
+  await field(page, 'Memory').fill('2048');
+  await field(page, 'vCPUs').fill('2');
+  await field(page, 'Reboot if necessary').check();
+  await expect(command(page)).toHaveText('holm vm resize web --vcpus 2 --memory 2G --restart');
+  const heights = await command(page)
+    .locator('.word')
+    .evaluateAll((words) => words.map((word) => word.getBoundingClientRect().height));
+  expect(new Set(heights).size).toBe(1);
+  await button(page, 'Cancel').click();
+
+  expect((await page.getByText('its console only echoes').boundingBox())?.width).toBeGreaterThan(250);
+  await chooseAction(page, 'Clone');
+  await field(page, 'Leave the clone off').check();
+  await submit(page, 'Clone');
+  // This notice has warnings, so it stays.
+  await expect(notices(page)).toContainText('does not get the address');
+  const [notice, terminal] = [await notices(page).boundingBox(), await page.locator('.terminal-frame').boundingBox()];
+  expect((notice?.y ?? 0) + (notice?.height ?? 0)).toBeLessThanOrEqual(terminal?.y ?? 0);
 });

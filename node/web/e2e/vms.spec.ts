@@ -5,6 +5,7 @@ import {
   expectAccessible,
   field,
   link,
+  MARKUP,
   notices,
   pageHead,
   recordNotices,
@@ -12,8 +13,6 @@ import {
   submit,
 } from './fixtures/page';
 import { expect, test } from './fixtures/test';
-
-const MARKUP = `<img src=x onerror="alert('$HOME')">`;
 
 test('three clicks create a VM and open its console', async ({ page, cluster }) => {
   await page.goto(cluster.url());
@@ -37,7 +36,7 @@ test('the form and its command create the same VM, and markup stays text', async
   await field(page, 'Memory').fill('1.5 GiB');
   await field(page, 'vCPUs').fill('2');
   await field(page, 'If its node fails').selectOption('stateless');
-  await page.getByText('Network, node and description').click();
+  await page.getByText('More settings').click();
   await field(page, 'Description').fill(MARKUP);
   await field(page, 'Name').fill('from-command');
   await expect(command(page)).toContainText('from-command');

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import type { Alert } from '../api/types';
 import { NodeLink } from '../nodes/node-link';
 import { href } from '../shell/router';
+import { spacedWords } from '../text/plain-words';
 import { number } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
@@ -51,17 +52,25 @@ function AlertList({ alerts, limit, command }: { alerts: Alert[]; limit: number;
 }
 
 function AlertItem({ alert }: { alert: Alert }): VNode {
-  const tone = alert.state === 'firing' ? 'bad' : 'good';
+  // A failover ends within seconds, but it has restarted the guest and may have lost its disk.
+  const isFailover = alert.kind === 'vm-failed-over';
+  const tone = alert.state === 'firing' ? 'bad' : isFailover ? 'warn' : 'good';
   return (
     <li class={tone}>
       <Icon name={tone} />
       <div class="grow lines">
         <p>
-          <Subject alert={alert} /> <Badge label={alert.kind} tone={alert.state === 'firing' ? 'bad' : 'neutral'} />
+          <Subject alert={alert} /> <Badge label={spacedWords(alert.kind)} tone={tone === 'good' ? 'neutral' : tone} />
         </p>
         {alert.description && <p class="muted">{alert.description}</p>}
-        <p>
-          <Prose text={alert.resolution ?? alert.message} />
+        {alert.resolution && (
+          <p>
+            <Prose text={alert.resolution} />
+          </p>
+        )}
+        <p class={alert.resolution ? 'muted' : undefined}>
+          {alert.resolution && 'The alert was: '}
+          <Prose text={alert.message} />
         </p>
         <p class="muted">
           {alert.resolved_at ? 'From' : 'Since'} <Time at={alert.since} />
@@ -78,7 +87,13 @@ function AlertItem({ alert }: { alert: Alert }): VNode {
 }
 
 function Subject({ alert: { subject_kind, subject_id, project, name } }: { alert: Alert }): VNode {
-  if (subject_kind !== 'vm') return <NodeLink name={name} />;
+  if (subject_kind === 'node') return <NodeLink name={name} />;
+  if (subject_kind !== 'vm')
+    return (
+      <a class="name" href={href([subject_kind === 'cell' ? 'cells' : 'backups'])}>
+        {name}
+      </a>
+    );
   return (
     <a class="name" href={href(['vms', subject_id])}>
       {project && project !== 'default' ? `${project}/${name}` : name}

@@ -39,7 +39,7 @@ const PAGE_SIZE = 1000;
 /** While this is true, reads use the node's own copy of the state. The connection banner then reports it. */
 export const isQuorumLost = signal(false);
 
-export function urlOf(route: string, { path, query }: UntypedOptions): string {
+function urlOf(route: string, { path, query }: UntypedOptions): string {
   const values = (path ?? {}) as Record<string, string>;
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(query ?? {})) {
@@ -47,6 +47,15 @@ export function urlOf(route: string, { path, query }: UntypedOptions): string {
   }
   const filled = route.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(values[name] ?? ''));
   return search.size > 0 ? `${filled}?${search}` : filled;
+}
+
+/** The URL of a request whose body or response is not JSON. The method only tells the compiler which route is meant. */
+export function routeUrl<M extends Method, P extends Route<M>>(
+  _method: M,
+  route: P,
+  options: Pick<Options<paths[P][M]>, 'path' | 'query'> = {},
+): string {
+  return urlOf(route, options);
 }
 
 function outgoing(method: Method, options: UntypedOptions): Outgoing {

@@ -56,7 +56,7 @@ export async function send(url: string, { limitMs = RESPONSE_LIMIT_MS, ...init }
 export async function sendForJson<T>(url: string, init: Outgoing = {}): Promise<T> {
   const response = await send(url, init);
   try {
-    return await response.json();
+    return response.status === 204 ? (undefined as T) : await response.json();
   } catch {
     init.signal?.throwIfAborted();
     throw noResponse();

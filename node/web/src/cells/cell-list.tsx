@@ -1,18 +1,20 @@
 import type { VNode } from 'preact';
-import { list } from '../api/client';
-import type { Cell } from '../api/types';
-import { useQuery } from '../live/query';
+import type { Cell, Rollout } from '../api/types';
+import { type Revision, revisionsByCell } from '../rollouts/revisions';
+import { STAGE_TONES } from '../rollouts/stages';
+import { may } from '../session/session';
+import { href, panelHref, panelTarget, param } from '../shell/router';
 import { count, mebibytes, moment, number } from '../text/units';
-import { Badge, type Status } from '../widgets/badge';
-import { Empty, Loaded, Page } from '../widgets/page';
-import { Prose } from '../widgets/prose';
-import { Table } from '../widgets/table';
+import { Badge } from '../widgets/badge';
+import { Menu } from '../widgets/menu';
+import { Age, Prose } from '../widgets/prose';
+import { SearchedTable } from '../widgets/searched-table';
+import { Stat } from '../widgets/stat';
+import { CellPanel } from './cell-panels';
+import { cellStatus } from './cell-state';
 
-function cellStatus({ up, draining, enabled }: Cell): Status {
-  if (!up) return { label: 'disconnected', tone: 'bad' };
-  if (draining) return { label: 'draining', tone: 'warn' };
-  return enabled ? { label: 'connected', tone: 'good' } : { label: 'cordoned', tone: 'warn' };
-}
+/** A daily schedule has missed a run after this time. */
+const OLD_BACKUP_MS = 36 * 3_600_000;
 
 function freeCapacity(cell: Cell): string {
   const sum = (field: 'vcpus' | 'memory_mib'): number =>
@@ -20,47 +22,142 @@ function freeCapacity(cell: Cell): string {
   return `${count(sum('vcpus'), 'vCPU')} · ${mebibytes(sum('memory_mib'))}`;
 }
 
-export function CellsPage(): VNode {
-  const query = useQuery('cells', (signal) => list('/v1/cells', { signal }), { refreshMs: () => 10_000 });
+function lacksBackups({ vms_without_backup, oldest_backup_at }: Cell): boolean {
+  return Boolean(vms_without_backup) || Date.now() - Date.parse(oldest_backup_at ?? '') > OLD_BACKUP_MS;
+}
+
+function labelsOf(cell: Cell): string[] {
+  return Object.entries(cell.labels ?? {}).map(([key, value]) => (value ? `${key}=${value}` : key));
+}
+
+function Health({ cell }: { cell: Cell }): VNode {
   return (
-    <Page title="Cells" summary="Other clusters that you manage from this one">
-      <Loaded query={query}>
-        {(cells) =>
-          cells.length === 0 ? (
-            <Empty
-              icon="cell"
-              title="No cells"
-              text="To manage another site from here, run `holm cell token create` on this cluster, and `holm cell join` on the other one."
-            />
-          ) : (
-            <Table
-              label="Cells"
-              rows={cells}
-              rowKey={(cell) => cell.id}
-              columns={[
-                { title: 'Name', cell: (cell) => <span class="name">{cell.name}</span> },
-                {
-                  title: 'Status',
-                  cell: (cell) => (
-                    <>
-                      <Badge {...cellStatus(cell)} />
-                      {!cell.up && <p class="muted">These figures are from {moment(cell.up_changed_at)}.</p>}
-                      {cell.drain_waits_for && (
-                        <p class="muted">
-                          <Prose text={cell.drain_waits_for} />
-                        </p>
-                      )}
-                    </>
-                  ),
-                },
-                { title: 'Nodes', cell: (cell) => `${cell.nodes_up} of ${cell.nodes} up` },
-                { title: 'VMs', cell: (cell) => number(cell.vms) },
-                { title: 'Free', cell: freeCapacity },
-              ]}
-            />
-          )
-        }
-      </Loaded>
-    </Page>
+    <>
+      <Badge {...cellStatus(cell)} />
+      <p class="muted">
+        {cell.nodes_up} of {cell.nodes} up{!cell.up && `, as of ${moment(cell.up_changed_at)}`}
+      </p>
+      {cell.drain_waits_for && (
+        <p class="muted">
+          <Prose text={cell.drain_waits_for} />
+        </p>
+      )}
+    </>
+  );
+}
+
+function Backups({ cell }: { cell: Cell }): VNode {
+  const { oldest_backup_at: oldest, vms_without_backup: without } = cell;
+  if (!oldest && !without) return <span class="muted">None reported</span>;
+  return (
+    <div class={lacksBackups(cell) ? 'warn toned' : undefined}>
+      {oldest && <Age at={oldest} />}
+      {without ? <p>{count(without, 'VM has', 'VMs have')} none</p> : null}
+    </div>
+  );
+}
+
+function Revisions({ revisions = [] }: { revisions?: Revision[] }): VNode {
+  if (revisions.length === 0) return <span class="muted">No rollout</span>;
+  const rollout = (id: string): VNode => (
+    <a class="inline" href={href(['cells', 'rollouts', id])}>
+      rollout {id}
+    </a>
+  );
+  return (
+    <>
+      {revisions.map(({ site, applied, pending }) => (
+        <div key={site}>
+          {site}
+          {applied && <>: {rollout(applied)}</>}
+          {pending && (
+            <p>
+              {pending.isUndo && 'undo of '}
+              {rollout(pending.rollout)} <Badge label={pending.stage} tone={STAGE_TONES[pending.stage]} />
+            </p>
+          )}
+        </div>
+      ))}
+    </>
+  );
+}
+
+/** The cells that need attention come first. */
+export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout[] }): VNode {
+  const revisions = revisionsByCell(rollouts);
+  const isSick = (cell: Cell): boolean => cellStatus(cell).tone === 'bad';
+  const pending = ({ name }: Cell): NonNullable<Revision['pending']>[] =>
+    revisions.get(name)?.flatMap((one) => one.pending ?? []) ?? [];
+  const rank = (cell: Cell): number =>
+    isSick(cell) ? 0 : pending(cell).some(({ stage }) => stage === 'failed') ? 1 : lacksBackups(cell) ? 2 : 3;
+  const canChange = may('PATCH /v1/cells/{cell}');
+  const chosen = canChange && panelTarget(param('do'), cells);
+  const share = (label: string, isGood: (cell: Cell) => boolean): VNode => {
+    const good = cells.filter(isGood).length;
+    return (
+      <Stat
+        label={label}
+        figure={number(good)}
+        detail={`of ${count(cells.length, 'cell')}`}
+        share={good / cells.length}
+      />
+    );
+  };
+  const actions = ({ id, name, enabled, draining }: Cell): VNode => (
+    <Menu
+      label="Actions"
+      subject={name}
+      items={[
+        { label: 'Edit labels', href: panelHref('label', id) },
+        { label: enabled ? 'Cordon' : 'Uncordon', href: panelHref(enabled ? 'disable' : 'enable', id) },
+        !draining && { label: 'Drain', href: panelHref('drain', id) },
+        { label: 'Remove', href: panelHref('remove', id), isDestructive: true },
+      ]}
+    />
+  );
+  return (
+    <>
+      <dl class="stats">
+        {share('Healthy', (cell) => !isSick(cell))}
+        {share('Backups in order', (cell) => !lacksBackups(cell))}
+        {share('Rollouts finished', (cell) => pending(cell).length === 0)}
+        <Stat label="VMs" figure={number(cells.reduce((sum, { vms }) => sum + vms, 0))} />
+      </dl>
+      <SearchedTable
+        label="Cells"
+        rows={cells.toSorted((a, b) => rank(a) - rank(b))}
+        rowKey={({ id }) => id}
+        searchText={(cell) => [cell.name, cellStatus(cell).label, ...labelsOf(cell)].join(' ')}
+        columns={[
+          {
+            title: 'Name',
+            cell: (cell) => (
+              <>
+                <span class="name">{cell.name}</span>
+                {labelsOf(cell).map((label) => (
+                  <span key={label} class="tag">
+                    {label}
+                  </span>
+                ))}
+              </>
+            ),
+          },
+          { title: 'Health', cell: (cell) => <Health cell={cell} /> },
+          {
+            title: 'VMs',
+            cell: (cell) => (
+              <>
+                <a href={href(['vms'], { q: `${cell.name}/` })}>{count(cell.vms, 'VM')}</a>
+                <p class="muted">Free: {freeCapacity(cell)}</p>
+              </>
+            ),
+          },
+          { title: 'Oldest backup', cell: (cell) => <Backups cell={cell} /> },
+          { title: 'Revision', cell: ({ name }) => <Revisions revisions={revisions.get(name)} /> },
+          canChange && { title: '', cell: actions },
+        ]}
+      />
+      {chosen && <CellPanel key={param('do')} form={param('do')} cell={chosen} />}
+    </>
   );
 }

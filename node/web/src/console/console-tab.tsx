@@ -3,6 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { Problem } from '../api/problem';
 import { send } from '../api/transport';
 import type { Vm } from '../api/types';
+import { useLoginUser } from '../images/login-user';
 import { useQuery } from '../live/query';
 import { may } from '../session/session';
 import { allows, isSimulated, statusOf } from '../vms/vm-state';
@@ -52,7 +53,7 @@ function LiveConsole({ vm }: { vm: Vm }): VNode {
         <span role="status">
           <Badge label={link.state} tone={link.state === 'connected' ? 'good' : 'warn'} />
         </span>
-        <p class="muted grow">
+        <p class="muted console-hint">
           {isSimulated(vm)
             ? 'This VM is simulated, so its console only echoes your input.'
             : size && <Prose text={`To use the whole window, run \`stty ${size}\` in the guest.`} />}
@@ -61,12 +62,22 @@ function LiveConsole({ vm }: { vm: Vm }): VNode {
           <Prose text="Press `Ctrl+]` to leave the terminal." />
         </p>
       </div>
+      <LoginHint vm={vm} />
       {link.problem && <ProblemCallout problem={link.problem} />}
       <div class="terminal-frame">
         <div ref={screen} />
       </div>
     </div>
   );
+}
+
+function LoginHint({ vm }: { vm: Vm }): VNode | null {
+  const user = useLoginUser(vm);
+  return user ? (
+    <p class="muted">
+      <Prose text={`The user of this image is \`${user}\`.`} />
+    </p>
+  ) : null;
 }
 
 function ConsoleLog({ vm, reason }: { vm: Vm; reason: string }): VNode {

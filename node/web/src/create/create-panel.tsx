@@ -1,176 +1,125 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { dryRun, list, write } from '../api/client';
+import { dryRun } from '../api/client';
 import type { Explanation } from '../api/types';
+import { DEFAULT_DISTRIBUTION } from '../images/downloads';
+import { type Transfer, TransferProgress } from '../images/transfer-progress';
 import { type Query, useQuery } from '../live/query';
 import { vmStore } from '../live/vm-store';
-import { GroupFields } from '../security/group-fields';
-import { homeProject, may } from '../session/session';
-import { notify } from '../shell/notices';
+import { NEW_LAN } from '../networks/lan';
+import { homeProject } from '../session/session';
 import { href, navigate, param } from '../shell/router';
 import { count } from '../text/units';
 import { Callout } from '../widgets/callout';
-import { type Choice, choicesOf, NameField, nameError, SelectField, TextField } from '../widgets/fields';
-import { CreateLink, Empty, Loaded } from '../widgets/page';
-import { FormPanel, InfoPanel } from '../widgets/panel';
+import { useDraft } from '../widgets/draft';
+import { NameField, nameError } from '../widgets/fields';
+import { Loaded } from '../widgets/page';
+import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
-import { createCommand, createRequest, freeName, type Protection, type VmDraft } from './create-request';
-import { SizeFields } from './size-fields';
+import { useAbortOnClose, useLeaveWarning } from '../widgets/unfinished-work';
+import { LoginFields, NetworkFields, PlacementFields, SystemFields } from './create-fields';
+import { createCommands, createRequest, freeName, NEW_LAN_NETWORK, resolve, type VmDraft } from './create-request';
+import { createVm } from './create-steps';
+import { NO_OFFERS, type Offers, readOffers } from './offers';
 
-const PROTECTIONS: Choice<Protection>[] = [
-  ['pinned', 'Wait for the node to return'],
-  ['replicated', 'Restart on another node with its data'],
-  ['stateless', 'Restart on another node with a new disk'],
-];
+/** The API accepts any valid hash in a dry run. With one, it does not warn that nobody can log in. */
+const SAMPLE_HASH = `$2y$10$${'a'.repeat(53)}`;
 
-const PROTECTION_HELP: Record<Protection, string> = {
-  pinned: 'The disk is stored on one node only.',
-  replicated: 'Two nodes store the disk. Both need DRBD.',
-  stateless: 'A failover discards the root disk and creates it again from the image.',
-};
-
-type Offers = Record<'images' | 'keypairs' | 'networks' | 'nodes', string[]>;
-
-async function readOffers(project: string, signal: AbortSignal): Promise<Offers> {
-  const [images, keypairs, networks, nodes] = await Promise.all([
-    list('/v1/images', { project, signal }),
-    list('/v1/keypairs', { project, signal }),
-    list('/v1/networks', { project, signal }),
-    may('GET /v1/nodes') ? list('/v1/nodes', { signal }) : [],
-  ]);
-  const names = (records: { name: string }[]): string[] => [...new Set(records.map((record) => record.name))];
-  // The first image is the default: the newest disk, or a kernel if there is no disk.
-  const byPreference = images.toReversed().sort((a, b) => Number(a.kind === 'kernel') - Number(b.kind === 'kernel'));
+function defaults(name: string, project: string, { images, catalog, keypairs }: Offers): VmDraft {
+  const image = images.find((one) => one.name === param('on')) ?? images[0];
   return {
-    images: names(byPreference),
-    keypairs: names(keypairs),
-    networks: names(networks),
-    nodes: names(nodes.filter((node) => !node.witness)),
+    name,
+    project,
+    source: image?.name ?? catalog.findLast(({ distribution }) => distribution === DEFAULT_DISTRIBUTION)?.name ?? '',
+    address: '',
+    checksum: '',
+    file: null,
+    flavor: '',
+    vcpus: '1',
+    memory: '1G',
+    disk: '',
+    password: '',
+    keypair: keypairs.length === 1 ? (keypairs[0] ?? '') : '',
+    protection: 'pinned',
+    network: '',
+    lan: NEW_LAN,
+    ip: '',
+    ports: '',
+    securityGroups: [],
+    cell: '',
+    node: '',
+    userData: '',
+    description: '',
   };
 }
 
 export function CreateVmPanel(): VNode {
-  const [edits, setEdits] = useState<Partial<VmDraft>>({});
   const [suggestedName] = useState(() => freeName((vmStore.peek().data ?? []).map((vm) => vm.name)));
-  const project = edits.project ?? (param('project') || homeProject());
-  const offers = useQuery(project, (signal) => readOffers(project, signal));
-  const { images = [], keypairs = [], networks = [], nodes = [] } = offers.data ?? {};
-  const draft: VmDraft = {
-    name: suggestedName,
-    project,
-    image: images.find((name) => name === param('on')) ?? images[0] ?? '',
-    vcpus: '1',
-    memory: '1G',
-    diskGib: '',
-    keypair: keypairs.length === 1 ? (keypairs[0] ?? '') : '',
-    protection: 'pinned',
-    network: '',
-    securityGroups: [],
-    node: '',
-    description: '',
-    ...edits,
+  const [project, setProject] = useState(param('project') || homeProject());
+  const query = useQuery(project, (signal) => readOffers(project, signal));
+  const offers = query.data ?? NO_OFFERS;
+  const draft = useDraft(defaults(suggestedName, project, offers));
+  const { values } = draft;
+  const resolved = resolve(values, offers);
+  const fields = { draft, offers, resolved };
+  const [transfer, setTransfer] = useState<Transfer>();
+  const closed = useAbortOnClose();
+  useLeaveWarning(transfer !== undefined);
+
+  const body = {
+    ...createRequest(values, resolved),
+    password_hash: values.password && !resolved.isIso ? SAMPLE_HASH : undefined,
   };
-  const edit = (change: Partial<VmDraft>): void => setEdits((old) => ({ ...old, ...change }));
-  const changeProject = (name: string): void =>
-    setEdits(({ image, keypair, network, securityGroups, ...kept }) => ({ ...kept, project: name }));
-  const body = createRequest(draft);
-  const isComplete = body.image && body.name && !nameError(body.name) && body.memory_mib && body.vcpus;
+  const hasSize = body.flavor || (body.memory_mib && body.vcpus);
+  const isComplete =
+    values.source &&
+    resolved.isImageStored &&
+    values.network !== NEW_LAN_NETWORK &&
+    body.name &&
+    !nameError(body.name) &&
+    hasSize;
   const plan = useQuery(
     isComplete ? JSON.stringify([project, body]) : null,
     (signal) => dryRun('/v1/vms', { project, body, signal }),
     { isPreview: true },
   );
 
-  async function submit(): Promise<undefined> {
-    const url = location.href;
-    const created = await write('post', '/v1/vms', { project, body });
-    const vm = 'items' in created ? created.items[0] : created;
-    notify(`Creating ${draft.name}.`, created.warnings);
-    // The user may have closed the form and begun something else.
-    if (location.href === url) navigate(href(vm ? ['vms', vm.id] : ['vms']), { replace: true });
+  function changeProject(name: string): void {
+    setProject(name);
+    draft.edit({ source: undefined, keypair: undefined, network: undefined, securityGroups: undefined });
   }
 
-  if (offers.data && images.length === 0) {
-    return (
-      <InfoPanel title="Create VM">
-        <ProjectField value={project} onChange={changeProject} />
-        <Empty
-          icon="image"
-          title="A VM needs an image"
-          text="Upload a cloud image or a disk first. You can also download one with `holm image import`."
-          action={<CreateLink href={href(['images'], { do: 'upload' })} label="Upload image" />}
-        />
-      </InfoPanel>
-    );
+  async function submit(): Promise<undefined> {
+    const url = location.href;
+    // A new image must not become the default of this form in the meantime.
+    draft.edit({ source: values.source });
+    const id = await createVm(values, resolved, {
+      onDone: draft.edit,
+      onTransfer: setTransfer,
+      signal: closed,
+    }).finally(() => setTransfer(undefined));
+    // The user may have closed the form and begun something else.
+    if (location.href === url) navigate(href(id ? ['vms', id] : ['vms']), { replace: true });
   }
+
   return (
     <FormPanel
       title="Create VM"
-      command={createCommand(draft)}
+      command={createCommands(values, resolved)}
       submitLabel="Create VM"
-      isBlocked={!offers.data}
+      isBlocked={!query.data}
+      status={transfer && <TransferProgress {...transfer} />}
       onSubmit={submit}
     >
-      <NameField value={draft.name} onChange={(name) => edit({ name })} />
+      <NameField {...draft.bind('name')} />
       <ProjectField value={project} onChange={changeProject} />
-      <Loaded query={offers}>
+      <Loaded query={query}>
         {() => (
           <>
-            <SelectField
-              label="Image"
-              value={draft.image}
-              choices={choicesOf(images)}
-              onChange={(image) => edit({ image })}
-            />
-            <SizeFields sizes={draft} onChange={edit} />
-            <SelectField
-              label="SSH key"
-              value={draft.keypair}
-              choices={[['', 'None'], ...choicesOf(keypairs)]}
-              onChange={(keypair) => edit({ keypair })}
-              help={
-                draft.keypair
-                  ? undefined
-                  : 'Most cloud images allow no login without a key. Add yours on the Access page.'
-              }
-            />
-            <SelectField
-              label="If its node fails"
-              value={draft.protection}
-              choices={PROTECTIONS}
-              help={PROTECTION_HELP[draft.protection]}
-              onChange={(protection) => edit({ protection, node: '' })}
-            />
-            <details class="more">
-              <summary>Network, node and description</summary>
-              <div class="stack">
-                <SelectField
-                  label="Network"
-                  value={draft.network}
-                  choices={[['', 'The default network'], ...choicesOf(networks)]}
-                  onChange={(network) => edit({ network })}
-                />
-                <GroupFields
-                  project={project}
-                  value={draft.securityGroups}
-                  onChange={(securityGroups) => edit({ securityGroups })}
-                />
-                {nodes.length > 0 && draft.protection === 'pinned' && (
-                  <SelectField
-                    label="Node"
-                    help={draft.node && 'The VM is then tied to this node. A drain does not move it.'}
-                    value={draft.node}
-                    choices={[['', 'Let the scheduler choose'], ...choicesOf(nodes)]}
-                    onChange={(node) => edit({ node })}
-                  />
-                )}
-                <TextField
-                  label="Description"
-                  value={draft.description}
-                  onChange={(description) => edit({ description })}
-                />
-              </div>
-            </details>
+            <SystemFields {...fields} />
+            {!resolved.isIso && <LoginFields {...fields} />}
+            <NetworkFields {...fields} />
+            <PlacementFields {...fields} />
           </>
         )}
       </Loaded>

@@ -1,26 +1,91 @@
-// Turns the form for a new VM into a request, and into the command that has the same effect.
+// Turns the form for a new VM into a request, and into the commands that have the same effect.
 
-import type { CreateVm } from '../api/types';
+import type { CreateVm, Network } from '../api/types';
+import { addressArgument, fileNameOf } from '../images/download';
+import { suggestedName } from '../images/upload';
+import { type LanDraft, lanOptions } from '../networks/lan';
+import { publishedPorts } from '../networks/published-ports';
 import { holm } from '../text/command';
-import { parseMebibytes, sizeArgument } from '../text/units';
+import { parseGibibytes, parseMemory } from '../text/sizes';
+import { sizeArgument } from '../text/units';
+import { isIso, type Offers } from './offers';
 
 /** What happens to the VM when its node fails. */
 export type Protection = 'pinned' | 'stateless' | 'replicated';
+
+/** These choices begin with a character that no name has. */
+export const FROM_URL = '+url';
+export const FROM_FILE = '+file';
+export const NEW_LAN_NETWORK = '+lan';
 
 /** Empty texts leave the choice to the cluster. */
 export interface VmDraft {
   name: string;
   project: string;
-  image: string;
+  /** The name of an image, a name from the catalogue, `FROM_URL` or `FROM_FILE`. */
+  source: string;
+  address: string;
+  checksum: string;
+  file: File | null;
+  flavor: string;
   vcpus: string;
   memory: string;
-  diskGib: string;
+  disk: string;
+  password: string;
   keypair: string;
   protection: Protection;
+  /** The name of a network, or `NEW_LAN_NETWORK`. */
   network: string;
+  lan: LanDraft;
+  ip: string;
+  ports: string;
   securityGroups: string[];
+  cell: string;
   node: string;
+  userData: string;
   description: string;
+}
+
+/** The facts about a draft that depend on the cluster's records. */
+export interface Resolved {
+  /** The name that the image has, or will have. */
+  imageName: string;
+  isImageStored: boolean;
+  isIso: boolean;
+  networkName: string;
+  /** Only a private network has published ports, and a LAN with its own DHCP server has no fixed addresses. */
+  canPublish: boolean;
+  canFixAddress: boolean;
+}
+
+/** The first of `stem`, `stem-2` and so on that is not taken. */
+function unusedName(stem: string, records: { name: string }[]): string {
+  for (let number = 1; ; number += 1) {
+    const name = number === 1 ? stem : `${stem.slice(0, 58)}-${number}`;
+    if (!records.some((record) => record.name === name)) return name;
+  }
+}
+
+export function resolve(draft: VmDraft, { images, catalog, networks }: Offers): Resolved {
+  const stored = images.find(({ name }) => name === draft.source);
+  const fileName =
+    draft.source === FROM_URL
+      ? fileNameOf(draft.address)
+      : draft.source === FROM_FILE
+        ? (draft.file?.name ?? '')
+        : undefined;
+  const stem = suggestedName(fileName ?? '');
+  const newName = fileName === undefined ? undefined : unusedName(/^\d*$/.test(stem) ? `image${stem}` : stem, images);
+  const isNewLan = draft.network === NEW_LAN_NETWORK;
+  const network: Network | undefined = networks.find(({ name }) => name === (draft.network || 'default'));
+  return {
+    imageName: newName ?? catalog.find(({ name }) => name === draft.source)?.image_name ?? draft.source,
+    isImageStored: !/^\+|:/.test(draft.source),
+    isIso: isIso(stored) || /\.iso$/i.test(fileName ?? ''),
+    networkName: isNewLan ? unusedName('lan', networks) : draft.network,
+    canPublish: !isNewLan && network?.kind !== 'bridge',
+    canFixAddress: isNewLan ? draft.lan.hasOwnAddresses : !network || Boolean(network.subnet),
+  };
 }
 
 const PROTECTIONS: Record<Protection, Partial<CreateVm>> = {
@@ -29,39 +94,76 @@ const PROTECTIONS: Record<Protection, Partial<CreateVm>> = {
   replicated: { copies: 2 },
 };
 
-export function createRequest(draft: VmDraft): CreateVm {
+/** The request lacks the password, whose hash takes time. Fields that the form hides are left out. */
+export function createRequest(draft: VmDraft, resolved: Resolved): CreateVm {
+  const { imageName, isIso, networkName, canPublish, canFixAddress } = resolved;
   const groups = draft.securityGroups.length > 0 ? draft.securityGroups : undefined;
+  const ip = (canFixAddress && draft.ip) || undefined;
+  const publish = canPublish ? publishedPorts(draft.ports) : [];
+  const sizes = {
+    vcpus: Number(draft.vcpus),
+    memory_mib: parseMemory(draft.memory),
+    disk_gib: parseGibibytes(draft.disk),
+  };
   return {
     name: draft.name,
-    image: draft.image,
-    vcpus: Number(draft.vcpus),
-    memory_mib: parseMebibytes(draft.memory),
-    disk_gib: draft.diskGib ? Number(draft.diskGib) : undefined,
-    keypairs: draft.keypair ? [draft.keypair] : undefined,
-    networks: draft.network || groups ? [{ network: draft.network || 'default', security_groups: groups }] : undefined,
+    ...(isIso
+      ? { iso: imageName }
+      : {
+          image: imageName,
+          keypairs: draft.keypair ? [draft.keypair] : undefined,
+          user_data: draft.userData.trim() ? draft.userData : undefined,
+        }),
+    ...(draft.flavor ? { flavor: draft.flavor } : sizes),
+    networks:
+      networkName || groups || ip ? [{ network: networkName || 'default', security_groups: groups, ip }] : undefined,
+    publish: publish.length > 0 ? publish : undefined,
+    cell: draft.cell || undefined,
     node: draft.node || undefined,
     description: draft.description || undefined,
     ...PROTECTIONS[draft.protection],
   };
 }
 
-export function createCommand(draft: VmDraft): string {
-  const request = createRequest(draft);
-  return holm('vm create', [draft.name || 'NAME'], {
-    image: draft.image || 'IMAGE',
-    vcpus: draft.vcpus,
-    memory: request.memory_mib ? sizeArgument(request.memory_mib) : 'SIZE',
-    disk: draft.diskGib && `${draft.diskGib}G`,
-    keypair: draft.keypair,
+export function createCommands(draft: VmDraft, resolved: Resolved): string {
+  const { project, source } = draft;
+  const request = createRequest(draft, resolved);
+  const [port] = request.networks ?? [];
+  const name = resolved.imageName;
+  const imported =
+    source === FROM_URL
+      ? addressArgument(draft.address)
+      : source === FROM_FILE && (draft.file ? `./${draft.file.name}` : 'FILE');
+  const create = holm('vm create', [draft.name || 'NAME'], {
+    image: !request.iso && ((imported ? name : source) || 'IMAGE'),
+    iso: request.iso,
+    flavor: request.flavor,
+    vcpus: !request.flavor && draft.vcpus,
+    memory: !request.flavor && (request.memory_mib ? sizeArgument(request.memory_mib) : 'SIZE'),
+    disk: request.disk_gib === undefined ? undefined : `${request.disk_gib}G`,
+    password: !request.iso && draft.password !== '',
+    keypair: request.keypairs,
+    'user-data': request.user_data && 'FILE',
     availability: request.availability,
     'disk-loss': request.disk_loss,
     copies: request.copies,
-    network: draft.network,
+    network: resolved.networkName,
+    ip: port?.ip,
+    publish: request.publish,
     'security-group': draft.securityGroups,
+    cell: draft.cell,
     node: draft.node,
     description: draft.description,
-    project: draft.project,
+    project,
   });
+  return [
+    imported && holm('image import', [imported], { name, sha256: source === FROM_URL && draft.checksum, project }),
+    draft.network === NEW_LAN_NETWORK &&
+      holm('network create', [resolved.networkName], { ...lanOptions(draft.lan), project }),
+    create,
+  ]
+    .filter(Boolean)
+    .join('\n');
 }
 
 /** The first of `vm-1`, `vm-2` and so on that is not taken. */

@@ -57,7 +57,7 @@ export function WhatIfPage(): VNode {
   );
 }
 
-function NodeChoice({ node: { name }, scenario }: { node: ClusterNode; scenario: Scenario }): VNode {
+function NodeChoice({ node: { name, up }, scenario }: { node: ClusterNode; scenario: Scenario }): VNode {
   const current = scenario.lose.includes(name) ? 'lose' : scenario.drain.includes(name) ? 'drain' : 'keep';
   const choose = (event: string): void => {
     const names = (kind: keyof Scenario): string[] => [
@@ -67,12 +67,12 @@ function NodeChoice({ node: { name }, scenario }: { node: ClusterNode; scenario:
     setParams({ lose: names('lose'), drain: names('drain') });
   };
   return (
-    <div class={`card segmented ${current}`} role="radiogroup" aria-label={name}>
+    <div class={`card segmented ${up || current === 'drain' ? current : 'down'}`} role="radiogroup" aria-label={name}>
       <span class="name">{name}</span>
       {EVENTS.map(([event, label]) => (
         <label key={event}>
           <input type="radio" name={`node-${name}`} checked={event === current} onChange={() => choose(event)} />
-          {label}
+          {event === 'keep' && !up ? 'Is down' : event === 'lose' && !up ? 'Stays down' : label}
         </label>
       ))}
     </div>

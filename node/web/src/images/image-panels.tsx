@@ -15,10 +15,10 @@ const EXAMPLES = 'For example, `holm:min_memory_mib` refuses VMs with less memor
 
 interface EditImagePanelProps {
   image: Image | QueuedImage;
-  route: '/v1/images/{image}' | '/v1/queued-images/{image}';
+  isQueued?: boolean;
 }
 
-export function EditImagePanel({ image, route }: EditImagePanelProps): VNode {
+export function EditImagePanel({ image, isQueued }: EditImagePanelProps): VNode {
   const { id, project } = image;
   const [before] = useState({ name: image.name, properties: Object.entries(image.properties ?? {}) });
   const [name, setName] = useState(before.name);
@@ -27,7 +27,10 @@ export function EditImagePanel({ image, route }: EditImagePanelProps): VNode {
   const property = changeWords(body.properties);
 
   async function submit(): Promise<undefined> {
-    const saved = await write('patch', route, { path: { image: id }, project, body });
+    const request = { path: { image: id }, project, body };
+    const saved = await (isQueued
+      ? write('patch', '/v1/queued-images/{image}', request)
+      : write('patch', '/v1/images/{image}', request));
     notify(`Saved image ${saved.name}.`);
   }
 

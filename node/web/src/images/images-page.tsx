@@ -1,16 +1,19 @@
 import type { VNode } from 'preact';
 import { list, write } from '../api/client';
 import type { Image } from '../api/types';
+import { useCells } from '../cells/cell-state';
 import { useQuery } from '../live/query';
 import { everyProject, may, ownsProject } from '../session/session';
 import { href, panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
 import { bytes, listed } from '../text/units';
 import { DeletePanel } from '../widgets/delete-panel';
-import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
+import { ButtonLink, CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { projectColumn, RowAction, Table } from '../widgets/table';
+import { DownloadPanel, Downloads } from './downloads';
 import { EditImagePanel } from './image-panels';
+import { PushPanel } from './push-panel';
 import { QueuedImages } from './queued-images';
 import { UploadPanel } from './upload-panel';
 
@@ -18,18 +21,22 @@ export function ImagesPage(): VNode {
   const query = useQuery('images', (signal) => list('/v1/images', { ...everyProject(), signal }));
   const canChange = may('POST /v1/images');
   const edited = canChange && panelTarget('edit', query.data);
+  const cells = useCells().data ?? [];
+  const canPush = may('POST /v1/images/{image}/pushes') && cells.length > 0;
+  const pushed = canPush && panelTarget('push', query.data);
   const doomed = canChange && panelTarget('delete', query.data);
   return (
     <Page
       title="Images"
-      summary="The disks and kernels that VMs boot from"
+      summary="The disks, ISOs and kernels that VMs boot from"
       actions={
         canChange && (
           <>
             <a class="button" href={panelHref('queue')}>
               Queue image
             </a>
-            <CreateLink href={panelHref('upload')} label="Upload image" />
+            <ButtonLink href={panelHref('upload')} label="Upload image" />
+            <CreateLink href={panelHref('download')} label="Download image" />
           </>
         )
       }
@@ -40,7 +47,7 @@ export function ImagesPage(): VNode {
             <Empty
               icon="image"
               title="No images yet"
-              text="Upload a cloud image, or run `holm image catalog` to see the distributions that Holm can download."
+              text="Download a Linux distribution, or upload your own disk image or ISO."
             />
           ) : (
             <Table
@@ -52,8 +59,12 @@ export function ImagesPage(): VNode {
                 projectColumn(images),
                 {
                   title: 'Kind',
-                  cell: ({ kind, disk }) =>
-                    kind === 'kernel' ? 'Kernel' : `Disk${disk ? ` of ${bytes(disk.size_bytes)}` : ''}`,
+                  cell: ({ kind, disk, properties }) =>
+                    properties?.['holm:iso']
+                      ? 'ISO'
+                      : kind === 'kernel'
+                        ? 'Kernel'
+                        : `Disk${disk ? ` of ${bytes(disk.size_bytes)}` : ''}`,
                 },
                 { title: 'File size', cell: (image) => bytes(image.size_bytes) },
                 {
@@ -65,15 +76,18 @@ export function ImagesPage(): VNode {
                     ),
                 },
                 { title: 'Imported', cell: (image) => <Time at={image.created_at} /> },
-                canChange && { title: '', cell: (image) => <Actions image={image} /> },
+                canChange && { title: '', cell: (image) => <Actions image={image} canPush={canPush} /> },
               ]}
             />
           )
         }
       </Loaded>
+      {canChange && <Downloads />}
       <QueuedImages />
+      {canChange && param('do') === 'download' && <DownloadPanel />}
+      {pushed && <PushPanel image={pushed} cells={cells} />}
       {canChange && param('do') === 'upload' && <UploadPanel />}
-      {edited && <EditImagePanel key={edited.id} image={edited} route="/v1/images/{image}" />}
+      {edited && <EditImagePanel key={edited.id} image={edited} />}
       {doomed && (
         <DeletePanel
           noun="image"
@@ -87,13 +101,14 @@ export function ImagesPage(): VNode {
   );
 }
 
-function Actions({ image: { id, name, project } }: { image: Image }): VNode {
+function Actions({ image: { id, name, project }, canPush }: { image: Image; canPush: boolean }): VNode {
   const create = href(['vms'], { do: 'create', on: name, project: project === 'default' ? undefined : project });
   return (
     <>
       <a class="button small" href={create} aria-label={`Create VM from ${name}`}>
         Create VM
       </a>
+      {canPush && <RowAction verb="Send to cells" name={name} href={panelHref('push', id)} />}
       {ownsProject(project) && <RowAction verb="Edit" name={name} href={panelHref('edit', id)} />}
       {ownsProject(project) && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />}
     </>

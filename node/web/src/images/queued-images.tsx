@@ -43,7 +43,7 @@ export function QueuedImages(): VNode {
       )}
       {canChange && param('do') === 'queue' && <QueueImagePanel />}
       {completed && <UploadPanel key={completed.id} queued={completed} />}
-      {edited && <EditImagePanel key={edited.id} image={edited} route="/v1/queued-images/{image}" />}
+      {edited && <EditImagePanel key={edited.id} image={edited} isQueued />}
       {doomed && (
         <DeletePanel
           noun="queued image"

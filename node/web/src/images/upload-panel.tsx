@@ -1,14 +1,15 @@
 import type { VNode } from 'preact';
-import { useEffect, useId, useMemo, useState } from 'preact/hooks';
-import { Problem } from '../api/problem';
+import { useId, useState } from 'preact/hooks';
 import type { QueuedImage } from '../api/types';
 import { homeProject } from '../session/session';
 import { notify } from '../shell/notices';
 import { holm } from '../text/command';
-import { bytes } from '../text/units';
 import { Field, nameError, TextField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
+import { useAbortOnClose, useLeaveWarning } from '../widgets/unfinished-work';
+import { checksumError } from './download';
+import { TransferProgress } from './transfer-progress';
 import { suggestedName, uploadImage } from './upload';
 
 /** With `queued`, the file completes that image. */
@@ -19,34 +20,17 @@ export function UploadPanel({ queued }: { queued?: QueuedImage }): VNode {
   const [project, setProject] = useState(queued?.project ?? homeProject());
   const [sha256, setSha256] = useState('');
   const [sentBytes, setSentBytes] = useState<number>();
-  const open = useMemo(() => new AbortController(), []);
+  const closed = useAbortOnClose();
   const name = queued?.name ?? typedName ?? suggestedName(file?.name ?? '');
   const isUploading = sentBytes !== undefined;
 
-  useEffect(
-    () => () =>
-      open.abort(
-        new Problem(
-          'in_page',
-          'The upload was cancelled, and no image was created.',
-          'Keep the form open until the upload has finished.',
-        ),
-      ),
-    [],
-  );
-  useEffect(() => {
-    const warn = (event: Event): void => event.preventDefault();
-    if (isUploading) addEventListener('beforeunload', warn);
-    return () => removeEventListener('beforeunload', warn);
-  }, [isUploading]);
+  useLeaveWarning(isUploading);
 
   async function submit(): Promise<undefined> {
     if (!file) return;
-    if (file.size === 0)
-      throw new Problem('in_page', `${file.name} is empty.`, 'Download the file again, or choose another one.');
     setSentBytes(0);
     try {
-      const image = await uploadImage({ file, name, project, sha256 }, setSentBytes, open.signal);
+      const image = await uploadImage({ file, name, project, sha256 }, setSentBytes, closed);
       notify(`Imported image ${image.name}.`, image.warnings);
     } finally {
       setSentBytes(undefined);
@@ -63,7 +47,7 @@ export function UploadPanel({ queued }: { queued?: QueuedImage }): VNode {
       <Field
         id={id}
         label="File"
-        help="A disk in raw, qcow2, VMDK, VDI, VHD or OVA format, which can be compressed, or a kernel."
+        help="A disk in raw, qcow2, VMDK, VDI, VHD or OVA format, which can be compressed, an ISO, or a kernel."
       >
         <input
           id={id}
@@ -87,18 +71,10 @@ export function UploadPanel({ queued }: { queued?: QueuedImage }): VNode {
         onChange={(text) => setSha256(text.trim())}
         placeholder="Optional"
         help="The import fails if the file does not have this checksum."
-        error={/^([0-9a-f]{64})?$/i.test(sha256) ? undefined : 'A SHA-256 checksum has 64 hexadecimal digits.'}
+        error={checksumError(sha256)}
       />
-      {file && isUploading && (
-        <div class="field">
-          <progress aria-label="Upload" value={sentBytes} max={file.size} />
-          <p class="help">
-            {sentBytes < file.size
-              ? `Sent ${bytes(sentBytes)} of ${bytes(file.size)}. Keep this form open.`
-              : 'The node is checking and converting the file…'}
-          </p>
-        </div>
-      )}
+      {file && isUploading && <TransferProgress verb="Sent" doneBytes={sentBytes} totalBytes={file.size} />}
+      {isUploading && <p class="help">Keep this form open until the upload has finished.</p>}
     </FormPanel>
   );
 }

@@ -1,7 +1,7 @@
 // Uploads a file in parts, so that a bad link or a failed node costs little.
 
-import { read, write } from '../api/client';
-import { asProblem } from '../api/problem';
+import { read, routeUrl, write } from '../api/client';
+import { asProblem, Problem } from '../api/problem';
 import { pause, randomUuid, send, sendForJson } from '../api/transport';
 import type { Image, ImageKind } from '../api/types';
 
@@ -27,7 +27,7 @@ export function kindOf(start: Uint8Array): ImageKind {
 }
 
 export function suggestedName(fileName: string): string {
-  const stem = fileName.replace(/(\.(qcow2|img|raw|vmdk|vdi|vhdx?|ova|tar|gz|xz|zst|bz2|zip))+$/i, '');
+  const stem = fileName.replace(/(\.(qcow2|img|raw|vmdk|vdi|vhdx?|ova|iso|tar|gz|xz|zst|bz2|zip))+$/i, '');
   return stem
     .replace(/[^\w.-]+/g, '-')
     .replace(/^[^a-z0-9]+/i, '')
@@ -40,6 +40,8 @@ export async function uploadImage(
   signal: AbortSignal,
 ): Promise<Image> {
   const { file, name, project, sha256 } = upload;
+  if (file.size === 0)
+    throw new Problem('in_page', `${file.name} is empty.`, 'Download the file again, or choose another one.');
   const id = randomUuid();
   try {
     const kind = kindOf(new Uint8Array(await file.slice(0, 1024).arrayBuffer()));
@@ -53,7 +55,10 @@ export async function uploadImage(
     });
   } catch (error) {
     // This only frees the space early. The node also removes abandoned uploads.
-    void send(`/v1/uploads/${id}`, { method: 'DELETE', headers: { 'Holm-Project': project } }).catch(() => undefined);
+    void send(routeUrl('delete', '/v1/uploads/{upload}', { path: { upload: id } }), {
+      method: 'DELETE',
+      headers: { 'Holm-Project': project },
+    }).catch(() => undefined);
     throw error;
   }
 }
@@ -75,8 +80,8 @@ async function sendParts(
       // Reading first reports a file that was changed or removed as such, and not as a network failure.
       const body = await file.slice(offset, offset + partBytes).arrayBuffer();
       const request = { method: 'PUT', headers, body, signal, limitMs: PART_LIMIT_MS };
-      offset = (await sendForJson<{ received_bytes: number }>(`/v1/uploads/${id}?offset=${offset}`, request))
-        .received_bytes;
+      const url = routeUrl('put', '/v1/uploads/{upload}', { path: { upload: id }, query: { offset } });
+      offset = (await sendForJson<{ received_bytes: number }>(url, request)).received_bytes;
       failures = 0;
       // Parts of about a second keep the progress moving on any link.
       const factor = performance.now() - started < 1000 ? 2 : 0.5;

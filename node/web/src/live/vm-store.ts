@@ -1,6 +1,6 @@
 // All VMs that the user can see. The list is read once, and events then name the VMs to read again.
 
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
 import { read } from '../api/client';
 import { asProblem } from '../api/problem';
 import type { ClusterEvent, Vm } from '../api/types';
@@ -18,6 +18,8 @@ const RETRY_MS = 2000;
 
 /** `isComplete` is false while the later pages of the first read are under way. */
 export const vmStore = signal<Query<Vm[]> & { isComplete: boolean }>({ isComplete: false });
+
+export const isVmListComplete = computed(() => vmStore.value.isComplete);
 
 function affectsManyVms(event: ClusterEvent): boolean {
   return (event.kind === 'node' && !isRoutine(event)) || event.what.startsWith('cell ');

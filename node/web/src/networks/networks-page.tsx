@@ -1,19 +1,14 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
 import { list, write } from '../api/client';
 import { useQuery } from '../live/query';
-import { everyProject, homeProject, may, ownsProject } from '../session/session';
-import { notify } from '../shell/notices';
+import { everyProject, may, ownsProject } from '../session/session';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
 import { number } from '../text/units';
 import { DeletePanel } from '../widgets/delete-panel';
-import { NameField, TextField } from '../widgets/fields';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
-import { FormPanel } from '../widgets/panel';
-import { ProjectField } from '../widgets/project-field';
-import { Prose } from '../widgets/prose';
 import { projectColumn, RowAction, Table } from '../widgets/table';
+import { CreateNetworkPanel } from './create-panel';
 import { ExplainPanel } from './explain-panel';
 import { NetworkSettingsPanel } from './settings-panel';
 
@@ -92,38 +87,5 @@ export function NetworksPage(): VNode {
         />
       )}
     </Page>
-  );
-}
-
-function CreateNetworkPanel(): VNode {
-  const [name, setName] = useState('');
-  const [subnet, setSubnet] = useState('');
-  const [project, setProject] = useState(homeProject());
-
-  async function submit(): Promise<undefined> {
-    const { warnings } = await write('post', '/v1/networks', { project, body: { name, subnet: subnet || undefined } });
-    notify(`Created network ${name}.`, warnings);
-  }
-
-  return (
-    <FormPanel
-      title="Create a private network"
-      command={holm('network create', [name || 'NAME'], { subnet, project })}
-      submitLabel="Create network"
-      onSubmit={submit}
-    >
-      <NameField value={name} onChange={setName} />
-      <ProjectField value={project} onChange={setProject} />
-      <TextField
-        label="Subnet"
-        value={subnet}
-        onChange={(text) => setSubnet(text.trim())}
-        placeholder="Choose a free subnet"
-        help="For example, `10.90.0.0/16`."
-      />
-      <p class="muted">
-        <Prose text="To connect VMs directly to your LAN, run `holm network create` with `--device`." />
-      </p>
-    </FormPanel>
   );
 }

@@ -1,7 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { read, write } from '../api/client';
-import { Problem } from '../api/problem';
+import { read } from '../api/client';
 import type { ClusterNode } from '../api/types';
 import { useQuery } from '../live/query';
 import { holm, quote } from '../text/command';
@@ -11,27 +10,16 @@ import { Copyable } from '../widgets/copyable';
 import { CheckField } from '../widgets/fields';
 import { Loaded } from '../widgets/page';
 import { FormPanel, InfoPanel } from '../widgets/panel';
-
-const TOKEN_TTL_S = 3600;
+import { createJoinToken, type JoinSecret } from './join-token';
 
 export function AddNodePanel({ nodes }: { nodes: ClusterNode[] }): VNode {
   const access = useQuery('access', (signal) => read('/v1/access', { signal }));
   const [knownIds] = useState(nodes.map((node) => node.id));
   const [isWitness, setWitness] = useState(false);
-  const [token, setToken] = useState<{ secret: string; expiresAt: string }>();
+  const [token, setToken] = useState<JoinSecret>();
 
   async function createToken(): Promise<'stay'> {
-    const created = await write('post', '/v1/join-tokens', { body: { ttl_s: TOKEN_TTL_S, uses: 1 } });
-    if (!created.token) {
-      // Only the first response has the secret, and this was a repeated one.
-      await write('delete', '/v1/join-tokens/{token}', { path: { token: created.id } });
-      throw new Problem(
-        'in_page',
-        'The response with the token was lost, so the token was deleted.',
-        'Create another one.',
-      );
-    }
-    setToken({ secret: created.token, expiresAt: created.expires_at });
+    setToken(await createJoinToken());
     return 'stay';
   }
 

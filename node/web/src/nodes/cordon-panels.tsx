@@ -3,6 +3,8 @@ import { write } from '../api/client';
 import type { ClusterNode } from '../api/types';
 import { notify } from '../shell/notices';
 import { holm } from '../text/command';
+import { Callout } from '../widgets/callout';
+import { ConfirmPanel } from '../widgets/confirm-panel';
 import { FormPanel } from '../widgets/panel';
 
 export function CordonPanel({ node, verb }: { node: ClusterNode; verb: 'cordon' | 'uncordon' }): VNode {
@@ -44,5 +46,24 @@ export function CancelDrainPanel({ node }: { node: ClusterNode }): VNode {
     >
       <p>VMs that have moved stay on their new nodes. The node stays cordoned.</p>
     </FormPanel>
+  );
+}
+
+export function EndMaintenancePanel({ node }: { node: ClusterNode }): VNode {
+  return (
+    <ConfirmPanel
+      action="End maintenance"
+      command={holm('node maintenance', [node.name, 'off'])}
+      notice={`The maintenance of ${node.name} has ended.`}
+      request={() => write('delete', '/v1/nodes/{node}/maintenance', { path: { node: String(node.id) } })}
+    >
+      <p>
+        {node.name} accepts VMs again, and the VMs that were stopped for the maintenance start. VMs that have moved stay
+        on their new nodes.
+      </p>
+      {!node.up && (
+        <Callout tone="warn" text={`${node.name} is down. After the maintenance, Holm treats it as a failed node.`} />
+      )}
+    </ConfirmPanel>
   );
 }

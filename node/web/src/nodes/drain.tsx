@@ -10,7 +10,7 @@ import { notify } from '../shell/notices';
 import { holm } from '../text/command';
 import { count, listed } from '../text/units';
 import { Callout } from '../widgets/callout';
-import { type Choice, SelectField } from '../widgets/fields';
+import { type Choice, SelectField, TextField } from '../widgets/fields';
 import { Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 
@@ -39,7 +39,9 @@ function StayingVolumes({ progress }: { progress: DrainProgress }): VNode | null
   ) : null;
 }
 
-export function DrainPanel({ node }: { node: ClusterNode }): VNode {
+/** Maintenance is a drain after which the node may be off without being fenced. */
+export function DrainPanel({ node, isMaintenance }: { node: ClusterNode; isMaintenance?: boolean }): VNode {
+  const [reason, setReason] = useState('');
   const [method, setMethod] = useState<Method>('live');
   const body: DrainNode = METHODS[method].body;
   const request = { path: { node: String(node.id) }, body };
@@ -49,30 +51,50 @@ export function DrainPanel({ node }: { node: ClusterNode }): VNode {
   const losing = fates?.filter((fate) => fate.outcome === 'loses-data').length ?? 0;
 
   async function submit(): Promise<undefined> {
-    await write('post', '/v1/nodes/{node}/drain', request);
+    if (isMaintenance)
+      await write('put', '/v1/nodes/{node}/maintenance', {
+        ...request,
+        body: { ...body, reason: reason || undefined },
+      });
+    else await write('post', '/v1/nodes/{node}/drain', request);
     notify(`Draining ${node.name}.`);
   }
 
   return (
     <FormPanel
-      title={`Drain ${node.name}`}
-      command={holm('node drain', [node.name], {
-        migrate: body.migrate,
-        'allow-cold': body.allow_cold,
-        pinned: body.pinned,
-      })}
-      submitLabel={losing > 0 ? `Drain and discard ${count(losing, 'root disk')}` : `Drain ${node.name}`}
+      title={isMaintenance ? `Start maintenance of ${node.name}` : `Drain ${node.name}`}
+      command={holm(
+        isMaintenance ? 'node maintenance' : 'node drain',
+        isMaintenance ? [node.name, 'on'] : [node.name],
+        {
+          reason,
+          migrate: body.migrate,
+          'allow-cold': body.allow_cold,
+          pinned: body.pinned,
+        },
+      )}
+      submitLabel={
+        losing > 0
+          ? `Drain and discard ${count(losing, 'root disk')}`
+          : isMaintenance
+            ? 'Start maintenance'
+            : `Drain ${node.name}`
+      }
       isDestructive={losing > 0}
       isBlocked={!fates}
       onSubmit={submit}
     >
+      {isMaintenance && (
+        <p>Holm first empties the node. You can then reboot it or switch it off, without alerts or failovers.</p>
+      )}
       <SelectField
         label="Method"
         value={method}
         onChange={setMethod}
         choices={CHOICES}
-        help="The node accepts no new VMs until you uncordon it."
+        help={`The node accepts no new VMs until you ${isMaintenance ? 'end the maintenance' : 'uncordon it'}.`}
       />
+      {isMaintenance && <TextField label="Reason" value={reason} onChange={setReason} placeholder="Optional" />}
       <Loaded query={fates ? plan : { problem: plan.problem }}>
         {(progress) => (
           <>
@@ -101,7 +123,7 @@ export function DrainStatus({ node }: { node: ClusterNode }): VNode {
     { refreshMs: ({ done }) => (done ? undefined : 2000) },
   );
   return (
-    <Section title="Drain">
+    <Section title={node.maintenance ? 'Maintenance' : 'Drain'}>
       <Loaded query={query}>
         {(progress) => {
           const restarted = [
@@ -114,11 +136,13 @@ export function DrainStatus({ node }: { node: ClusterNode }): VNode {
               {progress.done && (
                 <Callout
                   tone={progress.left.length > 0 ? 'warn' : 'good'}
-                  title={`${node.name} is drained`}
+                  title={node.maintenance ? `${node.name} is ready for maintenance` : `${node.name} is drained`}
                   text={
                     progress.left.length > 0
                       ? `${count(progress.left.length, 'VM remains', 'VMs remain')} on it, as requested.`
-                      : 'No VM runs on it. Uncordon it when it can take VMs again.'
+                      : node.maintenance
+                        ? 'No VM runs on it, so you can switch it off. Choose End maintenance when it is back.'
+                        : 'No VM runs on it. Uncordon it when it can take VMs again.'
                   }
                 />
               )}

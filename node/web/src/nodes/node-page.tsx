@@ -2,41 +2,53 @@ import type { VNode } from 'preact';
 import { read } from '../api/client';
 import type { ClusterNode } from '../api/types';
 import { useQuery } from '../live/query';
+import { vmStore } from '../live/vm-store';
 import { may } from '../session/session';
-import { href, panelHref, param } from '../shell/router';
-import { count, moment } from '../text/units';
+import { href, panelHref } from '../shell/router';
+import { spacedWords } from '../text/plain-words';
+import { moment } from '../text/units';
 import { UsageCharts } from '../usage/usage-charts';
 import { Callout } from '../widgets/callout';
 import { Facts, Loaded, Page, Section } from '../widgets/page';
-import { CancelDrainPanel, CordonPanel } from './cordon-panels';
-import { DrainPanel, DrainStatus } from './drain';
+import { DrainStatus } from './drain';
+import { NodeActions, NodePanel } from './node-actions';
 import { NodeBadges, NodeMeters } from './node-state';
-import { AcceptStoragePanel, DiskDifferences, STORAGE_UNRECOGNISED } from './storage';
+import { NodeVms } from './node-vms';
+import { DiskDifferences, STORAGE_UNRECOGNISED } from './storage';
 
 export function NodePage({ name }: { name: string }): VNode {
   const query = useQuery(name, (signal) => read('/v1/nodes/{node}', { path: { node: name }, signal }), {
     refreshMs: () => 10_000,
   });
   const current = query.data;
+  const vms = (vmStore.value.data ?? []).filter((vm) => !vm.cell && vm.node === current?.name);
   return (
     <Page
       title={current?.name ?? name}
       parent={{ label: 'Nodes', href: href(['nodes']) }}
       badges={current && <NodeBadges node={current} />}
-      actions={current && <Actions node={current} />}
+      actions={current && <NodeActions node={current} />}
     >
       <Loaded query={query}>
         {(node) => (
           <>
             {!node.up && (
               <Callout
-                tone="bad"
+                tone={node.maintenance ? 'info' : 'bad'}
                 title={`${node.name} has not responded since ${moment(node.up_changed_at)}`}
-                text={`Check its power and network, and that holmd is running. If it is permanently lost, run \`holm node replace ${node.name}\`.`}
+                text={
+                  node.maintenance
+                    ? 'It is in maintenance, so this causes no failover.'
+                    : [
+                        `Check its power and network, and that holmd is running. If it is permanently lost, run \`holm node replace ${node.name}\`.`,
+                        node.fence &&
+                          `On ${moment(node.fence.since)}, Holm gave up waiting and allowed its failover VMs to start on other nodes.`,
+                      ]
+                }
               />
             )}
             {Object.entries(node.conditions).map(([condition, { message }]) => (
-              <Callout key={condition} tone="warn" title={condition} text={message}>
+              <Callout key={condition} tone="warn" title={spacedWords(condition)} text={message}>
                 {condition === STORAGE_UNRECOGNISED && may('POST /v1/nodes/{node}/accept-storage') && (
                   <p>
                     <a class="button small" href={panelHref('accept-storage')}>
@@ -58,39 +70,13 @@ export function NodePage({ name }: { name: string }): VNode {
                 <Details node={node} />
               </Section>
             </div>
+            {!node.witness && <NodeVms node={node} vms={vms} />}
             {node.up && <UsageCharts of="node" id={String(node.id)} />}
-            {may('PATCH /v1/nodes/{node}') && <OpenPanel node={node} />}
+            {may('PATCH /v1/nodes/{node}') && <NodePanel node={node} vms={vms} />}
           </>
         )}
       </Loaded>
     </Page>
-  );
-}
-
-function Actions({ node }: { node: ClusterNode }): VNode {
-  const canChange = may('POST /v1/nodes/{node}/drain') && !node.witness && !node.maintenance;
-  const isDraining = node.drain && !node.drain.done;
-  return (
-    <>
-      <a class="button" href={href(['what-if'], { lose: node.name })}>
-        What if it fails?
-      </a>
-      {canChange && !isDraining && (
-        <a class="button" href={panelHref(node.enabled ? 'cordon' : 'uncordon')}>
-          {node.enabled ? 'Cordon' : 'Uncordon'}
-        </a>
-      )}
-      {canChange && isDraining && (
-        <a class="button" href={panelHref('cancel-drain')}>
-          Cancel drain
-        </a>
-      )}
-      {canChange && !node.drain?.done && (
-        <a class="button" href={panelHref('drain')}>
-          {isDraining ? 'Change drain' : 'Drain'}
-        </a>
-      )}
-    </>
   );
 }
 
@@ -100,7 +86,6 @@ function Details({ node }: { node: ClusterNode }): VNode {
   return (
     <Facts
       facts={{
-        VMs: <a href={href(['vms'], { node: node.name })}>{count(node.vms, 'VM')}</a>,
         Address: <span class="mono">{node.api_addr}</span>,
         Version: node.version,
         Hypervisor:
@@ -120,13 +105,4 @@ function Details({ node }: { node: ClusterNode }): VNode {
       }}
     />
   );
-}
-
-function OpenPanel({ node }: { node: ClusterNode }): VNode | null {
-  const panel = param('do');
-  if (panel === 'drain') return <DrainPanel node={node} />;
-  if (panel === 'cancel-drain') return <CancelDrainPanel node={node} />;
-  if (panel === 'accept-storage' && node.conditions[STORAGE_UNRECOGNISED]) return <AcceptStoragePanel node={node} />;
-  if (panel === 'cordon' || panel === 'uncordon') return <CordonPanel node={node} verb={panel} />;
-  return null;
 }

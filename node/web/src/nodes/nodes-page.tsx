@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { ClusterMenu, ClusterWork } from '../cluster/cluster-work';
 import { may } from '../session/session';
 import { panelHref, param } from '../shell/router';
 import { CreateLink, Loaded, Page } from '../widgets/page';
@@ -13,8 +14,16 @@ export function NodesPage(): VNode {
     <Page
       title="Nodes"
       summary="The machines of this cluster, and the capacity that is allocated to VMs"
-      actions={canAdd && <CreateLink href={panelHref('add')} label="Add node" />}
+      actions={
+        canAdd && (
+          <>
+            <ClusterMenu />
+            <CreateLink href={panelHref('add')} label="Add node" />
+          </>
+        )
+      }
     >
+      <ClusterWork />
       <Loaded query={query}>{(nodes) => <NodeCards nodes={nodes} />}</Loaded>
       {canAdd && query.data && param('do') === 'add' && <AddNodePanel nodes={query.data} />}
     </Page>

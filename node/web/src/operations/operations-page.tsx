@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { list, write } from '../api/client';
 import type { Operation } from '../api/types';
+import { actorName } from '../live/members';
 import { useQuery } from '../live/query';
 import { everyProject, may } from '../session/session';
 import { notify } from '../shell/notices';
@@ -56,7 +57,7 @@ export function OperationsPage(): VNode {
                 { title: 'State', cell: ({ state }) => <Badge label={state} tone={TONES[state]} /> },
                 { title: 'Details', cell: (operation) => <Details operation={operation} /> },
                 { title: 'Started', cell: (operation) => <Time at={operation.started_at} /> },
-                { title: 'By', cell: (operation) => <span class="muted">{operation.actor}</span> },
+                { title: 'By', cell: (operation) => <span class="muted">{actorName(operation.actor)}</span> },
                 canCancel && {
                   title: '',
                   cell: ({ id, state, may_cancel, description }) =>
@@ -77,6 +78,11 @@ function Details({ operation }: { operation: Operation }): VNode {
   return (
     <>
       {operation.result ? <Prose text={operation.result.message} /> : <Progress operation={operation} />}
+      {operation.warnings?.map((warning) => (
+        <p key={warning} class="warn toned">
+          <Prose text={warning} />
+        </p>
+      ))}
       {operation.next_step && (
         <p class="muted">
           <Prose text={operation.next_step} />

@@ -9,18 +9,17 @@ import { count } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
 import { Prose } from '../widgets/prose';
+import { bySeverity, toneOf } from './severity';
 
 /** A node that stops responding causes no event while the cluster has no quorum. */
 const REFRESH_MS = 5000;
 /** Longer than the time for which a small cluster reuses a report. */
 const GAP_MS = 1500;
 
-const LEVELS: Finding['level'][] = ['wrong', 'note', 'ok'];
-const TONES = { wrong: 'bad', note: 'info', ok: 'good' } as const;
-
 /** The section with the details of each check. */
 const SECTIONS: Record<string, string> = {
   alerts: 'alerts',
+  backups: 'backups',
   cells: 'cells',
   conditions: 'nodes',
   copies: 'vms',
@@ -30,6 +29,7 @@ const SECTIONS: Record<string, string> = {
   nodes: 'nodes',
   restores: 'vms',
   scheduler: 'what-if',
+  shutdown: 'nodes',
   snapshots: 'vms',
   vms: 'vms',
 };
@@ -43,26 +43,25 @@ export function useCheck(isAllowed: boolean): Query<CheckReport> {
 
 export function Verdict({ report }: { report: CheckReport }): VNode {
   const problems = report.findings.filter((finding) => finding.level === 'wrong').length;
-  return (
-    <Badge label={problems > 0 ? count(problems, 'problem') : 'no problems'} tone={problems > 0 ? 'bad' : 'good'} />
-  );
+  if (problems > 0) return <Badge label={count(problems, 'problem')} tone="bad" />;
+  const isUneasy = report.findings.some((finding) => toneOf(finding) === 'warn');
+  return isUneasy ? <Badge label="check the VMs" tone="warn" /> : <Badge label="no problems" tone="good" />;
 }
 
 /** The worst findings come first. Passed checks are folded away, except for the quorum. */
 export function Findings({ report }: { report: CheckReport }): VNode {
   const isFolded = ({ level, check }: Finding): boolean => level === 'ok' && check !== 'quorum';
   const folded = report.findings.filter(isFolded);
-  const shown = report.findings
-    .filter((finding) => !isFolded(finding))
-    .sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
+  const shown = bySeverity(report.findings.filter((finding) => !isFolded(finding)));
   return (
     <div class="card">
       <ul class="list grow">
-        {shown.map(({ level, check, message }) => {
+        {shown.map((finding) => {
+          const { level, check, message } = finding;
           const section = SECTIONS[check];
           return (
-            <li key={`${check} ${message}`} class={TONES[level]}>
-              <Icon name={TONES[level]} />
+            <li key={`${check} ${message}`} class={toneOf(finding)}>
+              <Icon name={toneOf(finding)} />
               <p class="grow">
                 <span class="hidden">{level}: </span>
                 <Prose text={message} />

@@ -11,8 +11,8 @@ import { may } from '../session/session';
 import { href } from '../shell/router';
 import { number } from '../text/units';
 import { statusOf } from '../vms/vm-state';
-import { Bar } from '../widgets/meter';
 import { CreateLink, Loaded, Page, Section } from '../widgets/page';
+import { Stat } from '../widgets/stat';
 import { Findings, useCheck, Verdict } from './health';
 
 export function OverviewPage(): VNode {
@@ -82,30 +82,6 @@ function Capacity({ nodes }: { nodes?: ClusterNode[] }): VNode {
   );
 }
 
-function Stat({
-  label,
-  figure = '–',
-  detail,
-  share,
-}: {
-  label: string;
-  figure?: string;
-  detail?: string;
-  share: number;
-}): VNode {
-  return (
-    <div class="card padded">
-      <dt class="label">{label}</dt>
-      <dd>
-        <p>
-          <span class="figure">{figure}</span> <span class="muted">{detail}</span>
-        </p>
-        <Bar share={share} />
-      </dd>
-    </div>
-  );
-}
-
 function RecentEvents(): VNode {
   const history = useHistory({ key: 'recent', matches: (event) => !isRoutine(event), limit: 5, revisions: 20 });
   return (
@@ -116,7 +92,7 @@ function RecentEvents(): VNode {
           {events.map((event) => (
             <li key={`${event.revision}.${event.n}`}>
               <p class="grow">
-                <Subject event={event} /> <span class="muted">{event.what}</span>
+                <Subject event={event} /> <span class="muted">{event.what.replaceAll('-', ' ')}</span>
               </p>
               <time class="muted" dateTime={event.at}>
                 {shortTime(new Date(event.at))}

@@ -1,7 +1,7 @@
 // Who is signed in. The token itself is never stored, only the secret of its session.
 
 import { signal } from '@preact/signals';
-import { read } from '../api/client';
+import { read, routeUrl } from '../api/client';
 import { asProblem, type Problem } from '../api/problem';
 import { send, sendForJson, sessionRefusal, sessionSecret, storeSessionSecret } from '../api/transport';
 import type { WhoAmI } from '../api/types';
@@ -31,7 +31,7 @@ function signedOut(refusal: Problem, reason?: Problem): void {
 
 async function createSession(authorization: string): Promise<void> {
   const request = { method: 'POST', headers: { Authorization: authorization } };
-  storeSessionSecret((await sendForJson<{ secret: string }>('/v1/sessions', request)).secret);
+  storeSessionSecret((await sendForJson<{ secret: string }>(routeUrl('post', '/v1/sessions'), request)).secret);
 }
 
 /** Uses the link in the URL or the stored session. An open cluster needs neither. */
@@ -67,7 +67,7 @@ export function canSignOut(): boolean {
 }
 
 export async function signOut(): Promise<void> {
-  await send('/v1/sessions/current', { method: 'DELETE' });
+  await send(routeUrl('delete', '/v1/sessions/current'), { method: 'DELETE' });
   storeSessionSecret(null);
   session.value = { state: 'starting' };
   await resumeSession();

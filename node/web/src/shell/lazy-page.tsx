@@ -1,28 +1,35 @@
-import type { FunctionComponent, VNode } from 'preact';
+import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Problem } from '../api/problem';
 import type { Query } from '../live/query';
 import { Loaded, Page } from '../widgets/page';
 
-interface LazyPageProps {
-  title: string;
-  load: () => Promise<FunctionComponent>;
-}
+const NOT_LOADED = new Problem('in_page', 'This page could not be loaded.', 'Reload the page.');
 
-/** A page whose code is not part of the first view. */
-export function LazyPage({ title, load }: LazyPageProps): VNode {
-  const [page, setPage] = useState<Query<FunctionComponent>>({});
+/** Loads code that is not part of the first view. */
+export function useModule<M>(load: () => Promise<M>): Query<M> {
+  const [module, setModule] = useState<Query<M>>({});
   useEffect(() => {
     load().then(
-      (data) => setPage({ data }),
-      () => setPage({ problem: new Problem('in_page', 'This page could not be loaded.', 'Reload the page.') }),
+      (data) => setModule({ data }),
+      () => setModule({ problem: NOT_LOADED }),
     );
   }, []);
-  const Content = page.data;
-  if (Content) return <Content />;
+  return module;
+}
+
+interface LazyPageProps<M> {
+  title: string;
+  load: () => Promise<M>;
+  children: (module: M) => VNode;
+}
+
+export function LazyPage<M>({ title, load, children }: LazyPageProps<M>): VNode {
+  const module = useModule(load);
+  if (module.data) return children(module.data);
   return (
     <Page title={title}>
-      <Loaded query={page}>{() => null}</Loaded>
+      <Loaded query={module}>{() => null}</Loaded>
     </Page>
   );
 }

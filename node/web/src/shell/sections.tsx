@@ -1,14 +1,7 @@
 import type { VNode } from 'preact';
-import { CellsPage } from '../cells/cells-page';
-import { WhatIfPage } from '../failures/what-if-page';
-import { NodePage } from '../nodes/node-page';
-import { NodesPage } from '../nodes/nodes-page';
-import { OperationsPage } from '../operations/operations-page';
 import { OverviewPage } from '../overview/overview-page';
 import type { Guarded } from '../session/rights';
-import { VmPage } from '../vm/vm-page';
 import { VmsPage } from '../vms/vms-page';
-import { VolumesPage } from '../volumes/volumes-page';
 import type { IconName } from '../widgets/icon';
 import { LazyPage } from './lazy-page';
 
@@ -22,6 +15,14 @@ export interface Section {
   page: (rest: string[]) => VNode;
 }
 
+function lazy<M>(title: string, load: () => Promise<M>, render: (module: M) => VNode): VNode {
+  return (
+    <LazyPage key={title} title={title} load={load}>
+      {render}
+    </LazyPage>
+  );
+}
+
 export const SECTIONS: Section[] = [
   { path: '', label: 'Overview', icon: 'overview', page: () => <OverviewPage /> },
   {
@@ -29,52 +30,100 @@ export const SECTIONS: Section[] = [
     label: 'VMs',
     icon: 'vm',
     group: 'Resources',
-    page: ([vm, tab = '']) => (vm ? <VmPage key={vm} nameOrId={vm} tab={tab} /> : <VmsPage />),
+    page: ([vm, tab = '']) =>
+      vm ? (
+        lazy(
+          'VM',
+          () => import('../vm/vm-page'),
+          ({ VmPage }) => <VmPage nameOrId={vm} tab={tab} />,
+        )
+      ) : (
+        <VmsPage />
+      ),
   },
   {
     path: 'images',
     label: 'Images',
     icon: 'image',
     group: 'Resources',
-    page: () => (
-      <LazyPage key="images" title="Images" load={async () => (await import('../images/images-page')).ImagesPage} />
-    ),
+    page: () =>
+      lazy(
+        'Images',
+        () => import('../images/images-page'),
+        ({ ImagesPage }) => <ImagesPage />,
+      ),
   },
-  { path: 'volumes', label: 'Volumes', icon: 'volume', group: 'Resources', page: () => <VolumesPage /> },
+  {
+    path: 'volumes',
+    label: 'Volumes',
+    icon: 'volume',
+    group: 'Resources',
+    page: () =>
+      lazy(
+        'Volumes',
+        () => import('../volumes/volumes-page'),
+        ({ VolumesPage }) => <VolumesPage />,
+      ),
+  },
   {
     path: 'networks',
     label: 'Networks',
     icon: 'network',
     group: 'Resources',
-    page: () => (
-      <LazyPage
-        key="networks"
-        title="Networks"
-        load={async () => (await import('../networks/networks-page')).NetworksPage}
-      />
-    ),
+    page: () =>
+      lazy(
+        'Networks',
+        () => import('../networks/networks-page'),
+        ({ NetworksPage }) => <NetworksPage />,
+      ),
   },
   {
     path: 'security-groups',
     label: 'Security groups',
     icon: 'shield',
     group: 'Resources',
-    page: () => (
-      <LazyPage
-        key="security-groups"
-        title="Security groups"
-        load={async () => (await import('../security/groups-page')).SecurityGroupsPage}
-      />
-    ),
+    page: () =>
+      lazy(
+        'Security groups',
+        () => import('../security/groups-page'),
+        ({ SecurityGroupsPage }) => <SecurityGroupsPage />,
+      ),
+  },
+  {
+    path: 'flavors',
+    label: 'Flavors',
+    icon: 'sizes',
+    group: 'Resources',
+    page: () =>
+      lazy(
+        'Flavors',
+        () => import('../flavors/flavors-page'),
+        ({ FlavorsPage }) => <FlavorsPage />,
+      ),
+  },
+  {
+    path: 'backups',
+    label: 'Backups',
+    icon: 'archive',
+    group: 'Resources',
+    page: (rest) =>
+      lazy(
+        'Backups',
+        () => import('../backups/backups-page'),
+        ({ BackupsPage }) => <BackupsPage path={rest} />,
+      ),
   },
   {
     path: 'trash',
     label: 'Trash',
     icon: 'trash',
     group: 'Resources',
-    page: () => (
-      <LazyPage key="trash" title="Trash" load={async () => (await import('../trash/trash-page')).TrashPage} />
-    ),
+    page: () =>
+      lazy(
+        'Trash',
+        () => import('../trash/trash-page'),
+        ({ TrashPage }) => <TrashPage />,
+      ),
   },
   {
     path: 'nodes',
@@ -82,7 +131,18 @@ export const SECTIONS: Section[] = [
     icon: 'node',
     group: 'Cluster',
     requires: 'GET /v1/nodes',
-    page: ([node]) => (node ? <NodePage key={node} name={node} /> : <NodesPage />),
+    page: ([node]) =>
+      node
+        ? lazy(
+            'Node',
+            () => import('../nodes/node-page'),
+            ({ NodePage }) => <NodePage name={node} />,
+          )
+        : lazy(
+            'Nodes',
+            () => import('../nodes/nodes-page'),
+            ({ NodesPage }) => <NodesPage />,
+          ),
   },
   {
     path: 'alerts',
@@ -90,9 +150,12 @@ export const SECTIONS: Section[] = [
     icon: 'bell',
     group: 'Cluster',
     requires: 'GET /v1/alerts',
-    page: () => (
-      <LazyPage key="alerts" title="Alerts" load={async () => (await import('../alerts/alerts-page')).AlertsPage} />
-    ),
+    page: () =>
+      lazy(
+        'Alerts',
+        () => import('../alerts/alerts-page'),
+        ({ AlertsPage }) => <AlertsPage />,
+      ),
   },
   {
     path: 'what-if',
@@ -100,7 +163,12 @@ export const SECTIONS: Section[] = [
     icon: 'branch',
     group: 'Cluster',
     requires: 'GET /v1/what-if',
-    page: () => <WhatIfPage />,
+    page: () =>
+      lazy(
+        'What if',
+        () => import('../failures/what-if-page'),
+        ({ WhatIfPage }) => <WhatIfPage />,
+      ),
   },
   {
     path: 'cells',
@@ -108,16 +176,47 @@ export const SECTIONS: Section[] = [
     icon: 'cell',
     group: 'Cluster',
     requires: 'GET /v1/cells',
-    page: () => <CellsPage />,
+    page: (rest) =>
+      lazy(
+        'Cells',
+        () => import('../cells/fleet-page'),
+        ({ FleetPage }) => <FleetPage path={rest} />,
+      ),
   },
-  { path: 'operations', label: 'Operations', icon: 'activity', group: 'Cluster', page: () => <OperationsPage /> },
+  {
+    path: 'operations',
+    label: 'Operations',
+    icon: 'activity',
+    group: 'Cluster',
+    page: () =>
+      lazy(
+        'Operations',
+        () => import('../operations/operations-page'),
+        ({ OperationsPage }) => <OperationsPage />,
+      ),
+  },
+  {
+    path: 'projects',
+    label: 'Projects',
+    icon: 'folder',
+    group: 'Cluster',
+    page: () =>
+      lazy(
+        'Projects',
+        () => import('../projects/projects-page'),
+        ({ ProjectsPage }) => <ProjectsPage />,
+      ),
+  },
   {
     path: 'access',
     label: 'Access',
     icon: 'key',
     group: 'Cluster',
-    page: () => (
-      <LazyPage key="access" title="Access" load={async () => (await import('../access/access-page')).AccessPage} />
-    ),
+    page: () =>
+      lazy(
+        'Access',
+        () => import('../access/access-page'),
+        ({ AccessPage }) => <AccessPage />,
+      ),
   },
 ];

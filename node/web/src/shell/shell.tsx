@@ -5,12 +5,13 @@ import { Connection, staleness } from '../live/connection';
 import { VmFollower } from '../live/vm-store';
 import { OperationsTray } from '../operations/tray';
 import { may } from '../session/session';
-import { Callout, ProblemCallout } from '../widgets/callout';
+import { ProblemCallout } from '../widgets/callout';
 import { Empty, Page } from '../widgets/page';
 import { clearNotices, Notices } from './notices';
 import { href, segments } from './router';
 import { SECTIONS } from './sections';
 import { Sidebar } from './sidebar';
+import { StaleBanner } from './stale-banner';
 
 export function Shell({ revision }: { revision: number }): VNode {
   const main = useRef<HTMLElement>(null);
@@ -37,29 +38,10 @@ export function Shell({ revision }: { revision: number }): VNode {
       <Sidebar />
       <main id="content" ref={main} tabIndex={-1} class={staleness.value ? 'stale' : undefined}>
         <StaleBanner />
+        <Notices />
         <CurrentPage key={record} />
         <OperationsTray />
       </main>
-      <Notices />
-    </div>
-  );
-}
-
-function StaleBanner(): VNode | null {
-  if (!staleness.value) return null;
-  const { problem, since } = staleness.value;
-  const age = since ? `It was last current at ${since.toLocaleTimeString()}.` : '';
-  const cause =
-    problem.code === 'unavailable'
-      ? 'The cluster has no leader or cannot be reached, so changes must wait. VMs that are pinned to a node keep running. If this lasts, run `holm check`.'
-      : `${problem.message} ${problem.hint ?? ''}`;
-  return (
-    <div class="stale-banner" role="alert">
-      <Callout
-        tone="warn"
-        title={`This data may be out of date. ${age}`}
-        text={`${cause} The page reconnects automatically.`}
-      />
     </div>
   );
 }

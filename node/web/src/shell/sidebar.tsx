@@ -3,6 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { read } from '../api/client';
 import { asProblem } from '../api/problem';
 import { staleness } from '../live/connection';
+import { isClusterClosed, lastCluster } from '../live/members';
 import { useQuery } from '../live/query';
 import { canSignOut, currentUser, may, signOut } from '../session/session';
 import { Icon, Logo } from '../widgets/icon';
@@ -13,6 +14,18 @@ import { theme, toggleTheme } from './theme';
 
 export function Sidebar(): VNode {
   const cluster = useQuery('cluster', (signal) => read('/v1/cluster', { signal }));
+  useEffect(() => {
+    lastCluster.value = cluster.data;
+  }, [cluster.data]);
+  useEffect(() => {
+    // Without the answer, links to other nodes use the scheme of this page.
+    read('/v1/access').then(
+      ({ mode }) => {
+        isClusterClosed.value = mode === 'closed';
+      },
+      () => undefined,
+    );
+  }, []);
   const [isOpen, setOpen] = useState(false);
   const [active = ''] = segments();
   useEffect(() => setOpen(false), [active]);

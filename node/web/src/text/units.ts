@@ -24,14 +24,6 @@ export function gibibytes(amount: number): string {
   return bytes(amount * 2 ** 30);
 }
 
-/** Reads a size such as `512M` or `1.5 GiB`, and returns MiB. The unit is required, because `2` is ambiguous. */
-export function parseMebibytes(text: string): number | undefined {
-  const [, amount, unit] = /^\s*(\d+(?:\.\d+)?)\s*([MGT])(?:i?B)?\s*$/i.exec(text) ?? [];
-  if (!amount || !unit) return undefined;
-  const size = Number(amount) * 1024 ** 'MGT'.indexOf(unit.toUpperCase());
-  return Number.isSafeInteger(size) && size > 0 ? size : undefined;
-}
-
 /** The exact size as the `holm` command takes it. */
 export function sizeArgument(sizeMib: number): string {
   return sizeMib % 1024 === 0 ? `${sizeMib / 1024}G` : `${sizeMib}M`;
@@ -54,4 +46,10 @@ export function moment(at: string): string {
 export function listed(names: string[], limit = 8): string {
   const shown = names.slice(0, limit).join(', ');
   return names.length > limit ? `${shown} and ${number(names.length - limit)} more` : shown;
+}
+
+/** How long ago something happened, as in `3 h ago`. */
+export function age(at: string): string {
+  const ms = Date.now() - Date.parse(at);
+  return ms < 60_000 ? 'just now' : `${duration(ms)} ago`;
 }

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
 import { useHistory } from '../live/history';
+import { actorName } from '../live/members';
 import { Empty, Loaded } from '../widgets/page';
 import { Prose, Time } from '../widgets/prose';
 import { Table } from '../widgets/table';
@@ -26,9 +27,9 @@ export function HistoryTab({ vm }: { vm: Vm }): VNode {
               rowKey={(event) => `${event.revision}.${event.n}`}
               columns={[
                 { title: 'Time', cell: (event) => <Time at={event.at} /> },
-                { title: 'Event', cell: (event) => <span class="name">{event.what}</span> },
+                { title: 'Event', cell: (event) => <span class="name">{event.what.replaceAll('-', ' ')}</span> },
                 { title: 'Details', cell: (event) => <Prose text={event.message} /> },
-                { title: 'By', cell: (event) => <span class="muted">{event.actor}</span> },
+                { title: 'By', cell: (event) => <span class="muted">{actorName(event.actor)}</span> },
               ]}
             />
             {events.length === LIMIT && (

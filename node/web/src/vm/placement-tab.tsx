@@ -6,6 +6,7 @@ import type { Explanation, HostVerdict, Vm } from '../api/types';
 import { AdviceList } from '../failures/advice';
 import { useQuery } from '../live/query';
 import { NodeLink } from '../nodes/node-link';
+import { spacedWords } from '../text/plain-words';
 import { count, moment } from '../text/units';
 import { Badge, type Status } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
@@ -104,7 +105,7 @@ function Reason({ host }: { host: HostVerdict }): VNode {
       <>
         {[{ by: host.by, message: host.message }, ...(host.also ?? [])].map(({ by, message }) => (
           <p key={by}>
-            <Prose text={message ?? ''} /> <span class="tag">{by}</span>
+            <Prose text={message ?? ''} /> <span class="tag">{spacedWords(by)}</span>
           </p>
         ))}
       </>
@@ -118,7 +119,7 @@ function Reason({ host }: { host: HostVerdict }): VNode {
         .filter(({ score }) => score !== 0)
         .map(({ weigher, score }) => (
           <span key={weigher} class="tag">
-            {weigher} {score > 0 && '+'}
+            {spacedWords(weigher)} {score > 0 && '+'}
             {score.toFixed(2)}
           </span>
         ))}

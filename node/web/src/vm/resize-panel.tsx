@@ -3,7 +3,8 @@ import { useState } from 'preact/hooks';
 import { write } from '../api/client';
 import type { Vm } from '../api/types';
 import { notify } from '../shell/notices';
-import { parseMebibytes, sizeArgument } from '../text/units';
+import { parseGibibytes, parseMemory } from '../text/sizes';
+import { sizeArgument } from '../text/units';
 import { SizeFields, type Sizes } from '../vms/size-fields';
 import { sizeOf, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
@@ -15,14 +16,14 @@ export function ResizePanel({ vm }: { vm: Vm }): VNode {
   const [sizes, setSizes] = useState<Sizes>({
     vcpus: String(before.vcpus),
     memory: sizeArgument(before.memory_mib),
-    diskGib: before.disk_gib > 0 ? String(before.disk_gib) : '',
+    disk: before.disk_gib > 0 ? String(before.disk_gib) : '',
   });
   const [restart, setRestart] = useState(false);
   const changed = (wanted: number | undefined, old: number): number | undefined =>
     wanted && wanted !== old ? wanted : undefined;
   const vcpus = changed(Number(sizes.vcpus), before.vcpus);
-  const memoryMib = changed(parseMebibytes(sizes.memory), before.memory_mib);
-  const diskGib = changed(Number(sizes.diskGib), before.disk_gib);
+  const memoryMib = changed(parseMemory(sizes.memory), before.memory_mib);
+  const diskGib = changed(parseGibibytes(sizes.disk), before.disk_gib);
   const command = vmCommand('vm resize', vm, {
     vcpus,
     memory: memoryMib && sizeArgument(memoryMib),

@@ -8,9 +8,10 @@ import { bytes, duration, moment } from '../text/units';
 import { allows } from '../vms/vm-state';
 import { Badge, type Tone } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
-import { Empty, Loaded, Section } from '../widgets/page';
+import { ButtonLink, Empty, Loaded, Section } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
+import { SnapshotSchedulePanel } from './schedule-panel';
 import { DeleteSnapshotPanel, RestorePanel } from './snapshot-panels';
 
 const TONES: Record<string, Tone> = { ready: 'good', missing: 'bad' };
@@ -37,11 +38,11 @@ export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
     <Section
       title="Snapshots"
       actions={
-        canChange &&
-        allows(vm, 'snapshot') && (
-          <a class="button" href={panelHref('snapshot')}>
-            Take snapshot
-          </a>
+        canChange && (
+          <>
+            <ButtonLink href={panelHref('schedule')} label={schedule ? 'Edit schedule' : 'Schedule snapshots'} />
+            {allows(vm, 'snapshot') && <ButtonLink href={panelHref('snapshot')} label="Take snapshot" />}
+          </>
         )
       }
     >
@@ -94,6 +95,7 @@ export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
           )
         }
       </Loaded>
+      {canChange && param('do') === 'schedule' && <SnapshotSchedulePanel vm={vm} />}
       {target && param('do') === 'restore-snapshot' && <RestorePanel vm={vm} snapshot={target} />}
       {target && param('do') === 'delete-snapshot' && <DeleteSnapshotPanel vm={vm} snapshot={target} />}
     </Section>

@@ -1,13 +1,14 @@
 import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
+import { useLoginUser } from '../images/login-user';
 import { NodeLink } from '../nodes/node-link';
 import { href } from '../shell/router';
-import { count, gibibytes, mebibytes } from '../text/units';
-import { isUnreachable, isWaiting } from '../vms/vm-state';
-import { Callout } from '../widgets/callout';
 import { Facts, Section } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { Table } from '../widgets/table';
+import { Attention } from './attention';
+import { RESTART_POLICIES } from './recovery-panel';
+import { UsageStats } from './usage-stats';
 
 function onNodeFailure(vm: Vm): string {
   if (vm.replication) {
@@ -19,19 +20,21 @@ function onNodeFailure(vm: Vm): string {
 
 export function SummaryTab({ vm }: { vm: Vm }): VNode {
   const ports = vm.ports ?? [];
+  const user = useLoginUser(vm);
   const metadata = Object.entries(vm.metadata ?? {});
   return (
     <>
       <Attention vm={vm} />
+      <UsageStats vm={vm} />
       <div class="columns">
         <Section title="Machine">
           <Facts
             facts={{
-              vCPUs: count(vm.flavor.vcpus, 'vCPU'),
-              Memory: mebibytes(vm.flavor.memory_mib),
-              'Root disk': vm.flavor.disk_gib > 0 && gibibytes(vm.flavor.disk_gib),
+              Project: vm.project,
+              Created: <Time at={vm.created_at} />,
               Flavor: vm.flavor.name,
               Image: vm.image.name,
+              'Login user': user,
               Network:
                 ports.length > 0 &&
                 ports.map((port) => (
@@ -55,13 +58,16 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
             facts={{
               Cell: vm.cell,
               Node: vm.node ? <NodeLink name={vm.node} cell={vm.cell} /> : 'Not placed',
+              'Tied to': vm.requested_node,
               'If its node fails': onNodeFailure(vm),
+              'If the guest stops': RESTART_POLICIES.find(([policy]) => policy === vm.restart_policy)?.[1],
               Protection: vm.protected && 'Cannot be deleted or overwritten',
               // The top has no record of the backups in its cells.
-              'Last backup': vm.last_backup_at ? <Time at={vm.last_backup_at} /> : !vm.cell && 'None recorded',
-              Project: vm.project,
-              Created: <Time at={vm.created_at} />,
-              Id: <span class="mono">{vm.id}</span>,
+              'Last backup': !vm.cell && (
+                <a href={href(['vms', vm.id, 'backups'])}>
+                  {vm.last_backup_at ? <Time at={vm.last_backup_at} /> : 'None recorded'}
+                </a>
+              ),
             }}
           />
         </Section>
@@ -79,62 +85,6 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
           />
         </Section>
       )}
-    </>
-  );
-}
-
-function Attention({ vm }: { vm: Vm }): VNode {
-  const why = (
-    <p>
-      <a href={href(['vms', vm.id, 'placement'])}>See the reason for each node</a>
-    </p>
-  );
-  const { pending, replication } = vm;
-  return (
-    <>
-      {vm.fault && !isWaiting(vm) && (
-        <Callout
-          tone="bad"
-          title={vm.status === 'ERROR' ? 'This VM has failed' : 'This VM had a failure'}
-          text={vm.fault.message}
-        >
-          {why}
-        </Callout>
-      )}
-      {isWaiting(vm) && (
-        <Callout tone="warn" title="No node can run this VM at present" text="Holm places it as soon as a node fits.">
-          {why}
-        </Callout>
-      )}
-      {isUnreachable(vm) && (
-        <Callout
-          tone="bad"
-          title={`${vm.cell_up === false ? `Cell ${vm.cell}` : `Node ${vm.node}`} does not respond`}
-          text="The VM may still be running. This page shows its last known state."
-        />
-      )}
-      {vm.starts_again && (
-        <Callout
-          tone="info"
-          title="This VM will start again"
-          text="It is off only until an operation or the drain of its node ends. To keep it off, choose Stop."
-        />
-      )}
-      {pending && (
-        <Callout
-          tone="info"
-          title={pending.needs_restart ? 'A change waits for the next reboot' : 'A change is being applied'}
-          text={[...pending.changes, pending.reason, pending.obstacle]}
-        />
-      )}
-      {replication?.reason && (
-        <Callout tone="warn" title="This VM would not survive the failure of a node" text={replication.reason}>
-          <p>
-            <a href={href(['vms', vm.id, 'disks'])}>See its copies</a>
-          </p>
-        </Callout>
-      )}
-      {vm.restore?.next_step && <Callout tone="warn" title="A restore is unfinished" text={vm.restore.next_step} />}
     </>
   );
 }

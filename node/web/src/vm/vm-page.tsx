@@ -1,29 +1,22 @@
 import type { VNode } from 'preact';
 import { read } from '../api/client';
-import { asProblem } from '../api/problem';
 import type { Vm } from '../api/types';
+import { BackupsTab } from '../backups/vm-backups';
 import { ConsoleTab } from '../console/console-tab';
 import { useQuery } from '../live/query';
 import { may } from '../session/session';
-import { notify, notifyProblem } from '../shell/notices';
-import { href, navigate, panelHref, param } from '../shell/router';
+import { href } from '../shell/router';
 import { UsageCharts } from '../usage/usage-charts';
-import { isPowerAction, request } from '../vms/bulk';
-import { BulkPanel } from '../vms/bulk-panel';
-import { allows, isSimulated, statusOf } from '../vms/vm-state';
+import { isSimulated, needsRestart, statusOf } from '../vms/vm-state';
 import { Badge, SimulatedBadge } from '../widgets/badge';
-import { Menu } from '../widgets/menu';
 import { Empty, Loaded, Page, Tabs } from '../widgets/page';
 import { DisksTab } from './disks-tab';
-import { EditPanel } from './edit-panel';
 import { HistoryTab } from './history-tab';
-import { MigratePanel } from './migrate-panel';
 import { NetworkTab } from './network-tab';
 import { PlacementTab } from './placement-tab';
-import { ResizePanel } from './resize-panel';
-import { SnapshotPanel } from './snapshot-panels';
 import { SnapshotsTab } from './snapshots-tab';
 import { SummaryTab } from './summary-tab';
+import { VmActions, VmPanel } from './vm-actions';
 
 const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[] = [
   { path: '', label: 'Summary', View: SummaryTab },
@@ -32,12 +25,10 @@ const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[
   { path: 'disks', label: 'Disks', View: DisksTab },
   { path: 'network', label: 'Network', View: NetworkTab },
   { path: 'snapshots', label: 'Snapshots', View: SnapshotsTab },
+  { path: 'backups', label: 'Backups', View: BackupsTab },
   { path: 'placement', label: 'Placement', View: PlacementTab },
   { path: 'history', label: 'History', View: HistoryTab },
 ];
-
-/** The actions behind the "More" button, by their names in `allowed_actions`. */
-const MORE = { resize: 'Resize', snapshot: 'Take snapshot', migrate: 'Migrate', set: 'Edit details', delete: 'Delete' };
 
 export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VNode {
   const query = useQuery(nameOrId, (signal) => read('/v1/vms/{vm}', { path: { vm: nameOrId }, signal }));
@@ -50,7 +41,7 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
           <Empty
             icon="search"
             title="This VM does not exist"
-            text="It may have been deleted."
+            text="It may have been deleted. To get it back, open `holm trash list` or `holm backup list`."
             action={
               <a class="button" href={parent.href}>
                 Show all VMs
@@ -69,6 +60,7 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
     <>
       <Badge {...statusOf(vm)} />
       {isSimulated(vm) && <SimulatedBadge />}
+      {needsRestart(vm) && <Badge label="restart needed" tone="warn" />}
     </>
   );
   return (
@@ -77,7 +69,7 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
       parent={parent}
       badges={badges}
       summary={vm.description}
-      actions={canChange && <Actions vm={vm} />}
+      actions={canChange && <VmActions vm={vm} />}
     >
       <Tabs
         label="VM"
@@ -88,51 +80,7 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
         }))}
       />
       <Loaded query={query}>{() => <View vm={vm} />}</Loaded>
-      {canChange && <OpenPanel vm={vm} />}
+      {canChange && <VmPanel vm={vm} />}
     </Page>
   );
-}
-
-function Actions({ vm }: { vm: Vm }): VNode {
-  const start = (): Promise<void> =>
-    request('start', vm).then(
-      ({ warnings }) => notify(`Starting ${vm.name}.`, warnings),
-      (error) => notifyProblem(`Cannot start ${vm.name}.`, asProblem(error)),
-    );
-  const items = Object.entries(MORE)
-    .filter(([action]) => allows(vm, action))
-    .map(([action, label]) => ({ label, href: panelHref(action), isDestructive: action === 'delete' }));
-  return (
-    <>
-      {allows(vm, 'start') && (
-        <button type="button" class="button primary" onClick={start}>
-          Start
-        </button>
-      )}
-      {allows(vm, 'stop') && (
-        <a class="button" href={panelHref('stop')}>
-          Stop
-        </a>
-      )}
-      {allows(vm, 'reboot') && (
-        <a class="button" href={panelHref('reboot')}>
-          Reboot
-        </a>
-      )}
-      <Menu label="More" items={items} />
-    </>
-  );
-}
-
-function OpenPanel({ vm }: { vm: Vm }): VNode | null {
-  const panel = param('do');
-  if (isPowerAction(panel)) {
-    const onDone = panel === 'delete' ? (): void => navigate(href(['vms']), { replace: true }) : undefined;
-    return <BulkPanel key={panel} action={panel} vms={[vm]} onDone={onDone} />;
-  }
-  if (panel === 'resize') return <ResizePanel vm={vm} />;
-  if (panel === 'snapshot') return <SnapshotPanel vm={vm} />;
-  if (panel === 'migrate') return <MigratePanel vm={vm} />;
-  if (panel === 'set') return <EditPanel vm={vm} />;
-  return null;
 }

@@ -1,7 +1,7 @@
 // Sorts and filters the list of VMs. Both work on short entries, because reading thousands of records is too slow for typing.
 
 import type { Vm } from '../api/types';
-import { addressesOf, statusOf } from './vm-state';
+import { addressesOf, presentSize, statusOf } from './vm-state';
 
 export interface VmFilter {
   /** Words that must all occur in the name, description, tags, addresses, image or node. */
@@ -48,7 +48,7 @@ export function entryOf(vm: Vm): Entry {
       status: statusOf(vm).label,
       node,
       project: vm.project,
-      memoryMib: vm.flavor.memory_mib,
+      memoryMib: presentSize(vm).memory_mib,
       nameKey: sortKey(vm.name),
       nodeKey: sortKey(node),
       searchText: searched.join('\n').toLowerCase(),

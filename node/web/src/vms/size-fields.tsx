@@ -1,21 +1,22 @@
 import type { VNode } from 'preact';
-import { parseMebibytes } from '../text/units';
+import { memoryError, parseGibibytes, sizeError } from '../text/sizes';
 import { TextField } from '../widgets/fields';
 
 export interface Sizes {
   vcpus: string;
   memory: string;
-  diskGib: string;
+  disk: string;
 }
 
 interface SizeFieldsProps {
   sizes: Sizes;
   onChange: (change: Partial<Sizes>) => void;
   minDiskGib?: number;
+  isDiskRequired?: boolean;
 }
 
-export function SizeFields({ sizes, onChange, minDiskGib = 1 }: SizeFieldsProps): VNode {
-  const memoryError = parseMebibytes(sizes.memory) ? undefined : 'Write a size such as `512M` or `4G`.';
+export function SizeFields({ sizes, onChange, minDiskGib = 0, isDiskRequired }: SizeFieldsProps): VNode {
+  const isShrunk = (parseGibibytes(sizes.disk) ?? minDiskGib) < minDiskGib;
   return (
     <div class="field-row">
       <TextField
@@ -26,14 +27,20 @@ export function SizeFields({ sizes, onChange, minDiskGib = 1 }: SizeFieldsProps)
         value={sizes.vcpus}
         onChange={(vcpus) => onChange({ vcpus })}
       />
-      <TextField label="Memory" value={sizes.memory} error={memoryError} onChange={(memory) => onChange({ memory })} />
+      <TextField
+        label="Memory"
+        required
+        value={sizes.memory}
+        error={memoryError(sizes.memory)}
+        onChange={(memory) => onChange({ memory })}
+      />
       <TextField
         label="Disk (GiB)"
-        type="number"
-        min={minDiskGib}
-        placeholder="Fit image"
-        value={sizes.diskGib}
-        onChange={(diskGib) => onChange({ diskGib })}
+        required={isDiskRequired}
+        placeholder={isDiskRequired ? undefined : 'Fit image'}
+        value={sizes.disk}
+        error={isShrunk ? 'A disk cannot shrink.' : sizeError(sizes.disk)}
+        onChange={(disk) => onChange({ disk })}
       />
     </div>
   );

@@ -52,7 +52,18 @@ export function allows(vm: Vm, action: string): boolean {
   return !vm.phase || (vm.allowed_actions ?? []).includes(action);
 }
 
-export function sizeOf({ flavor }: Vm): string {
+/** The size that the guest has now. The record has the requested one, which may wait for a restart. */
+export function presentSize({ flavor, pending }: Vm): Pick<Vm['flavor'], 'vcpus' | 'memory_mib' | 'disk_gib'> {
+  if (!pending) return flavor;
+  return { vcpus: pending.current_vcpus, memory_mib: pending.current_memory_mib, disk_gib: pending.current_disk_gib };
+}
+
+export function needsRestart({ pending, replication }: Vm): boolean {
+  return Boolean(pending?.needs_restart) || replication?.state === 'restart_needed';
+}
+
+export function sizeOf(vm: Vm): string {
+  const flavor = presentSize(vm);
   const disk = flavor.disk_gib > 0 ? [`${gibibytes(flavor.disk_gib)} disk`] : [];
   return [count(flavor.vcpus, 'vCPU'), mebibytes(flavor.memory_mib), ...disk].join(' · ');
 }

@@ -2,13 +2,16 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Vm } from '../api/types';
+import type { Usage, Vm } from '../api/types';
 import { href, param, setParams } from '../shell/router';
+import { bytes, count, gibibytes, mebibytes } from '../text/units';
 import { Badge, SimulatedBadge } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
+import { Bar } from '../widgets/meter';
 import { locationOf } from './filter';
 import { RowKeys } from './row-keys';
-import { addressesOf, isSimulated, sizeOf, statusOf } from './vm-state';
+import { useRowUsage } from './row-usage';
+import { addressesOf, isSimulated, needsRestart, presentSize, statusOf } from './vm-state';
 
 const ROW_PX = 48;
 /** Rows beyond the viewport, so that Tab always finds the next one. */
@@ -47,6 +50,7 @@ export function VmTable({ vms, choice, selection }: VmTableProps): VNode {
   const end = Math.min(vms.length, view.top + view.rows + SPARE_ROWS);
   const start = Math.max(0, end - view.rows - 2 * SPARE_ROWS);
   const near = vms.slice(start, end);
+  const usage = useRowUsage(near);
   const keys = rowKeys.assign(
     near.map((vm) => vm.id),
     choice,
@@ -60,7 +64,13 @@ export function VmTable({ vms, choice, selection }: VmTableProps): VNode {
             <SortHeader column="name" label="Name" />
             <SortHeader column="status" label="Status" />
             <SortHeader column="node" label="Node" />
-            <SortHeader column="size" label="Size" />
+            <th scope="col" class="column-cpu">
+              CPU
+            </th>
+            <SortHeader column="size" label="Memory" />
+            <th scope="col" class="column-disk">
+              Disk
+            </th>
             <th scope="col" class="column-address">
               Address
             </th>
@@ -69,7 +79,7 @@ export function VmTable({ vms, choice, selection }: VmTableProps): VNode {
         <tbody ref={body}>
           <Spacer rows={start} />
           {near.map((vm, offset) => (
-            <Row key={keys[offset]} vm={vm} index={start + offset} selection={selection} />
+            <Row key={keys[offset]} vm={vm} index={start + offset} usage={usage?.get(vm.id)} selection={selection} />
           ))}
           <Spacer rows={vms.length - end} />
         </tbody>
@@ -112,7 +122,16 @@ function SortHeader({ column, label }: { column: string; label: string }): VNode
   );
 }
 
-function Row({ vm, index, selection }: { vm: Vm; index: number; selection?: Selection }): VNode {
+interface RowProps {
+  vm: Vm;
+  index: number;
+  usage?: Usage;
+  selection?: Selection;
+}
+
+function Row({ vm, index, usage, selection }: RowProps): VNode {
+  const size = presentSize(vm);
+  const { cpu_percent: percent, memory_bytes: usedBytes } = (vm.status === 'ACTIVE' && usage) || {};
   const toggle = (): void => {
     const ids = new Set(selection?.ids);
     if (!ids.delete(vm.id)) ids.add(vm.id);
@@ -142,13 +161,30 @@ function Row({ vm, index, selection }: { vm: Vm; index: number; selection?: Sele
             {tag}
           </span>
         ))}
-        <span class="muted description">{vm.description}</span>
+        <span class="muted second-line">{vm.description}</span>
       </td>
       <td class="column-status">
         <Badge {...statusOf(vm)} /> {isSimulated(vm) && <SimulatedBadge />}
+        {needsRestart(vm) && <span class="second-line warn toned">restart needed</span>}
       </td>
       <td class="column-node">{locationOf(vm) || <span class="muted">none</span>}</td>
-      <td class="column-size muted">{sizeOf(vm)}</td>
+      {typeof percent === 'number' ? (
+        <td class="column-cpu">
+          {Math.round(percent)}% <span class="muted">of {size.vcpus}</span>
+          <Bar share={percent / 100} />
+        </td>
+      ) : (
+        <td class="column-cpu muted">{count(size.vcpus, 'vCPU')}</td>
+      )}
+      {typeof usedBytes === 'number' ? (
+        <td class="column-size">
+          {bytes(usedBytes)} <span class="muted">of {mebibytes(size.memory_mib)}</span>
+          <Bar share={usedBytes / 2 ** 20 / size.memory_mib} />
+        </td>
+      ) : (
+        <td class="column-size muted">{mebibytes(size.memory_mib)}</td>
+      )}
+      <td class="column-disk muted">{size.disk_gib > 0 && gibibytes(size.disk_gib)}</td>
       <td class="column-address mono">{addressesOf(vm)[0]}</td>
     </tr>
   );

@@ -3,13 +3,14 @@ import { useMemo, useState } from 'preact/hooks';
 import type { Vm } from '../api/types';
 import { vmStore } from '../live/vm-store';
 import { may } from '../session/session';
+import { useModule } from '../shell/lazy-page';
 import { here, panelHref, param, setParams } from '../shell/router';
 import { count, number } from '../text/units';
+import { ProblemCallout } from '../widgets/callout';
 import { Icon } from '../widgets/icon';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { isPowerAction, POWER_ACTIONS } from './bulk';
 import { BulkPanel } from './bulk-panel';
-import { CreateVmPanel } from './create-panel';
 import { type Entry, entryOf, filterVms, sortEntries } from './filter';
 import { VmTable } from './vm-table';
 
@@ -41,7 +42,7 @@ export function VmsPage(): VNode {
               title="No VMs yet"
               text={
                 canChange
-                  ? 'Create a VM from an image. Holm chooses a node for it.'
+                  ? 'Create a VM from a Linux distribution, your own image or an ISO. Holm chooses a node for it.'
                   : 'Your role can view VMs, but not create them.'
               }
             />
@@ -84,10 +85,15 @@ export function VmsPage(): VNode {
           </button>
         </section>
       )}
-      {panel === 'create' && <CreateVmPanel />}
+      {panel === 'create' && <LazyCreatePanel />}
       {isPowerAction(panel) && <BulkPanel key={panel} action={panel} vms={selected} onDone={() => setIds(new Set())} />}
     </Page>
   );
+}
+
+function LazyCreatePanel(): VNode | undefined {
+  const { data, problem } = useModule(() => import('../create/create-panel'));
+  return data ? <data.CreateVmPanel /> : problem && <ProblemCallout problem={problem} />;
 }
 
 function Filters({ entries }: { entries: Entry[] }): VNode {

@@ -1,23 +1,15 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
-import { list, write } from '../api/client';
+import { list } from '../api/client';
 import type { Volume } from '../api/types';
 import { useQuery } from '../live/query';
-import { everyProject, homeProject, may } from '../session/session';
-import { notify } from '../shell/notices';
+import { everyProject, may } from '../session/session';
 import { href, panelHref, panelTarget, param } from '../shell/router';
-import { holm } from '../text/command';
 import { gibibytes } from '../text/units';
-import { PurgeField } from '../trash/purge-field';
-import { deletionNotice, deletionText, useTrashMs } from '../trash/retention';
 import { Badge, type Status, type Tone } from '../widgets/badge';
-import { Callout } from '../widgets/callout';
-import { NameField, TextField } from '../widgets/fields';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
-import { FormPanel } from '../widgets/panel';
-import { ProjectField } from '../widgets/project-field';
 import { Prose } from '../widgets/prose';
 import { projectColumn, RowAction, Table } from '../widgets/table';
+import { CreateVolumePanel, DeleteVolumePanel, GrowVolumePanel } from './volume-panels';
 
 const TONES: Record<string, Tone> = { available: 'neutral', 'in-use': 'good', missing: 'bad', lost: 'bad' };
 
@@ -33,6 +25,7 @@ function isDeletable({ kind, vms, status }: Volume): boolean {
 export function VolumesPage(): VNode {
   const query = useQuery('volumes', (signal) => list('/v1/volumes', { ...everyProject(), signal }));
   const canChange = may('POST /v1/volumes');
+  const grown = canChange && panelTarget('grow', query.data);
   const doomed = canChange && panelTarget('delete', query.data);
   return (
     <Page
@@ -92,10 +85,16 @@ export function VolumesPage(): VNode {
                 },
                 canChange && {
                   title: '',
-                  cell: (volume) =>
-                    isDeletable(volume) && (
-                      <RowAction verb="Delete" name={volume.name} href={panelHref('delete', volume.id)} />
-                    ),
+                  cell: (volume) => (
+                    <>
+                      {volume.kind === 'local' && (
+                        <RowAction verb="Grow" name={volume.name} href={panelHref('grow', volume.id)} />
+                      )}
+                      {isDeletable(volume) && (
+                        <RowAction verb="Delete" name={volume.name} href={panelHref('delete', volume.id)} />
+                      )}
+                    </>
+                  ),
                 },
               ]}
             />
@@ -103,75 +102,8 @@ export function VolumesPage(): VNode {
         }
       </Loaded>
       {canChange && param('do') === 'create' && <CreateVolumePanel />}
+      {grown && <GrowVolumePanel key={grown.id} volume={grown} />}
       {doomed && <DeleteVolumePanel key={doomed.id} volume={doomed} />}
     </Page>
-  );
-}
-
-function CreateVolumePanel(): VNode {
-  const [name, setName] = useState('');
-  const [sizeGib, setSizeGib] = useState('10');
-  const [project, setProject] = useState(homeProject());
-
-  async function submit(): Promise<undefined> {
-    await write('post', '/v1/volumes', { project, body: { name, size_gib: Number(sizeGib) } });
-    notify(`Created volume ${name}.`);
-  }
-
-  return (
-    <FormPanel
-      title="Create volume"
-      command={holm('volume create', [name || 'NAME'], { size: sizeGib ? `${sizeGib}G` : 'SIZE', project })}
-      submitLabel="Create volume"
-      onSubmit={submit}
-    >
-      <NameField value={name} onChange={setName} />
-      <ProjectField value={project} onChange={setProject} />
-      <TextField
-        label="Size (GiB)"
-        type="number"
-        min={1}
-        required
-        value={sizeGib}
-        onChange={setSizeGib}
-        help="The volume is stored on the node of the first VM that you attach it to."
-      />
-    </FormPanel>
-  );
-}
-
-function DeleteVolumePanel({ volume: { id, name, project, size_gib, node, copies } }: { volume: Volume }): VNode {
-  const [isPurged, setPurged] = useState(false);
-  const trashMs = useTrashMs();
-  const isPlaced = Boolean(node || copies?.length);
-
-  async function submit(): Promise<undefined> {
-    const { warnings, trash_ms } = await write('delete', '/v1/volumes/{volume}', {
-      path: { volume: id },
-      query: { delete_data: true, purge: isPurged || undefined },
-      project,
-    });
-    notify(deletionNotice(`Deleting volume ${name}.`, trash_ms), warnings);
-  }
-
-  return (
-    <FormPanel
-      title={`Delete volume ${name}?`}
-      isConfirmation
-      isDestructive
-      command={holm('volume delete', [name], { 'delete-data': true, purge: isPurged, project })}
-      submitLabel="Delete volume"
-      onSubmit={submit}
-    >
-      <Callout
-        tone="bad"
-        text={
-          isPlaced
-            ? deletionText(`this volume of ${gibibytes(size_gib ?? 0)}`, trashMs, isPurged)
-            : 'No node stores data for this volume, so it does not go to the trash.'
-        }
-      />
-      {isPlaced && trashMs !== 0 && <PurgeField value={isPurged} onChange={setPurged} />}
-    </FormPanel>
   );
 }

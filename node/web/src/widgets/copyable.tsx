@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { CommandText } from './command-text';
 import { Icon } from './icon';
 
 /** A command or a secret, with a button that copies it. */
@@ -32,7 +33,7 @@ export function Copyable({ label, text }: { label: string; text: string }): VNod
       </div>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: A long text scrolls, and keyboards must be able to reach it. */}
       <code ref={code} tabIndex={0}>
-        {text}
+        <CommandText text={text} />
       </code>
     </figure>
   );

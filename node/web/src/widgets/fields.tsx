@@ -36,7 +36,7 @@ export function Field({
 }
 
 interface TextFieldProps extends FieldProps<string> {
-  type?: 'text' | 'password' | 'number';
+  type?: 'text' | 'password' | 'number' | 'time';
   placeholder?: string;
   required?: boolean;
   min?: number;
@@ -77,7 +77,8 @@ export function TextField({
         aria-describedby={`${id}-help`}
         aria-invalid={error !== undefined}
         autofocus={isFirst}
-        autocomplete="off"
+        // A password manager must not fill in the login of this page.
+        autocomplete={type === 'password' ? 'new-password' : 'off'}
         autocapitalize="off"
         spellcheck={false}
       />
@@ -95,8 +96,8 @@ export function NameField({ value, onChange }: Pick<FieldProps<string>, 'value' 
   return <TextField label="Name" value={value} onChange={onChange} error={nameError(value)} required isFirst />;
 }
 
-/** A value and its label. */
-export type Choice<T extends string> = readonly [value: T, label: string];
+/** A value, its label, and the heading under which it is listed. */
+export type Choice<T extends string> = readonly [value: T, label: string, group?: string];
 
 export function choicesOf(names: string[]): Choice<string>[] {
   return names.map((name) => [name, name]);
@@ -118,11 +119,20 @@ export function SelectField<T extends string>({
         aria-describedby={`${id}-help`}
         onChange={(event) => onChange(event.currentTarget.value as T)}
       >
-        {choices.map(([choice, text]) => (
-          <option key={choice} value={choice}>
-            {text}
-          </option>
-        ))}
+        {[...Map.groupBy(choices, ([, , group]) => group)].map(([group, some]) => {
+          const options = some.map(([choice, text]) => (
+            <option key={choice} value={choice}>
+              {text}
+            </option>
+          ));
+          return group ? (
+            <optgroup key={group} label={group}>
+              {options}
+            </optgroup>
+          ) : (
+            options
+          );
+        })}
       </select>
     </Field>
   );

@@ -8,8 +8,16 @@ export interface MenuItem {
   isDestructive?: boolean;
 }
 
+interface MenuProps {
+  label: string;
+  items: (MenuItem | false | null | undefined)[];
+  /** The record of a table's row. The button is then small. */
+  subject?: string;
+}
+
 /** A button that reveals links. A click anywhere else or Escape closes it. */
-export function Menu({ label, items }: { label: string; items: MenuItem[] }): VNode | null {
+export function Menu({ label, items: offered, subject }: MenuProps): VNode | null {
+  const items = offered.flatMap((item) => item || []);
   const details = useRef<HTMLDetailsElement>(null);
   useEffect(() => {
     const listening = new AbortController();
@@ -31,8 +39,9 @@ export function Menu({ label, items }: { label: string; items: MenuItem[] }): VN
   if (items.length === 0) return null;
   return (
     <details class="menu" ref={details}>
-      <summary class="button">
+      <summary class={subject ? 'button small' : 'button'}>
         {label}
+        {subject && <span class="hidden"> for {subject}</span>}
         <Icon name="down" />
       </summary>
       <div class="card">

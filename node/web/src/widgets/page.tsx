@@ -146,3 +146,11 @@ export function CreateLink({ href, label }: { href: string; label: string }): VN
     </a>
   );
 }
+
+export function ButtonLink({ href, label }: { href: string; label: string }): VNode {
+  return (
+    <a class="button" href={href}>
+      {label}
+    </a>
+  );
+}

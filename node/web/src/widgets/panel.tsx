@@ -53,13 +53,20 @@ export function InfoPanel({ children, ...dialog }: DialogProps): VNode {
 }
 
 interface FormPanelProps extends DialogProps {
-  /** The equivalent command line. */
-  command: string;
+  /** The equivalent command line, if there is one. */
+  command?: string;
   submitLabel: string;
   isDestructive?: boolean;
   isBlocked?: boolean;
+  /** The progress of the request, which stays in view. */
+  status?: ComponentChildren;
   /** The panel closes afterwards, unless this throws or returns `stay`. */
   onSubmit: () => Promise<'stay' | undefined>;
+}
+
+/** The browser can point at an invalid field only if it is visible. */
+function reveal({ target }: Event): void {
+  if (target instanceof Element) target.closest('details')?.setAttribute('open', '');
 }
 
 export function FormPanel({
@@ -67,6 +74,7 @@ export function FormPanel({
   submitLabel,
   isDestructive,
   isBlocked,
+  status,
   onSubmit,
   children,
   ...dialog
@@ -99,11 +107,12 @@ export function FormPanel({
 
   return (
     <Dialog {...dialog}>
-      <form onSubmit={submit}>
+      <form onSubmit={submit} onInvalidCapture={reveal}>
         <div class="panel-body">{children}</div>
         <div class="panel-foot">
+          {status}
           {problem && <ProblemCallout problem={problem} />}
-          <Copyable label="Equivalent command" text={command} />
+          {command && <Copyable label="Equivalent command" text={command} />}
           <button type="button" class="button" onClick={closePanel}>
             {isBusy ? 'Close' : 'Cancel'}
           </button>

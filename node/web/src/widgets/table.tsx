@@ -6,7 +6,7 @@ export interface Column<T> {
   cell: (row: T) => ComponentChildren;
 }
 
-interface TableProps<T> {
+export interface TableProps<T> {
   label: string;
   rows: T[];
   rowKey: (row: T) => string | number;

@@ -1,0 +1,133 @@
+import {
+  button,
+  chooseFromMenu,
+  command,
+  expectAccessible,
+  field,
+  link,
+  MARKUP,
+  pageHead,
+  row,
+  submit,
+} from './fixtures/page';
+import { expect, test } from './fixtures/test';
+
+test('a node is emptied for maintenance, and returns', async ({ page, cluster }) => {
+  await cluster.createVms({ name: 'web', node: 'n2' });
+  await cluster.api('PATCH', '/v1/vms/web', { any_node: true });
+  await page.goto(cluster.url('nodes/n2'));
+  const vms = page.getByRole('region', { name: 'VMs on this node' });
+  await expect(link(vms, 'web')).toBeVisible();
+  await link(page, 'Start maintenance').click();
+  await field(page, 'Reason').fill(MARKUP);
+  await expect(page.getByRole('dialog')).toContainText('Migrates with its disks');
+  await expectAccessible(page);
+  await submit(page, 'Start maintenance');
+  await expect(page.getByText('n2 is ready for maintenance')).toBeVisible();
+  await expect(vms).toContainText('No VM is on this node.');
+  await expect(page.getByRole('region', { name: 'Details' })).toContainText(MARKUP);
+  await link(page, 'End maintenance').click();
+  await submit(page, 'End maintenance');
+  await expect(link(page, 'Cordon')).toBeVisible();
+});
+
+test('a dead node is reported, evacuated and removed from another node', async ({ page, newCluster }) => {
+  const cluster = await newCluster(3);
+  await cluster.createVms({ name: 'web', node: 'n3' });
+  await cluster.api('PATCH', '/v1/vms/web', { any_node: true });
+  await page.goto(cluster.url('', 'n3'));
+  await expect(page.getByRole('region', { name: 'Health' })).toContainText('3 of 3 voters respond');
+  await cluster.kill('n3');
+  await link(page.locator('.stale-banner'), 'n1').click();
+  await expect(page).toHaveURL(cluster.url());
+  const findings = page.getByRole('region', { name: 'Health' }).getByRole('listitem');
+  await expect(findings.nth(1)).toContainText('UNREACHABLE');
+  await expect(findings.first()).toContainText('n3 does not respond');
+
+  await link(page, 'What if').click();
+  await expect(page.getByRole('radiogroup', { name: 'n3' }).getByLabel('Is down')).toBeChecked();
+  await expectAccessible(page);
+
+  await page.goto(cluster.url('nodes/n3'));
+  await expect(link(page, 'n3 › Replace')).toBeVisible();
+  await chooseFromMenu(pageHead(page), 'Evacuate its VMs');
+  await expect(page.getByRole('dialog')).toContainText('get a new root disk without their data: web');
+  await expect(button(page, 'Evacuate web')).toBeDisabled();
+  await field(page, 'I have checked that n3 is powered off').check();
+  await expectAccessible(page);
+  await submit(page, 'Evacuate web');
+  await expect.poll(() => cluster.vm('web')).toMatchObject({ status: 'ACTIVE', node_up: true });
+
+  await chooseFromMenu(pageHead(page), 'Remove');
+  await submit(page, 'Remove n3');
+  await expect(page.getByRole('main').getByRole('listitem')).toHaveCount(2);
+});
+
+test('the cluster is shut down and frozen, and explains why it cannot reboot', async ({ page, newCluster }) => {
+  const cluster = await newCluster(1);
+  await cluster.createVms({ name: 'db', start_order: 1 }, { name: 'web', start_order: 2 });
+  await page.goto(cluster.url('nodes'));
+  // The daemons of `holm dev` never reboot their host.
+  await chooseFromMenu(pageHead(page), 'Rolling reboot');
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText(/reboot/);
+  await expect(button(page, 'Reboot all nodes')).toBeDisabled();
+  await button(page, 'Cancel').click();
+
+  await chooseFromMenu(pageHead(page), 'Shut down');
+  await field(page, 'Leave the hosts on').check();
+  await expect(page.getByRole('dialog')).toContainText('web, then db');
+  await expectAccessible(page);
+  await submit(page, 'Shut down 2 VMs');
+  await expect.poll(async () => (await cluster.vm('db')).status).toBe('SHUTOFF');
+  await link(page, 'Cancel shutdown').click();
+  await submit(page, 'Cancel shutdown');
+  await expect.poll(async () => (await cluster.vm('web')).status).toBe('ACTIVE');
+
+  await chooseFromMenu(pageHead(page), 'Suspend failovers');
+  await field(page, 'Reason').fill(MARKUP);
+  await submit(page, 'Suspend failovers');
+  await expect(page.getByText(MARKUP)).toBeVisible();
+  await link(page, 'End the suspension').click();
+  await submit(page, 'End suspension');
+  await expect(link(page, 'End the suspension')).toBeHidden();
+
+  await chooseFromMenu(pageHead(page), 'Support bundle');
+  const [bundle] = await Promise.all([page.waitForEvent('download'), submit(page, 'Save support bundle')]);
+  expect(bundle.suggestedFilename()).toMatch(/^holm-support-.*\.txt$/);
+});
+
+test('a project gets a quota, which a flavor then exceeds', async ({ page, cluster }) => {
+  await page.goto(cluster.url('flavors?do=create'));
+  await field(page, 'Name').fill('large');
+  await field(page, 'Memory').fill('8192');
+  await expect(command(page)).toHaveText('holm flavor create large --vcpus 2 --memory 8G --disk 20G');
+  await submit(page, 'Create flavor');
+  await expect(row(page, 'large')).toContainText('8 GiB');
+  await expectAccessible(page);
+
+  await link(page, 'Projects').click();
+  await link(page, 'Create project').click();
+  await field(page, 'Name').fill('lab');
+  await field(page, 'Description').fill(MARKUP);
+  await submit(page, 'Create project');
+  await link(page, 'Set quota lab').click();
+  await field(page, 'Memory').fill('4 GB');
+  await expect(command(page)).toHaveText('holm quota set MEMORY_MB=4G --project lab');
+  await expectAccessible(page);
+  await submit(page, 'Save');
+  await expect(row(page, 'lab')).toContainText(`${MARKUP}00`);
+  await expect(row(page, 'lab')).toContainText('0 B of 4 GiB');
+
+  await page.goto(cluster.url('vms?do=create&project=lab'));
+  await field(page, 'Flavor').selectOption('large');
+  await button(page, 'Create VM').click();
+  const refusal = page.getByRole('dialog').getByRole('alert');
+  await expect(refusal).toContainText('memory in MiB');
+  await link(refusal, 'Projects').click();
+  await link(page, 'Set quota lab').click();
+  await field(page, 'Memory').fill('');
+  await submit(page, 'Save');
+  await link(page, 'Delete lab').click();
+  await submit(page, 'Delete project');
+  await expect(row(page, 'lab')).toHaveCount(0);
+});

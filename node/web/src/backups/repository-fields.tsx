@@ -1,0 +1,90 @@
+import type { VNode } from 'preact';
+import type { S3Settings } from '../api/types';
+import { quote } from '../text/command';
+import { parseSize, sizeError } from '../text/sizes';
+import type { Draft } from '../widgets/draft';
+import { TextField } from '../widgets/fields';
+import { TextFileField } from '../widgets/file-fields';
+
+export const NO_S3 = { endpoint: '', region: '', accessKey: '', secretKey: '', authorities: '' };
+type S3Draft = typeof NO_S3;
+
+export function s3Settings({ endpoint, region, accessKey, secretKey, authorities }: S3Draft): S3Settings {
+  return {
+    endpoint: endpoint.trim(),
+    region: region.trim() || undefined,
+    access_key_id: accessKey.trim(),
+    secret_access_key: secretKey.trim(),
+    ca_bundle: authorities.trim() || undefined,
+  };
+}
+
+/** The variables from which the `holm` command reads these settings, without the secrets. */
+export function s3Variables({ endpoint, region, authorities }: S3Draft): string {
+  const optional = `${region && ` AWS_REGION=${quote(region)}`}${authorities && ' AWS_CA_BUNDLE=FILE'}`;
+  return `export AWS_ENDPOINT_URL=${endpoint && !endpoint.includes('@') ? quote(endpoint) : 'URL'}${optional} AWS_ACCESS_KEY_ID=KEY AWS_SECRET_ACCESS_KEY=SECRET\n`;
+}
+
+export function S3Fields({ bind }: Pick<Draft<S3Draft>, 'bind'>): VNode {
+  return (
+    <>
+      <TextField label="Endpoint" required {...bind('endpoint')} placeholder="https://s3.example.org" />
+      <TextField label="Region" {...bind('region')} placeholder="us-east-1" />
+      <TextField label="Access key" required {...bind('accessKey')} />
+      <TextField label="Secret key" type="password" required {...bind('secretKey')} />
+      <details class="more">
+        <summary>Own certificate authority</summary>
+        <TextFileField
+          label="Certificates"
+          {...bind('authorities')}
+          maxBytes={64 * 1024}
+          help="In PEM format. Needed only if the nodes do not trust the store's certificate."
+        />
+      </details>
+    </>
+  );
+}
+
+/** Empty texts mean no limit. */
+export interface LimitsDraft {
+  bandwidth: string;
+  from: string;
+  to: string;
+}
+
+/** A bare number counts bytes per second, as in the `holm` command. */
+export function parseRate(text: string): number | undefined {
+  return parseSize(text.replace(/\/s\s*$/, ''), 1);
+}
+
+export function rateText(bytesPerS: number | null | undefined): string {
+  if (!bytesPerS) return '';
+  return bytesPerS % 2 ** 20 === 0
+    ? `${bytesPerS / 2 ** 20}M`
+    : bytesPerS % 1024 === 0
+      ? `${bytesPerS / 1024}K`
+      : String(bytesPerS);
+}
+
+export function LimitFields({
+  values,
+  bind,
+  timeZone,
+}: Pick<Draft<LimitsDraft>, 'values' | 'bind'> & { timeZone: string }): VNode {
+  const required = Boolean(values.from || values.to);
+  return (
+    <>
+      <TextField
+        label="Bytes per second"
+        {...bind('bandwidth')}
+        placeholder="No limit"
+        error={sizeError(values.bandwidth.replace(/\/s\s*$/, ''))}
+        help="For example, `500K` or `2M`."
+      />
+      <div class="field-row">
+        <TextField label="Only from" type="time" required={required} {...bind('from')} help={timeZone} />
+        <TextField label="Until" type="time" required={required} {...bind('to')} />
+      </div>
+    </>
+  );
+}

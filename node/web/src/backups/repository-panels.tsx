@@ -1,0 +1,230 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { write } from '../api/client';
+import { asProblem, Problem } from '../api/problem';
+import type { BackupRepository } from '../api/types';
+import { follow } from '../operations/follow';
+import { notify, notifyProblem } from '../shell/notices';
+import { navigate, panelHref } from '../shell/router';
+import { holm } from '../text/command';
+import { useDraft } from '../widgets/draft';
+import { CheckField, NameField, SelectField, TextField } from '../widgets/fields';
+import { FormPanel } from '../widgets/panel';
+import { newPassphrase } from './recovery-sheet';
+import { LimitFields, NO_S3, parseRate, rateText, S3Fields, s3Settings, s3Variables } from './repository-fields';
+import { localTimeZone, protectionWarning } from './repository-state';
+
+/** The node writes to the store before it responds. */
+const LIMITS = { limitMs: 3 * 60_000, retryLimitMs: 3 * 60_000 };
+
+interface AddRepositoryPanelProps {
+  isFirst: boolean;
+  onCreated: (repository: BackupRepository, passphrase: string) => void;
+}
+
+export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelProps): VNode {
+  const [generated] = useState(newPassphrase);
+  const { values, bind } = useDraft({
+    name: isFirst ? 'backups' : '',
+    kind: 'directory',
+    directory: '',
+    bucket: '',
+    existing: false,
+    earlierVersions: false,
+    passphrase: '',
+  });
+  const [s3, limits] = [useDraft(NO_S3), useDraft({ bandwidth: '', from: '', to: '' })];
+  const { name, existing } = values;
+  const { bandwidth, from, to } = limits.values;
+  const isS3 = values.kind === 's3';
+  const place = isS3
+    ? values.bucket && `s3://${values.bucket.trim().replace(/^s3:\/\//, '')}`
+    : values.directory.trim();
+  const window = from && to ? { from, to, time_zone: localTimeZone() } : undefined;
+  const earlierVersions = existing && isS3 && values.earlierVersions;
+
+  async function submit(): Promise<undefined> {
+    const url = location.href;
+    const body = {
+      name,
+      location: place,
+      passphrase: existing ? values.passphrase.trim() : generated,
+      existing,
+      earlier_versions: earlierVersions,
+      s3: isS3 ? s3Settings(s3.values) : undefined,
+      bandwidth_bytes_per_s: parseRate(bandwidth),
+      window,
+    };
+    const repository = await write('post', '/v1/backup-repositories', { body, ...LIMITS }).catch((error) => {
+      const { code, message, isOutcomeUnknown } = asProblem(error);
+      throw isOutcomeUnknown && !existing
+        ? new Problem(
+            code,
+            message,
+            `If the repository was created, its passphrase is \`${generated}\`. Write it down now.`,
+          )
+        : error;
+    });
+    if (existing) {
+      notify(`Added repository ${name}, read-only.`);
+      await write('post', '/v1/backup-repositories/{repository}/scan', { path: { repository: repository.id } }).then(
+        follow,
+        (error) => notifyProblem(`Cannot list the backups in ${name}.`, asProblem(error)),
+      );
+      return;
+    }
+    onCreated(repository, generated);
+    // The passphrase must reach the user even if the form was closed meanwhile.
+    if (location.href === url) navigate(panelHref('sheet', repository.id), { replace: true });
+    else
+      notify(`Created repository ${name}.`, [
+        `Its passphrase is \`${generated}\`. Write it down now, because Holm cannot show it again.`,
+      ]);
+  }
+
+  const command = holm('backup repository create', [name || 'NAME', place || 'LOCATION'], {
+    existing,
+    'earlier-versions': earlierVersions,
+    bandwidth: rateText(parseRate(bandwidth)),
+    window: window && `${from}-${to}`,
+    'time-zone': window?.time_zone,
+  });
+  return (
+    <FormPanel
+      title="Add repository"
+      command={(isS3 ? s3Variables(s3.values) : '') + command}
+      submitLabel="Add repository"
+      onSubmit={submit}
+    >
+      <NameField {...bind('name')} />
+      <SelectField
+        label="Store"
+        {...bind('kind')}
+        choices={[
+          ['directory', 'A network share, such as a NAS'],
+          ['s3', 'An S3 bucket'],
+        ]}
+      />
+      {isS3 ? (
+        <>
+          <TextField label="Bucket and folder" required {...bind('bucket')} placeholder="backups/berlin" />
+          <S3Fields bind={s3.bind} />
+        </>
+      ) : (
+        <TextField
+          label="Directory"
+          required
+          {...bind('directory')}
+          placeholder="/mnt/backup"
+          help="An empty directory on a share that every node has mounted at this same path."
+        />
+      )}
+      <CheckField
+        label="It already holds backups"
+        {...bind('existing')}
+        help={
+          existing
+            ? 'Holm only reads it until you take it over.'
+            : 'Otherwise Holm generates a passphrase, and shows it in the next step.'
+        }
+      />
+      {existing && (
+        <TextField
+          label="Passphrase"
+          type="password"
+          required
+          {...bind('passphrase')}
+          help="It is on the recovery sheet."
+        />
+      )}
+      {existing && isS3 && (
+        <CheckField
+          label="Also read deleted and overwritten files"
+          {...bind('earlierVersions')}
+          help="Use this after an attack on a bucket with versioning."
+        />
+      )}
+      <details class="more">
+        <summary>Limits for a slow link</summary>
+        <div class="stack">
+          <LimitFields {...limits} timeZone={localTimeZone()} />
+        </div>
+      </details>
+    </FormPanel>
+  );
+}
+
+/** Sends only the settings that the user changed. */
+export function EditRepositoryPanel({ repository }: { repository: BackupRepository }): VNode {
+  const [before] = useState(repository);
+  const { id, name } = before;
+  const { values, bind } = useDraft({ place: before.location, hasNewKeys: false, passphrase: '' });
+  const s3 = useDraft({ ...NO_S3, endpoint: before.endpoint ?? '', region: before.region ?? '' });
+  const limits = useDraft({
+    bandwidth: rateText(before.bandwidth_bytes_per_s),
+    from: before.window?.from ?? '',
+    to: before.window?.to ?? '',
+  });
+  const { from, to } = limits.values;
+  const timeZone = before.window?.time_zone ?? localTimeZone();
+  const rate = parseRate(limits.values.bandwidth) ?? 0;
+  const body = {
+    location: values.place.trim() === before.location ? undefined : values.place.trim(),
+    s3: values.hasNewKeys ? s3Settings(s3.values) : undefined,
+    passphrase: values.passphrase.trim() || undefined,
+    bandwidth_bytes_per_s: rate === (before.bandwidth_bytes_per_s ?? 0) ? undefined : rate,
+    window:
+      from && to && (from !== before.window?.from || to !== before.window.to)
+        ? { from, to, time_zone: timeZone }
+        : undefined,
+    remove_window: Boolean(before.window && !from && !to),
+  };
+  const command = holm('backup repository set', [name], {
+    location: body.location,
+    credentials: values.hasNewKeys,
+    'test-passphrase': Boolean(body.passphrase),
+    bandwidth: rateText(body.bandwidth_bytes_per_s),
+    'no-bandwidth': body.bandwidth_bytes_per_s === 0,
+    window: body.window && `${from}-${to}`,
+    'time-zone': body.window?.time_zone,
+    'no-window': body.remove_window,
+  });
+
+  async function submit(): Promise<undefined> {
+    const saved = await write('patch', '/v1/backup-repositories/{repository}', {
+      path: { repository: id },
+      body,
+      ...LIMITS,
+    });
+    notify(
+      `Saved repository ${name}.${body.passphrase ? ' The passphrase is correct.' : ''}`,
+      [(body.s3 && protectionWarning(saved)) || []].flat(),
+    );
+  }
+
+  return (
+    <FormPanel
+      title={`Edit repository ${name}`}
+      command={(values.hasNewKeys ? s3Variables(s3.values) : '') + command}
+      submitLabel="Save"
+      isBlocked={command === holm('backup repository set', [name])}
+      onSubmit={submit}
+    >
+      <LimitFields {...limits} timeZone={timeZone} />
+      <TextField
+        label="Location"
+        required
+        {...bind('place')}
+        help="Change this only after you have moved the files yourself."
+      />
+      {before.endpoint && <CheckField label="Replace the credentials" {...bind('hasNewKeys')} />}
+      {values.hasNewKeys && <S3Fields bind={s3.bind} />}
+      <TextField
+        label="Test a passphrase"
+        type="password"
+        {...bind('passphrase')}
+        help="Enter the passphrase from your recovery sheet to check that it opens the repository."
+      />
+    </FormPanel>
+  );
+}

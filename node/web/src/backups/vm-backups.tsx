@@ -1,0 +1,171 @@
+import type { VNode } from 'preact';
+import { list } from '../api/client';
+import type { Backup, Vm } from '../api/types';
+import { useQuery } from '../live/query';
+import { currentUser, may } from '../session/session';
+import { href, panelHref, param } from '../shell/router';
+import { bytes, moment } from '../text/units';
+import { allows } from '../vms/vm-state';
+import { Badge } from '../widgets/badge';
+import { Callout } from '../widgets/callout';
+import { Menu } from '../widgets/menu';
+import { ButtonLink, Empty, Loaded, Section } from '../widgets/page';
+import { Prose, Time } from '../widgets/prose';
+import { SearchedTable } from '../widgets/searched-table';
+import { RowAction } from '../widgets/table';
+import { DeleteBackupPanel, DrillPanel, referenceOf } from './backup-panels';
+import { FilesPanel } from './files-panel';
+import { RestoreBackupPanel } from './restore-panel';
+
+export function BackupsTab({ vm }: { vm: Vm }): VNode {
+  if (vm.cell)
+    return (
+      <Empty
+        icon="archive"
+        title={`Cell ${vm.cell} makes its own backups`}
+        text="Open the web page of that cell to see them."
+      />
+    );
+  return (
+    <>
+      <Schedule vm={vm} />
+      <VmBackups project={vm.project} name={vm.name} vm={vm} />
+    </>
+  );
+}
+
+function Schedule({ vm: { id, project } }: { vm: Vm }): VNode | null {
+  const { data } = useQuery(
+    id,
+    async (signal) => (await list('/v1/backup-status', { project, signal })).find((one) => one.id === id),
+    { gapMs: 2000 },
+  );
+  if (!data) return null;
+  return (
+    <>
+      {data.problems.length > 0 && <Callout tone="bad" text={data.problems} />}
+      {data.schedules.length > 0 ? (
+        <Callout
+          tone="info"
+          text={`Scheduled by ${data.schedules.join(', ')}. ${data.last_drill_at ? `The last drill passed on ${moment(data.last_drill_at)}.` : 'No drill has tested a backup yet.'}`}
+        />
+      ) : (
+        <Callout tone="warn" text="No schedule backs up this VM.">
+          {may('POST /v1/backup-schedules') && (
+            <p>
+              <a href={href(['backups'])}>Set up backups</a>
+            </p>
+          )}
+        </Callout>
+      )}
+    </>
+  );
+}
+
+function State({ backup }: { backup: Backup }): VNode {
+  const notes = [backup.damage, backup.freeze_problem, ...backup.left_out.map((item) => `Without ${item}`)].flatMap(
+    (note) => note ?? [],
+  );
+  return (
+    <>
+      {backup.damage ? (
+        <Badge label="damaged" tone="bad" />
+      ) : backup.store_unreadable ? (
+        <Badge label="unreadable" tone="warn" />
+      ) : (
+        <Badge label="complete" tone="good" />
+      )}
+      {notes.map((note) => (
+        <p key={note} class="muted">
+          <Prose text={note} />
+        </p>
+      ))}
+    </>
+  );
+}
+
+/** The backups under one name. `vm` is the VM that has this name now. */
+export function VmBackups({ project, name, vm }: { project: string; name: string; vm?: Vm }): VNode {
+  // The backups of another cluster can belong to a project that does not exist here.
+  const filter =
+    vm || currentUser().project ? { project, query: { vm: name } } : { query: { vm: `${project}/${name}` } };
+  const query = useQuery(`${project}/${name}`, (signal) => list('/v1/backups', { ...filter, signal }));
+  const canChange = may('POST /v1/backups');
+  const chosen = canChange ? query.data?.find((backup) => referenceOf(backup) === param('on')) : undefined;
+  const panel = param('do');
+  const actions = (backup: Backup): VNode => {
+    const [at, target] = [moment(backup.taken_at), referenceOf(backup)];
+    return (
+      <>
+        <RowAction verb="Restore" name={`the backup of ${at}`} href={panelHref('restore-backup', target)} />
+        <Menu
+          label="Other"
+          subject={`the backup of ${at}`}
+          items={[
+            { label: 'Get single files', href: panelHref('files', target) },
+            { label: 'Test with a drill', href: panelHref('drill', target) },
+            may('DELETE /v1/backups/{backup}') && {
+              label: 'Delete',
+              href: panelHref('delete-backup', target),
+              isDestructive: true,
+            },
+          ]}
+        />
+      </>
+    );
+  };
+  return (
+    <Section
+      title="Backups"
+      actions={
+        canChange && vm && allows(vm, 'backup') && <ButtonLink href={panelHref('back-up')} label="Back up now" />
+      }
+    >
+      <Loaded query={query}>
+        {(backups) =>
+          backups.length === 0 ? (
+            <Empty
+              icon="archive"
+              title="No backups"
+              text="A backup lets you get the VM back after its node or the whole site is lost."
+            />
+          ) : (
+            <SearchedTable
+              label="Backups"
+              rows={backups.toSorted((a, b) => b.taken_at.localeCompare(a.taken_at))}
+              rowKey={referenceOf}
+              searchText={({ taken_at, repository }) => `${moment(taken_at)} ${repository}`}
+              columns={[
+                {
+                  title: 'Taken',
+                  cell: ({ taken_at, vm: formerName }) => (
+                    <>
+                      <span class="name">
+                        <Time at={taken_at} />
+                      </span>
+                      {formerName !== name && <p class="muted">as {formerName}</p>}
+                    </>
+                  ),
+                },
+                { title: 'State', cell: (backup) => <State backup={backup} /> },
+                { title: 'Data', cell: ({ data_bytes }) => bytes(data_bytes) },
+                { title: 'Repository', cell: ({ repository }) => repository },
+                {
+                  title: 'Kept',
+                  cell: ({ schedule }) => (schedule ? `By schedule ${schedule}` : 'Until it is deleted'),
+                },
+                canChange && { title: '', cell: actions },
+              ]}
+            />
+          )
+        }
+      </Loaded>
+      {chosen && panel === 'restore-backup' && <RestoreBackupPanel backup={chosen} name={name} vm={vm} />}
+      {chosen && panel === 'files' && <FilesPanel backup={chosen} />}
+      {chosen && panel === 'drill' && <DrillPanel backup={chosen} />}
+      {chosen && panel === 'delete-backup' && may('DELETE /v1/backups/{backup}') && (
+        <DeleteBackupPanel backup={chosen} />
+      )}
+    </Section>
+  );
+}

@@ -1,0 +1,71 @@
+import type { VNode } from 'preact';
+import { list } from '../api/client';
+import { useQuery } from '../live/query';
+import { RolloutList } from '../rollouts/rollout-list';
+import { RolloutPage } from '../rollouts/rollout-page';
+import { may } from '../session/session';
+import { href, panelHref, param } from '../shell/router';
+import { CreateLink, Empty, Loaded, Page, Tabs } from '../widgets/page';
+import { CellList } from './cell-list';
+import { AddCellPanel } from './cell-panels';
+import { useCells } from './cell-state';
+import { TopSection } from './top-section';
+
+export function FleetPage({ path: [tab, rollout] }: { path: string[] }): VNode {
+  return tab === 'rollouts' && rollout ? (
+    <RolloutPage key={rollout} id={rollout} />
+  ) : (
+    <Fleet showsRollouts={tab === 'rollouts'} />
+  );
+}
+
+function Fleet({ showsRollouts }: { showsRollouts: boolean }): VNode {
+  const cells = useCells();
+  const rollouts = useQuery('rollouts', (signal) => list('/v1/rollouts', { signal }), {
+    refreshMs: (all) => (all.some(({ state }) => state === 'running') ? 3000 : undefined),
+    gapMs: 1000,
+  });
+  const canChange = may('PATCH /v1/cells/{cell}');
+  const create = showsRollouts ? (
+    cells.data?.length !== 0 && <CreateLink href={panelHref('plan')} label="Plan rollout" />
+  ) : (
+    <CreateLink href={panelHref('add')} label="Add cell" />
+  );
+  return (
+    <Page title="Cells" summary="Other clusters that you manage from this one" actions={canChange && create}>
+      <Tabs
+        label="Cells"
+        tabs={[
+          { label: 'All cells', href: href(['cells']), isCurrent: !showsRollouts },
+          { label: 'Rollouts', href: href(['cells', 'rollouts']), isCurrent: showsRollouts },
+        ]}
+      />
+      {showsRollouts ? (
+        <Loaded query={rollouts}>{(all) => <RolloutList rollouts={all} />}</Loaded>
+      ) : (
+        <>
+          <Loaded
+            query={{
+              data: rollouts.data || rollouts.problem ? cells.data : undefined,
+              problem: cells.problem ?? rollouts.problem,
+            }}
+          >
+            {(all) =>
+              all.length === 0 ? (
+                <Empty
+                  icon="cell"
+                  title="No cells"
+                  text="To manage another site from here, add its cluster as a cell."
+                />
+              ) : (
+                <CellList cells={all} rollouts={rollouts.data ?? []} />
+              )
+            }
+          </Loaded>
+          {cells.data?.length === 0 && <TopSection />}
+          {canChange && param('do') === 'add' && <AddCellPanel />}
+        </>
+      )}
+    </Page>
+  );
+}

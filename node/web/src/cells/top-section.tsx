@@ -1,0 +1,153 @@
+// This cluster as a cell of another, and the limits of its link.
+
+import type { VNode } from 'preact';
+import { read, write } from '../api/client';
+import { asProblem } from '../api/problem';
+import type { SiteLink } from '../api/types';
+import { LimitFields, parseRate, rateText } from '../backups/repository-fields';
+import { localTimeZone } from '../backups/repository-state';
+import { useQuery } from '../live/query';
+import { may } from '../session/session';
+import { notify } from '../shell/notices';
+import { panelHref, param } from '../shell/router';
+import { holm } from '../text/command';
+import { bytes } from '../text/units';
+import { ConfirmPanel } from '../widgets/confirm-panel';
+import { useDraft } from '../widgets/draft';
+import { CheckField, nameError, TextField } from '../widgets/fields';
+import { ButtonLink, Facts, Loaded, Section } from '../widgets/page';
+import { FormPanel } from '../widgets/panel';
+
+export function TopSection(): VNode {
+  const query = useQuery('top', async (signal) => ({
+    link: await read('/v1/link', { signal }),
+    top: await read('/v1/top', { signal }).catch((error) =>
+      asProblem(error).code === 'not_found' ? undefined : Promise.reject(error),
+    ),
+  }));
+  const canChange = may('PATCH /v1/cells/{cell}') && query.data !== undefined;
+  const panel = canChange ? param('do') : '';
+  const actions = canChange && (
+    <>
+      <ButtonLink href={panelHref('link')} label="Limit the link" />
+      {query.data?.top ? (
+        <ButtonLink href={panelHref('leave')} label="Leave" />
+      ) : (
+        <ButtonLink href={panelHref('join')} label="Join a top" />
+      )}
+    </>
+  );
+  return (
+    <Section title="This site" actions={actions}>
+      <Loaded query={query}>
+        {({ top, link }) => (
+          <>
+            <Facts
+              facts={{
+                'Managed by': top ? `${top.name}, as its cell ${top.cell}` : 'No other cluster',
+                'Link limits':
+                  [
+                    link.bandwidth_bytes_per_s && `${bytes(link.bandwidth_bytes_per_s)}/s`,
+                    link.window && `${link.window} ${link.time_zone ?? 'UTC'}`,
+                  ]
+                    .filter(Boolean)
+                    .join(', ') || 'None',
+              }}
+            />
+            {panel === 'link' && <LinkPanel link={link} />}
+            {panel === 'join' && <JoinPanel />}
+            {panel === 'leave' && top && <LeavePanel top={top.name} />}
+          </>
+        )}
+      </Loaded>
+    </Section>
+  );
+}
+
+function JoinPanel(): VNode {
+  const {
+    values: { token, name, acceptsNames },
+    bind,
+  } = useDraft({ token: '', name: '', acceptsNames: false });
+  async function submit(): Promise<undefined> {
+    const top = await write('put', '/v1/top', {
+      body: { token: token.trim(), name: name || undefined, accept_equal_names: acceptsNames },
+    });
+    notify(`This cluster is now the cell ${top.cell} of ${top.name}.`);
+  }
+  return (
+    <FormPanel
+      title="Join a top"
+      command={holm('cell join', ['TOKEN'], { name, 'accept-equal-names': acceptsNames })}
+      submitLabel="Join"
+      onSubmit={submit}
+    >
+      <p>The other cluster, the top, can then list, change and delete the VMs of this one.</p>
+      <TextField
+        label="Token"
+        type="password"
+        required
+        isFirst
+        {...bind('token')}
+        help="To get one, choose Add cell on the web page of the top."
+      />
+      <TextField
+        label="Name of this cell"
+        {...bind('name')}
+        error={nameError(name)}
+        placeholder="The name of this cluster"
+      />
+      <CheckField label="Join even if both have VMs with the same name" {...bind('acceptsNames')} />
+    </FormPanel>
+  );
+}
+
+function LeavePanel({ top }: { top: string }): VNode {
+  const {
+    values: { isAlone },
+    bind,
+  } = useDraft({ isAlone: false });
+  return (
+    <ConfirmPanel
+      action={`Leave ${top}`}
+      isDestructive
+      command={holm('cell leave', [], { 'without-top': isAlone })}
+      notice={`This cluster has left ${top}.`}
+      request={() => write('delete', '/v1/top', { query: { without_top: isAlone || undefined } })}
+    >
+      <p>All VMs stay in this cluster, and {top} no longer lists them.</p>
+      <CheckField label={`Leave even if ${top} cannot be reached`} {...bind('isAlone')} />
+    </ConfirmPanel>
+  );
+}
+
+function LinkPanel({ link }: { link: SiteLink }): VNode {
+  const [presentFrom = '', presentTo = ''] = link.window?.split('-') ?? [];
+  const limits = useDraft({ bandwidth: rateText(link.bandwidth_bytes_per_s), from: presentFrom, to: presentTo });
+  const { bandwidth, from, to } = limits.values;
+  const timeZone = link.window ? (link.time_zone ?? 'UTC') : localTimeZone();
+  const body = {
+    bandwidth_bytes_per_s: parseRate(bandwidth) || undefined,
+    ...(from && to ? { window: `${from}-${to}`, time_zone: timeZone } : {}),
+  };
+  async function submit(): Promise<undefined> {
+    await write('put', '/v1/link', { body });
+    notify('Saved the limits of the link.');
+  }
+  return (
+    <FormPanel
+      title="Limit the link"
+      submitLabel="Save"
+      onSubmit={submit}
+      command={holm('cluster link', [], {
+        bandwidth: rateText(body.bandwidth_bytes_per_s) || '0',
+        window: body.window,
+        'time-zone': body.time_zone,
+        'no-window': !body.window,
+      })}
+    >
+      <p>These limits apply to images from the top, and to backups to S3 buckets.</p>
+      <LimitFields {...limits} timeZone={timeZone} />
+    </FormPanel>
+  );
+}

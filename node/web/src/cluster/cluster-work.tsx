@@ -1,0 +1,81 @@
+// The work that concerns all nodes at once: its menu, its progress and its forms.
+
+import type { VNode } from 'preact';
+import { read, write } from '../api/client';
+import type { Cluster } from '../api/types';
+import { useQuery } from '../live/query';
+import { may } from '../session/session';
+import { panelHref, param } from '../shell/router';
+import { holm } from '../text/command';
+import { Callout } from '../widgets/callout';
+import { ConfirmPanel } from '../widgets/confirm-panel';
+import { Menu } from '../widgets/menu';
+import { FreezePanel, FreezeStatus } from './freeze';
+import { RebootPanel, RebootStatus } from './reboot';
+import { ShutdownPanel, ShutdownStatus } from './shutdown';
+import { SupportBundlePanel } from './support-bundle';
+
+export function ClusterMenu(): VNode {
+  return (
+    <Menu
+      label="Whole cluster"
+      items={[
+        { label: 'Rolling reboot', href: panelHref('reboot') },
+        { label: 'Suspend failovers', href: panelHref('freeze') },
+        { label: 'Support bundle', href: panelHref('support-bundle') },
+        { label: 'Shut down', href: panelHref('shutdown'), isDestructive: true },
+      ]}
+    />
+  );
+}
+
+export function ClusterWork(): VNode {
+  const { data: cluster } = useQuery('cluster', (signal) => read('/v1/cluster', { signal }), {
+    refreshMs: ({ reboot, shutdown, freeze }) => (reboot?.state === 'running' || shutdown || freeze ? 2000 : undefined),
+  });
+  const panel = may('POST /v1/cluster/reboot') ? param('do') : '';
+  return (
+    <>
+      {cluster?.shutdown && <ShutdownStatus />}
+      {cluster?.reboot && <RebootStatus />}
+      {cluster?.freeze && <FreezeStatus freeze={cluster.freeze} />}
+      {cluster?.upgrade && <Upgrade upgrade={cluster.upgrade} />}
+      {panel === 'reboot' && <RebootPanel />}
+      {panel === 'shutdown' && <ShutdownPanel />}
+      {panel === 'freeze' && <FreezePanel />}
+      {panel === 'support-bundle' && <SupportBundlePanel />}
+    </>
+  );
+}
+
+function Upgrade({ upgrade: { version, waits_for } }: { upgrade: NonNullable<Cluster['upgrade']> }): VNode {
+  const canUpgrade = may('POST /v1/cluster/reboot') && waits_for.length === 0;
+  return (
+    <>
+      <Callout
+        tone="info"
+        title="The features of the new release are not active yet"
+        text={[waits_for.length > 0 && 'Install the same release on all nodes, and start them.']}
+      >
+        {canUpgrade && (
+          <p>
+            <a href={panelHref('upgrade')}>Upgrade the cluster</a>
+          </p>
+        )}
+      </Callout>
+      {canUpgrade && param('do') === 'upgrade' && (
+        <ConfirmPanel
+          action="Upgrade cluster"
+          command={holm('cluster upgrade')}
+          notice={`The cluster has version ${version}.`}
+          request={() => write('post', '/v1/cluster/upgrade', {})}
+        >
+          <Callout
+            tone="warn"
+            text="Afterwards, earlier releases of Holm can no longer start on these nodes. Running VMs are not affected."
+          />
+        </ConfirmPanel>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,204 @@
+// The groups of fields in the form for a new VM.
+
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { catalogLabel } from '../images/download';
+import { AddressFields } from '../images/downloads';
+import { lastCluster } from '../live/members';
+import { LanFields } from '../networks/lan-fields';
+import { PORTS_HELP, portsError } from '../networks/published-ports';
+import { GroupFields } from '../security/group-fields';
+import { currentUser } from '../session/session';
+import { count, gibibytes, mebibytes } from '../text/units';
+import { SizeFields } from '../vms/size-fields';
+import { Callout } from '../widgets/callout';
+import type { Draft } from '../widgets/draft';
+import { CheckField, type Choice, choicesOf, SelectField, TextField } from '../widgets/fields';
+import { FileField, TextFileField } from '../widgets/file-fields';
+import { FROM_FILE, FROM_URL, NEW_LAN_NETWORK, type Protection, type Resolved, type VmDraft } from './create-request';
+import { isIso, type Offers } from './offers';
+import { passwordError } from './password';
+
+export interface FieldsProps {
+  draft: Draft<VmDraft>;
+  offers: Offers;
+  resolved: Resolved;
+}
+
+const USER_DATA_MAX_BYTES = 128 * 1024;
+
+const PROTECTIONS: Choice<Protection>[] = [
+  ['pinned', 'Wait for the node to return'],
+  ['replicated', 'Restart on another node with its data'],
+  ['stateless', 'Restart on another node with a new disk'],
+];
+
+const PROTECTION_HELP: Record<Protection, string> = {
+  pinned: 'The disk is stored on one node only.',
+  replicated: 'Two nodes store the disk. Both need DRBD.',
+  stateless: 'A failover discards the root disk and creates it again from the image.',
+};
+
+export function SystemFields({ draft: { values, edit, bind }, offers, resolved }: FieldsProps): VNode {
+  const choices: Choice<string>[] = [
+    ...offers.images.map(
+      (image): Choice<string> => [image.name, isIso(image) ? `${image.name} (ISO)` : image.name, 'In this cluster'],
+    ),
+    ...offers.catalog.map((image): Choice<string> => [image.name, catalogLabel(image), 'Download']),
+    [FROM_FILE, 'Upload an image or ISO…', 'Your own'],
+  ];
+  if (currentUser().role === 'administrator') choices.push([FROM_URL, 'Download from a URL…', 'Your own']);
+  const flavors = offers.flavors.map(
+    ({ name, vcpus, memory_mib, disk_gib }): Choice<string> => [
+      name,
+      `${name}: ${[count(vcpus, 'vCPU'), mebibytes(memory_mib), disk_gib > 0 && `${gibibytes(disk_gib)} disk`].filter(Boolean).join(', ')}`,
+    ],
+  );
+  return (
+    <>
+      <SelectField
+        label="Image"
+        {...bind('source')}
+        choices={choices}
+        help={
+          values.source.includes(':') ? 'The node first downloads this image, which needs internet access.' : undefined
+        }
+      />
+      {values.source === FROM_URL && <AddressFields {...values} onChange={edit} />}
+      {values.source === FROM_FILE && (
+        <FileField
+          label="File"
+          required
+          onChange={([file = null]) => edit({ file })}
+          help="Keep this form open until the upload has finished."
+        />
+      )}
+      {resolved.isIso && (
+        <Callout
+          tone="info"
+          text="You install the system on the Console tab, and then eject the ISO. VMs have no display, so the installer must support a serial console."
+        />
+      )}
+      {flavors.length > 0 && (
+        <SelectField label="Flavor" {...bind('flavor')} choices={[['', 'None: enter the sizes'], ...flavors]} />
+      )}
+      {!values.flavor && <SizeFields sizes={values} onChange={edit} isDiskRequired={resolved.isIso} />}
+    </>
+  );
+}
+
+export function LoginFields({ draft: { values, bind }, offers }: FieldsProps): VNode {
+  const [isShown, setShown] = useState(false);
+  const user =
+    offers.images.find(({ name }) => name === values.source)?.properties?.os_admin_user ??
+    offers.catalog.find(({ name }) => name === values.source)?.distribution;
+  return (
+    <>
+      <TextField
+        label="Console password"
+        type={isShown ? 'text' : 'password'}
+        {...bind('password')}
+        error={passwordError(values.password)}
+        placeholder="None"
+        help={`For ${user ? `the user \`${user}\`` : "the image's default user"}. Holm stores only a hash.${values.password || values.keypair ? '' : ' Without a password or an SSH key, most images allow no login.'}`}
+      />
+      {values.password && <CheckField label="Show the password" value={isShown} onChange={setShown} />}
+      {offers.keypairs.length > 0 && (
+        <SelectField label="SSH key" {...bind('keypair')} choices={[['', 'None'], ...choicesOf(offers.keypairs)]} />
+      )}
+    </>
+  );
+}
+
+export function NetworkFields({ draft: { values, edit, bind }, offers, resolved }: FieldsProps): VNode {
+  const choices = offers.networks.map(
+    ({ name, kind, device }): Choice<string> => [
+      name === 'default' ? '' : name,
+      `${name} (${kind === 'nat' ? 'private' : `your LAN on ${device}`})`,
+    ],
+  );
+  if (!choices.some(([value]) => value === '')) choices.unshift(['', 'The default network']);
+  const { subnet, range } = offers.networks.find(({ name }) => name === (values.network || 'default')) ?? values.lan;
+  const lanHelp = resolved.canFixAddress
+    ? 'The VM is a machine on your LAN.'
+    : 'The VM is a machine on your LAN, and gets its address from your router.';
+  return (
+    <>
+      <SelectField
+        label="Network"
+        {...bind('network')}
+        choices={[...choices, [NEW_LAN_NETWORK, 'Connect to your LAN…']]}
+        help={resolved.canPublish ? 'Other machines reach the VM only through its published ports.' : lanHelp}
+      />
+      {values.network === NEW_LAN_NETWORK && (
+        <div class="stack group">
+          <LanFields lan={values.lan} onChange={(lan) => edit({ lan })} />
+        </div>
+      )}
+      {resolved.canPublish && (
+        <TextField
+          label="Published ports"
+          {...bind('ports')}
+          placeholder="None"
+          error={portsError(values.ports)}
+          help={PORTS_HELP}
+        />
+      )}
+      {resolved.canFixAddress && (
+        <TextField
+          label="Fixed address"
+          value={values.ip}
+          onChange={(text) => edit({ ip: text.trim() })}
+          placeholder="Choose a free address"
+          help={range || subnet ? `An address in \`${range || subnet}\`.` : undefined}
+        />
+      )}
+    </>
+  );
+}
+
+export function PlacementFields({ draft: { values, edit, bind }, offers, resolved }: FieldsProps): VNode {
+  const own = lastCluster.value?.name;
+  return (
+    <>
+      <SelectField
+        label="If its node fails"
+        value={values.protection}
+        choices={PROTECTIONS}
+        help={PROTECTION_HELP[values.protection]}
+        onChange={(protection) => edit({ protection, node: '' })}
+      />
+      {offers.cells.length > 0 && (
+        <SelectField
+          label="Cell"
+          value={values.cell}
+          onChange={(cell) => edit({ cell, node: '' })}
+          choices={[['', 'Let the scheduler choose'], ...choicesOf([...(own ? [own] : []), ...offers.cells])]}
+        />
+      )}
+      <details class="more">
+        <summary>More settings</summary>
+        <div class="stack">
+          <TextField label="Description" {...bind('description')} />
+          {!resolved.isIso && (
+            <TextFileField
+              label="User data"
+              {...bind('userData')}
+              maxBytes={USER_DATA_MAX_BYTES}
+              help="Settings for cloud-init, which begin with `#cloud-config`, or a script."
+            />
+          )}
+          <GroupFields project={values.project} {...bind('securityGroups')} />
+          {offers.nodes.length > 0 && values.protection === 'pinned' && !offers.cells.includes(values.cell) && (
+            <SelectField
+              label="Node"
+              {...bind('node')}
+              help={values.node && 'The VM is then tied to this node. A drain does not move it.'}
+              choices={[['', 'Let the scheduler choose'], ...choicesOf(offers.nodes)]}
+            />
+          )}
+        </div>
+      </details>
+    </>
+  );
+}

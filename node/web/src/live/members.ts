@@ -1,0 +1,15 @@
+import { signal } from '@preact/signals';
+import type { Cluster } from '../api/types';
+
+/** The cluster as it was last read. It stays available while the node does not respond. */
+export const lastCluster = signal<Cluster | undefined>(undefined);
+
+export const isClusterClosed = signal(false);
+
+/** The API names a node that acts by its number. */
+export function actorName(actor: string): string {
+  const id = /^node\/(\d+)$/.exec(actor)?.[1];
+  if (!id) return actor;
+  const member = lastCluster.value?.members.find((one) => String(one.id) === id);
+  return member ? `Holm on ${member.name}` : 'Holm';
+}

@@ -1,0 +1,17 @@
+import type { Finding } from '../api/types';
+
+/** The checks that concern running VMs and their data come first. Tips about features come last. */
+const CHECKS = ['quorum', 'vms', 'nodes', 'disks', 'leader', 'states', 'backups', 'restores', 'cells', 'shutdown'];
+
+const TONES = ['bad', 'warn', 'info', 'good'] as const;
+
+/** The API reports a failed or unreachable VM as a note, because the cluster itself may be sound. */
+export function toneOf({ level, check }: Finding): (typeof TONES)[number] {
+  if (level === 'note') return check === 'vms' ? 'warn' : 'info';
+  return level === 'wrong' ? 'bad' : 'good';
+}
+
+export function bySeverity(findings: Finding[]): Finding[] {
+  const place = ({ check }: Finding): number => (CHECKS.includes(check) ? CHECKS.indexOf(check) : CHECKS.length);
+  return findings.toSorted((a, b) => TONES.indexOf(toneOf(a)) - TONES.indexOf(toneOf(b)) || place(a) - place(b));
+}

@@ -1,0 +1,145 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { read, write } from '../api/client';
+import type { Rollout } from '../api/types';
+import { useQuery } from '../live/query';
+import { may } from '../session/session';
+import { href, panelHref, param } from '../shell/router';
+import { holm } from '../text/command';
+import { count, moment, number } from '../text/units';
+import { Badge } from '../widgets/badge';
+import { Callout } from '../widgets/callout';
+import { ConfirmPanel } from '../widgets/confirm-panel';
+import { CheckField } from '../widgets/fields';
+import { ButtonLink, Loaded, Page } from '../widgets/page';
+import { Prose } from '../widgets/prose';
+import { SearchedTable } from '../widgets/searched-table';
+import { Stat } from '../widgets/stat';
+import { rolloutStatus, STAGE_TONES, succeededCells } from './stages';
+
+export function RolloutPage({ id }: { id: string }): VNode {
+  const query = useQuery(id, (signal) => read('/v1/rollouts/{rollout}', { path: { rollout: id }, signal }), {
+    refreshMs: ({ state }) => (state === 'running' ? 2000 : 10_000),
+  });
+  const current = query.data;
+  const canChange = may('POST /v1/rollouts');
+  const actions = current && canChange && (
+    <>
+      {current.state === 'running' && <ButtonLink href={panelHref('pause')} label="Pause" />}
+      {(current.state === 'paused' || current.state === 'failed') && (
+        <ButtonLink href={panelHref('resume')} label="Resume" />
+      )}
+      {current.state !== 'replaced' && !current.is_undo && <ButtonLink href={panelHref('undo')} label="Undo" />}
+    </>
+  );
+  return (
+    <Page
+      title={`Rollout ${id}`}
+      parent={{ label: 'Rollouts', href: href(['cells', 'rollouts']) }}
+      badges={current && <Badge {...rolloutStatus(current)} />}
+      summary={current && `Site file ${current.site}, started by ${current.actor} on ${moment(current.started_at)}`}
+      actions={actions}
+    >
+      <Loaded query={query}>{(rollout) => <Progress rollout={rollout} />}</Loaded>
+      {current && canChange && <SteerPanel key={param('do')} rollout={current} />}
+    </Page>
+  );
+}
+
+function Progress({ rollout }: { rollout: Rollout }): VNode {
+  const { cells, wave, waves, soak_until } = rollout;
+  const [done, isFailed] = [
+    succeededCells(rollout),
+    ({ stage }: Rollout['cells'][number]): boolean => stage === 'failed',
+  ];
+  return (
+    <>
+      <dl class="stats">
+        <Stat
+          label="Done"
+          figure={number(done)}
+          detail={`of ${count(cells.length, 'cell')}`}
+          share={done / cells.length}
+        />
+        <Stat label="Wave" figure={number(wave)} detail={`of ${number(waves)}`} share={wave / waves} />
+        <Stat label="Failed" figure={number(cells.filter(isFailed).length)} />
+        <Stat label="Disconnected" figure={number(cells.filter(({ up }) => !up).length)} />
+      </dl>
+      {soak_until && (
+        <Callout tone="info" text={`The next wave begins on ${moment(soak_until)}, unless a VM fails before.`} />
+      )}
+      <SearchedTable
+        label="Cells of the rollout"
+        rows={cells.toSorted((a, b) => Number(isFailed(b)) - Number(isFailed(a)))}
+        rowKey={({ cell }) => cell}
+        searchText={({ cell, stage }) => `${cell} ${stage}`}
+        columns={[
+          {
+            title: 'Cell',
+            cell: ({ cell, up }) => (
+              <>
+                <span class="name">{cell}</span> {!up && <Badge label="disconnected" tone="warn" />}
+              </>
+            ),
+          },
+          { title: 'Wave', cell: (row) => row.wave },
+          { title: 'Stage', cell: ({ stage }) => <Badge label={stage} tone={STAGE_TONES[stage]} /> },
+          {
+            title: 'Details',
+            cell: ({ message, is_released }) => <Prose text={message || (is_released ? '' : 'Waits for its wave.')} />,
+          },
+        ]}
+      />
+    </>
+  );
+}
+
+function SteerPanel({ rollout: { id, state } }: { rollout: Rollout }): VNode | null {
+  const [isChecked, setChecked] = useState(false);
+  const [path, option] = [{ rollout: id }, { value: isChecked, onChange: setChecked }];
+  switch (param('do')) {
+    case 'pause':
+      return (
+        <ConfirmPanel
+          action="Pause rollout"
+          command={holm('rollout pause', [id])}
+          notice={`Rollout ${id} is paused.`}
+          request={() => write('post', '/v1/rollouts/{rollout}/pause', { path })}
+        >
+          <p>Cells that have not begun wait. Cells that have begun, or that cannot be reached, continue.</p>
+        </ConfirmPanel>
+      );
+    case 'resume':
+      return (
+        <ConfirmPanel
+          action="Resume rollout"
+          command={holm('rollout resume', [id], { 'skip-failed': isChecked })}
+          notice={`Rollout ${id} continues.`}
+          request={() => write('post', '/v1/rollouts/{rollout}/resume', { path, body: { skip_failed: isChecked } })}
+        >
+          <p>The rollout continues with the remaining cells.</p>
+          {state === 'failed' && (
+            <CheckField label="Leave out the failed cells" {...option} help="Otherwise Holm tries them again." />
+          )}
+        </ConfirmPanel>
+      );
+    case 'undo':
+      return (
+        <ConfirmPanel
+          action="Undo rollout"
+          isDestructive
+          command={holm('rollout undo', [id], { now: isChecked })}
+          notice={`Undoing rollout ${id}.`}
+          request={() => write('post', '/v1/rollouts/{rollout}/undo', { path, body: { now: isChecked } })}
+        >
+          <Callout
+            tone="bad"
+            text="Each cell returns to its earlier settings. This deletes the VMs that the rollout created, and rebuilds those whose image changed. Volumes keep their data."
+          />
+          <CheckField label="Do not wait for the time windows of the cells" {...option} />
+        </ConfirmPanel>
+      );
+    default:
+      return null;
+  }
+}

@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest';
+import { placeOf } from './command-links';
+
+const place = (line: string) => placeOf(line, (name) => (name === 'till' ? 'id-1' : undefined));
+
+test('a command leads to its page or form', () => {
+  expect(place('holm vm explain till')).toMatchObject({
+    label: 'till › Placement',
+    path: ['vms', 'id-1', 'placement'],
+  });
+  expect(place('holm node replace n2')).toMatchObject({ path: ['nodes', 'n2'], form: 'replace' });
+  expect(place('holm vm explain NAME')).toMatchObject({ path: ['vms'] });
+});
+
+test('a command stays if the page would do something else', () => {
+  const lines = [
+    'holm vm delete unknown',
+    'holm vm rebuild till --image old',
+    'holm backup restore --all',
+    'holmd recover',
+  ];
+  expect(lines.filter(place)).toEqual([]);
+});

@@ -1,0 +1,100 @@
+// The states of a VM that its user should know about or act on.
+
+import type { VNode } from 'preact';
+import type { Vm } from '../api/types';
+import { may } from '../session/session';
+import { href, panelHref } from '../shell/router';
+import { isUnreachable, isWaiting } from '../vms/vm-state';
+import { Callout } from '../widgets/callout';
+
+export function Attention({ vm }: { vm: Vm }): VNode {
+  const why = (
+    <p>
+      <a href={href(['vms', vm.id, 'placement'])}>See the reason for each node</a>
+    </p>
+  );
+  const action = (name: string, label: string): VNode | false =>
+    may('PATCH /v1/vms/{vm}') && (
+      <p>
+        <a href={panelHref(name)}>{label}</a>
+      </p>
+    );
+  const { pending, replication, cell_move } = vm;
+  return (
+    <>
+      {vm.fault && !isWaiting(vm) && (
+        <Callout
+          tone="bad"
+          title={vm.status === 'ERROR' ? 'This VM has failed' : 'This VM had a failure'}
+          text={vm.fault.message}
+        >
+          {why}
+        </Callout>
+      )}
+      {isWaiting(vm) && (
+        <Callout tone="warn" title="No node can run this VM at present" text="Holm places it as soon as a node fits.">
+          {why}
+        </Callout>
+      )}
+      {isUnreachable(vm) && (
+        <Callout
+          tone="bad"
+          title={`${vm.cell_up === false ? `Cell ${vm.cell}` : `Node ${vm.node}`} does not respond`}
+          text="The VM may still be running. This page shows its last known state."
+        />
+      )}
+      {vm.iso && (
+        <Callout
+          tone="info"
+          title={`This VM boots from the ISO ${vm.iso.name}`}
+          text="Install the system on the Console tab, and then eject the ISO."
+        >
+          {action('eject', 'Eject the ISO')}
+        </Callout>
+      )}
+      {vm.rescue && (
+        <Callout
+          tone="warn"
+          title={`This VM runs a temporary system from ${vm.rescue.name}`}
+          text="Its own root disk is the second disk of that system."
+        >
+          {action('unrescue', 'End the rescue')}
+        </Callout>
+      )}
+      {cell_move && (
+        <Callout
+          tone={cell_move.under_way ? 'info' : 'bad'}
+          title={cell_move.under_way ? `This VM is moving to ${cell_move.to}` : `The move to ${cell_move.to} failed`}
+          text={cell_move.message}
+        />
+      )}
+      {vm.move_changes?.length ? (
+        <Callout tone="info" title="The move to this cell changed some settings" text={vm.move_changes} />
+      ) : null}
+      {vm.starts_again && (
+        <Callout
+          tone="info"
+          title="This VM will start again"
+          text="It is off only until an operation or the drain of its node ends. To keep it off, choose Stop."
+        />
+      )}
+      {pending && (
+        <Callout
+          tone="info"
+          title={pending.needs_restart ? 'A change waits for the next reboot' : 'A change is being applied'}
+          text={[`This changes the ${pending.changes.join(', and the ')}.`, pending.reason]}
+        >
+          {pending.needs_restart && action('reboot', 'Reboot now')}
+        </Callout>
+      )}
+      {replication?.reason && (
+        <Callout tone="warn" title="This VM would not survive the failure of a node" text={replication.reason}>
+          <p>
+            <a href={href(['vms', vm.id, 'disks'])}>See its copies</a>
+          </p>
+        </Callout>
+      )}
+      {vm.restore?.next_step && <Callout tone="warn" title="A restore is unfinished" text={vm.restore.next_step} />}
+    </>
+  );
+}

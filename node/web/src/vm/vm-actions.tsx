@@ -1,0 +1,108 @@
+// The buttons at the top of a VM's page, and the forms that they open.
+
+import type { VNode } from 'preact';
+import { write } from '../api/client';
+import { asProblem } from '../api/problem';
+import type { Vm } from '../api/types';
+import { BackUpPanel } from '../backups/backup-panels';
+import { notify, notifyProblem } from '../shell/notices';
+import { href, navigate, panelHref, param } from '../shell/router';
+import { isPowerAction, request } from '../vms/bulk';
+import { BulkPanel } from '../vms/bulk-panel';
+import { EvacuatePanel } from '../vms/evacuate-panel';
+import { allows } from '../vms/vm-state';
+import { Menu } from '../widgets/menu';
+import { ButtonLink } from '../widgets/page';
+import { EjectPanel, RebuildPanel, RescuePanel, UnrescuePanel } from './boot-panels';
+import { ClonePanel, ImagePanel } from './copy-panels';
+import { EditPanel } from './edit-panel';
+import { MigratePanel } from './migrate-panel';
+import { RecoveryPanel } from './recovery-panel';
+import { ResizePanel } from './resize-panel';
+import { SnapshotPanel } from './snapshot-panels';
+import { MovePanel, PausePanel, RenamePanel, ResetStatePanel } from './state-panels';
+
+interface Action {
+  /** The name of the form. It is also the name in `allowed_actions`, unless there is `isOffered`. */
+  name: string;
+  label: string;
+  Panel: (props: { vm: Vm }) => VNode;
+  isOffered?: (vm: Vm) => boolean;
+  isDestructive?: boolean;
+}
+
+const MORE: Action[] = [
+  { name: 'pause', label: 'Pause', Panel: PausePanel },
+  { name: 'resize', label: 'Resize', Panel: ResizePanel },
+  { name: 'rename', label: 'Rename', Panel: RenamePanel },
+  { name: 'set', label: 'Edit details', Panel: EditPanel },
+  { name: 'recovery', label: 'Failures and restarts', Panel: RecoveryPanel, isOffered: (vm) => allows(vm, 'set') },
+  { name: 'back-up', label: 'Back up now', Panel: BackUpPanel, isOffered: (vm) => !vm.cell && allows(vm, 'backup') },
+  { name: 'snapshot', label: 'Take snapshot', Panel: SnapshotPanel },
+  { name: 'clone', label: 'Clone', Panel: ClonePanel },
+  { name: 'create-image', label: 'Create image', Panel: ImagePanel },
+  { name: 'migrate', label: 'Migrate', Panel: MigratePanel },
+  {
+    name: 'move',
+    label: 'Move to another cell',
+    Panel: MovePanel,
+    isOffered: (vm) => Boolean(vm.cell) && allows(vm, 'move'),
+  },
+  { name: 'eject', label: 'Eject ISO', Panel: EjectPanel, isOffered: (vm) => Boolean(vm.iso) },
+  { name: 'rescue', label: 'Rescue', Panel: RescuePanel },
+  { name: 'unrescue', label: 'End rescue', Panel: UnrescuePanel },
+  {
+    name: 'reset-state',
+    label: 'Reset state',
+    Panel: ResetStatePanel,
+    isOffered: (vm) => Boolean(vm.task_state) && allows(vm, 'reset-state'),
+  },
+  {
+    name: 'evacuate',
+    label: 'Evacuate',
+    Panel: ({ vm }) => <EvacuatePanel node={vm.node ?? 'its node'} vms={[vm]} />,
+    isDestructive: true,
+  },
+  { name: 'rebuild', label: 'Rebuild', Panel: RebuildPanel, isDestructive: true },
+];
+
+export function VmActions({ vm }: { vm: Vm }): VNode {
+  const perform = (verb: string, progressive: string, sent: Promise<{ warnings?: string[] }>): Promise<void> =>
+    sent.then(
+      ({ warnings }) => notify(`${progressive} ${vm.name}.`, warnings),
+      (error) => notifyProblem(`Cannot ${verb} ${vm.name}.`, asProblem(error)),
+    );
+  const resume = (): Promise<Vm> => write('post', '/v1/vms/{vm}/resume', { path: { vm: vm.id } });
+  const offered = MORE.filter(({ name, isOffered }) => isOffered?.(vm) ?? allows(vm, name));
+  const items = offered.map(({ name, label, isDestructive }) => ({ label, href: panelHref(name), isDestructive }));
+  return (
+    <>
+      {allows(vm, 'start') && (
+        <button type="button" class="button primary" onClick={() => perform('start', 'Starting', request('start', vm))}>
+          Start
+        </button>
+      )}
+      {allows(vm, 'resume') && (
+        <button type="button" class="button primary" onClick={() => perform('resume', 'Resuming', resume())}>
+          Resume
+        </button>
+      )}
+      {allows(vm, 'stop') && <ButtonLink href={panelHref('stop')} label="Stop" />}
+      {allows(vm, 'reboot') && <ButtonLink href={panelHref('reboot')} label="Reboot" />}
+      <Menu
+        label="More"
+        items={[...items, allows(vm, 'delete') && { label: 'Delete', href: panelHref('delete'), isDestructive: true }]}
+      />
+    </>
+  );
+}
+
+export function VmPanel({ vm }: { vm: Vm }): VNode | undefined {
+  const panel = param('do');
+  if (isPowerAction(panel)) {
+    const onDone = panel === 'delete' ? (): void => navigate(href(['vms']), { replace: true }) : undefined;
+    return <BulkPanel key={panel} action={panel} vms={[vm]} onDone={onDone} />;
+  }
+  const Panel = MORE.find(({ name }) => name === panel)?.Panel;
+  return Panel && <Panel vm={vm} />;
+}

@@ -1,0 +1,70 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { write } from '../api/client';
+import type { Vm } from '../api/types';
+import { notify, notifyFailure } from '../shell/notices';
+import { count, listed } from '../text/units';
+import { Callout } from '../widgets/callout';
+import { CheckField } from '../widgets/fields';
+import { FormPanel } from '../widgets/panel';
+import { hasRootDisk, requestAll } from './bulk';
+import { vmCommand } from './vm-state';
+
+/** Places the VMs of a dead node again. */
+export function EvacuatePanel({ node, vms: listedVms }: { node: string; vms: Vm[] }): VNode {
+  // The user confirms exactly what is on the screen.
+  const [vms] = useState(listedVms);
+  const [isOff, setOff] = useState(false);
+  const names = (some: Vm[]): string =>
+    listed(
+      some.map(({ name }) => name),
+      20,
+    );
+  const losing = vms.filter((vm) => hasRootDisk(vm) && !vm.replication);
+  const subject = vms.length === 1 ? names(vms) : count(vms.length, 'VM');
+
+  async function submit(): Promise<undefined> {
+    const send = (vm: Vm): Promise<Vm> =>
+      write('post', '/v1/vms/{vm}/evacuate', { path: { vm: vm.id }, body: { confirm_node_off: true } });
+    const { accepted, failed, unsent, warnings } = await requestAll(vms, send, () => undefined);
+    if (vms.length === 1 && failed[0]) throw failed[0].problem;
+    if (accepted.length === vms.length) notify(`Evacuating ${subject}.`, warnings);
+    else {
+      notifyFailure(
+        `Evacuating only ${accepted.length} of ${subject}.`,
+        ...failed.map(({ vm, problem }) => `${vm.name}: ${problem.message}${problem.hint ? ` (${problem.hint})` : ''}`),
+        unsent.length > 0 ? `No request was sent for ${names(unsent)}, because the cluster is unavailable.` : null,
+        ...warnings,
+      );
+    }
+  }
+
+  return (
+    <FormPanel
+      title={`Evacuate ${subject}?`}
+      isConfirmation
+      isDestructive
+      isBlocked={!isOff || vms.length === 0}
+      submitLabel={`Evacuate ${subject}`}
+      onSubmit={submit}
+      command={vms.map((vm) => vmCommand('vm evacuate', vm, { 'confirm-node-off': true })).join('\n')}
+    >
+      <p>
+        Holm starts {names(vms)} on other nodes, without waiting for {node}.
+      </p>
+      {losing.length > 0 && (
+        <Callout
+          tone="bad"
+          title={`These VMs get a new root disk without their data: ${names(losing)}`}
+          text={`Their disks exist only on ${node}. To keep the data, repair that node, or restore a backup instead (\`holm backup list\`).`}
+        />
+      )}
+      <CheckField
+        label={`I have checked that ${node} is powered off`}
+        value={isOff}
+        onChange={setOff}
+        help="If it still runs, a VM would run twice. Connect it to the cluster before you power it on again."
+      />
+    </FormPanel>
+  );
+}
