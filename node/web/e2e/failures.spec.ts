@@ -6,7 +6,7 @@ test('a VM is created once although the leader dies during the request', async (
   await link(page, 'Create VM').click();
   await field(page, 'Name').fill('survivor');
   const leader = await cluster.leader();
-  await page.getByText('Network, node and description').click();
+  await page.getByText('More settings').click();
   await field(page, 'Node').selectOption(leader === 'n2' ? 'n3' : 'n2');
 
   // The worst case: the cluster has the VM, and the response is lost together with the leader.

@@ -12,7 +12,8 @@ import {
 } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
-const SITE = `name: shop
+const SITE = `version: 1
+name: shop
 vms:
   - name: cashier
     image: debian
