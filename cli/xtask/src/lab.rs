@@ -180,7 +180,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, failed-pause, guest-agent, hypervisor, install, iso, migrate, migrate-upgraded, networks, networks-encrypted, old-kernel, openstack, package, power-failure, rolling-reboot, rollout, scheduled-backup, security-groups, systemd, trash, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, failed-pause, guest-agent, hypervisor, install, iso, migrate, migrate-upgraded, networks, networks-encrypted, old-kernel, openstack, package, password, power-failure, rolling-reboot, rollout, scheduled-backup, security-groups, systemd, trash, vlan, web-console"
         );
     }
 }

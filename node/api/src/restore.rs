@@ -3,7 +3,7 @@
 pub mod fit;
 pub mod identity;
 
-use holm_model::vm::GuestProfile;
+use holm_model::vm::{GuestProfile, Unattended};
 pub use holm_model::vm::{PREDECESSORS_MAX, UNKNOWN_DIGEST};
 pub use holm_wording::shell_word;
 use serde::{Deserialize, Serialize};
@@ -48,7 +48,7 @@ pub struct BeginRestore {
     pub profile: Option<GuestProfile>,
     /// Only the node sets this, after it has checked that the caller may read the backup in `place`.
     #[serde(skip)]
-    pub is_unattended: bool,
+    pub unattended: Option<Unattended>,
 }
 
 /// A local volume in a backup.

@@ -8,8 +8,11 @@ use tokio_util::sync::CancellationToken;
 
 pub struct Job {
     pub shown: Mutex<ImageDownload>,
+    /// The source with its secrets, which `shown` lacks.
+    pub source: String,
     /// The idempotency key of the request that began it.
     pub key: holm_model::IdempotencyKey,
+    /// A cancelled download is no longer listed, but counts against the limit until its connection has closed.
     pub cancelled: CancellationToken,
 }
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use holm_api::backups::{FetchBackup, PLACE_PREFIX};
-use holm_api::{Code, PatchVm};
-use holm_model::command::FinishJob;
-use holm_model::operation::{JobResult, Operation};
-use holm_model::vm::{Restore, Vm, WantPower};
+use holm_api::{Code, PatchVm, SetSnapshotSchedule};
+use holm_model::command::{FinishJob, NewSchedule};
+use holm_model::operation::{JobResult, Operation, Progress, Step};
+use holm_model::vm::{Restore, Unattended, Vm, WantPower};
 use holm_model::{Command, NodeId, State, VmId};
 use tokio::task::JoinSet;
 
@@ -18,10 +18,12 @@ use crate::app::Shared;
 use crate::ops::backups::{catalog, files};
 use crate::ops::vms::disk::fetch;
 use crate::ops::vms::{power, restore, settings};
-use crate::ops::{Caller, Failure, Intent, Project, Result, snapshots};
+use crate::ops::{Caller, Failure, Intent, Project, Result, operations, snapshots};
 use crate::propose::propose;
 
 const PERIOD: Duration = Duration::from_secs(1);
+const OUTAGE_PERIOD: Duration = Duration::from_secs(3);
+const OUTAGE_LIMIT: Duration = Duration::from_secs(30 * 60);
 
 pub async fn run(app: &Shared) {
     let (mut tasks, mut running) = (JoinSet::new(), HashMap::new());
@@ -50,7 +52,8 @@ fn due(state: &State, node: NodeId, vm: VmId) -> Option<(&Vm, &Operation, &Resto
         .vms
         .get(&vm)
         .filter(|vm| vm.task_state.is_none() && vm.claim.as_ref().is_some_and(|it| it.node == node))?;
-    let (operation, restore) = state.restore_of(vm).filter(|(_, restore)| restore.request.is_unattended)?;
+    let (operation, restore) =
+        state.restore_of(vm).filter(|(_, restore)| restore.request.unattended.is_some())?;
     Some((vm, operation, restore))
 }
 
@@ -67,7 +70,7 @@ async fn step(app: Shared, vm: VmId) {
     let backup = place.strip_prefix(PLACE_PREFIX).unwrap_or(place);
     let done = match operation.is_running() {
         true => read_disks(&app, &intent, &vm, &operation, backup).await,
-        false => finish(&app, &intent, &vm, &restore, backup).await,
+        false => finish(&app, &intent, &vm, &restore).await,
     };
     if let Err(failure) = done {
         tracing::warn!(vm = vm.name, cause = failure.detail, "a step of a restore failed");
@@ -96,6 +99,9 @@ async fn read_disks(
             Ok(progress) if progress.done => return Ok(()),
             Ok(_) => {}
             Err(failure) if is_passing(&failure) => return Err(failure),
+            Err(failure)
+                if failure.code == Code::WrongState
+                    && outlasts_outage(app, intent, operation, backup).await => {}
             Err(failure) => {
                 let result = JobResult::Failed { reason: failure.with_hint() };
                 let report = FinishJob { operation: operation.id, node: app.raft.node_id(), result };
@@ -106,8 +112,30 @@ async fn read_disks(
     }
 }
 
+/// Waits for a repository that cannot be read, as after a reboot that starts the daemon before the share is mounted.
+/// False if there is no outage, or if it does not end in time.
+async fn outlasts_outage(app: &Shared, intent: &Intent, operation: &Operation, backup: &str) -> bool {
+    let Ok(backup) = catalog::find(&app.raft.state().state, &intent.project, backup).cloned() else {
+        return false;
+    };
+    let is_away = async || files::record(app, &backup).await.is_err_and(|it| it.code == Code::WrongState);
+    if !is_away().await {
+        return false;
+    }
+    let _progress = app.raft.track_progress(operation.id, Progress::at(Step::WaitingForRepository));
+    let has_returned = async {
+        while is_away().await {
+            tokio::time::sleep(OUTAGE_PERIOD).await;
+        }
+    };
+    tokio::select! {
+        waited = tokio::time::timeout(OUTAGE_LIMIT, has_returned) => waited.is_ok(),
+        _ = operations::until_ended(app, operation.id) => false,
+    }
+}
+
 /// A refused step does not hold up the others, because the VM already has its data.
-async fn finish(app: &Shared, intent: &Intent, vm: &Vm, restore: &Restore, backup: &str) -> Result<()> {
+async fn finish(app: &Shared, intent: &Intent, vm: &Vm, restore: &Restore) -> Result<()> {
     let id = vm.id.to_string();
     let skip_refusal = |done: Result<()>| match done {
         Err(failure) if !is_passing(&failure) => {
@@ -120,26 +148,20 @@ async fn finish(app: &Shared, intent: &Intent, vm: &Vm, restore: &Restore, backu
         }
         done => done,
     };
-    if restore.created_vm {
-        skip_refusal(add_settings(app, intent, vm, backup).await)?;
+    let Unattended { protects, snapshot_schedule } = restore.request.unattended.unwrap_or_default();
+    if protects {
+        let body = PatchVm { protected: Some(true), ..PatchVm::default() };
+        skip_refusal(settings::update(app, &fresh(intent), &id, &body).await.map(drop))?;
+    }
+    if let Some(NewSchedule { every_s, keep, max_pause_s }) = snapshot_schedule
+        && vm.snapshots.schedule.is_none()
+    {
+        let body = SetSnapshotSchedule { every_s, keep, max_pause_s: Some(max_pause_s) };
+        skip_refusal(snapshots::set_schedule(app, &fresh(intent), &id, Some(body)).await.map(drop))?;
     }
     let has_not_run = vm.restored.is_some_and(|restored| restored.run == vm.power.run);
     if !restore.request.off && has_not_run && vm.power.want == WantPower::Off {
         skip_refusal(power::start(app, &fresh(intent), &id).await.map(drop))?;
     }
     restore::close(app, &fresh(intent), &id, false).await.map(drop)
-}
-
-async fn add_settings(app: &Shared, intent: &Intent, vm: &Vm, backup: &str) -> Result<()> {
-    let backup = catalog::find(&app.raft.state().state, &intent.project, backup)?.clone();
-    let (record, id) = (files::record(app, &backup).await?, vm.id.to_string());
-    // A copy is as unprotected as a clone.
-    if record.protected && vm.name == record.vm.name {
-        settings::update(app, &fresh(intent), &id, &PatchVm { protected: Some(true), ..PatchVm::default() })
-            .await?;
-    }
-    if record.snapshot_schedule.is_some() && vm.snapshots.schedule.is_none() {
-        snapshots::set_schedule(app, &fresh(intent), &id, record.snapshot_schedule).await?;
-    }
-    Ok(())
 }

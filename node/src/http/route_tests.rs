@@ -38,11 +38,11 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
             // An upload is identified by its own id, and each part by its offset; a VM's disk by its digest.
             let is_upload = path.starts_with("/v1/uploads/")
                 || ["/v1/vms/{vm}/disk", "/v1/vms/{vm}/restore/fetch"].contains(&path.as_str());
-            // Sessions are not part of the cluster state.
-            let is_session = operation["tags"][0] == "sessions";
+            // Sessions and downloads are not part of the cluster state.
+            let is_local = operation["tags"][0] == "sessions" || path == "/v1/image-downloads/{download}";
             // A test message changes nothing in the cluster.
             let is_test = path == "/v1/alert-targets/{target}/test";
-            let is_write = method != "get" && !is_upload && !is_session && !is_test;
+            let is_write = method != "get" && !is_upload && !is_local && !is_test;
             assert_eq!(names.contains(&"Idempotency-Key"), is_write, "{method} {path}: {names:?}");
             assert!(ids.insert(operation["operationId"].to_string()), "{method} {path}: its id is taken");
         }

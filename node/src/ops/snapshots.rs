@@ -126,11 +126,7 @@ pub async fn set_schedule(
     body: Option<SetSnapshotSchedule>,
 ) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
-    let schedule = body.map(|SetSnapshotSchedule { every_s, keep, max_pause_s }| NewSchedule {
-        every_s,
-        keep,
-        max_pause_s: max_pause_s.unwrap_or(DEFAULT_MAX_PAUSE_S),
-    });
+    let schedule = body.map(schedule_settings);
     perform(&app.raft, intent, Basis::of(Kind::Vm, vm), |state| {
         let vm = intent.project.find_vm(state, vm)?.id;
         Ok(Command::SetSnapshotSchedule(command::SetSnapshotSchedule {
@@ -140,6 +136,12 @@ pub async fn set_schedule(
         }))
     })
     .await
+}
+
+pub fn schedule_settings(
+    SetSnapshotSchedule { every_s, keep, max_pause_s }: SetSnapshotSchedule,
+) -> NewSchedule {
+    NewSchedule { every_s, keep, max_pause_s: max_pause_s.unwrap_or(DEFAULT_MAX_PAUSE_S) }
 }
 
 pub fn shown(state: &State, snapshot: &Snapshot) -> api::Snapshot {

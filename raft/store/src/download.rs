@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use ureq::http::StatusCode;
 use ureq::http::header::{IF_RANGE, RANGE};
 
-pub use self::address::{hide_password, is_address};
+pub use self::address::{hide_password, hide_secrets, is_address};
 pub use self::checksum::{Checksums, Expected};
 pub use self::failure::Error;
 use self::request::{Address, Reply};

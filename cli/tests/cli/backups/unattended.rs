@@ -10,10 +10,16 @@ use crate::alerts::receivers::until;
 impl Site {
     /// Sends one request to the first node, and returns the status and the body.
     fn restore(&self, backup: &str, body: &Value) -> (u16, Value) {
+        self.restore_with_key(backup, body, &uuid::Uuid::new_v4().to_string())
+    }
+
+    fn restore_with_key(&self, backup: &str, body: &Value, key: &str) -> (u16, Value) {
         let address = self.list("node list")[0]["api_addr"].as_str().unwrap().to_owned();
         let agent =
             ureq::Agent::from(ureq::Agent::config_builder().proxy(None).http_status_as_error(false).build());
-        let request = agent.post(format!("http://{address}/v1/backups/{backup}/restore"));
+        let request = agent
+            .post(format!("http://{address}/v1/backups/{backup}/restore"))
+            .header("Idempotency-Key", key);
         let mut response = request.content_type("application/json").send(body.to_string()).unwrap();
         (response.status().as_u16(), response.body_mut().read_to_string().unwrap().parse().unwrap())
     }
@@ -48,6 +54,7 @@ fn deleted_vm_returns_with_its_image_settings_and_password() {
     let warnings = site.begin_restore(backup, &json!({"name": "copy", "off": true}));
     assert!(
         warnings.contains("without published port 8080:80")
+            && warnings.contains("is not protected")
             && warnings.contains("sets the console password again"),
         "{warnings}"
     );
@@ -106,6 +113,36 @@ fn failed_restore_keeps_the_disk_and_names_the_cause() {
         "{ended}"
     );
     assert!(used(&site.disk("db")) == newer);
+}
+
+#[test]
+fn restore_outlasts_an_outage_of_the_repository_and_can_be_repeated() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_directory();
+    site.good("vm set db --protect");
+    site.good("snapshot schedule db --every 1d --keep 3");
+    site.good("backup schedule create daily --at 03:00 --vm db");
+    site.write("db", 0, 4096);
+    site.good("backup create db");
+    let (backup, body) = (&site.backups("db")[0], json!({"name": "renamed"}));
+    let id = site.json("vm show db")["id"].as_str().unwrap().to_owned();
+    site.good("vm set db --unprotect");
+    site.good("vm delete db --purge");
+    site.good(&format!("backup schedule create daily --at 04:00 --vm {id} --replace"));
+
+    let (_, begun) = site.restore_with_key(backup, &body, "once");
+    fs::rename(site.path("nas"), site.path("away")).unwrap();
+    until("the restore needs the repository, or has its disks", || {
+        let operation = site.json(&format!("operation show {}", begun["id"].as_str().unwrap()));
+        (operation["state"] != "running" || operation.to_string().contains("waiting_for_repository"))
+            .then_some(())
+    });
+    fs::rename(site.path("away"), site.path("nas")).unwrap();
+    let vm = site.until_restored("renamed", "ACTIVE");
+    assert_eq!((&vm["protected"], &vm["snapshot_schedule"]["keep"]), (&json!(true), &json!(3)));
+
+    let (status, repeated) = site.restore_with_key(backup, &body, "once");
+    assert_eq!((status, &repeated["id"], &repeated["state"]), (202, &begun["id"], &json!("succeeded")));
 }
 
 fn walk(dir: &std::path::Path) -> Vec<std::path::PathBuf> {

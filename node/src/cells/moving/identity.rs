@@ -72,7 +72,7 @@ impl Arrival<'_> {
 
     fn request(&self, origin: Origin) -> Option<BeginRestore> {
         self.is_tracked.then(|| BeginRestore {
-            is_unattended: false,
+            unattended: None,
             source: self.record.id,
             taken_at: self.record.created_at.clone(),
             place: None,

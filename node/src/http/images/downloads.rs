@@ -14,7 +14,7 @@ use crate::ops::{Caller, Project, Result};
 pub fn routes() -> Vec<Route> {
     vec![
         route!(start_download, Operator, Project),
-        route!(list_downloads, Operator, Project),
+        route!(list_downloads, Reader, Project),
         route!(delete_download, Operator, Project),
     ]
 }

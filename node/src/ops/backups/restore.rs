@@ -6,14 +6,16 @@ mod request;
 use holm_api::Code;
 use holm_api::backups::RestoreBackup;
 use holm_api::restore::identity::{self, Machine};
+use holm_api::restore::{Restore, volume_warnings};
 use holm_model::reply::Outcome;
-use holm_model::{OperationId, State, vm::Vm};
+use holm_model::vm::{Unattended, Vm};
+use holm_model::{OperationId, State};
 
 use self::request::Restoring;
 pub use self::request::from_repository;
 use super::files;
 use crate::app::Shared;
-use crate::ops::vms::restore::{self, shown_origin, shown_restore};
+use crate::ops::vms::restore::{self, shown_origin};
 use crate::ops::{Accepted, Failure, Intent, READ_TIMEOUT, Result};
 
 pub struct Begun {
@@ -38,19 +40,31 @@ pub async fn begin(app: &Shared, intent: &Intent, reference: &str, body: &Restor
     };
     let state = &accepted.published.state;
     let Outcome::Vm(vm) = accepted.done.outcome else { return Err(Failure::unexpected(&accepted)) };
-    let begun = state.vms.get(&vm).and_then(|vm| Some((vm, shown_restore(state, vm)?)));
-    let (vm, restore) =
-        begun.ok_or_else(|| Failure::new(Code::WrongState, "this restore has already ended"))?;
-    warnings.extend(holm_api::restore::volume_warnings(&this.record, &vm.name, &restore));
+    // The restore may have ended if the request is a repeated one.
+    let place = Some(this.place());
+    let of_vm = state.operations.values().filter(|operation| operation.vm() == Some(vm));
+    let (operation, restore) = of_vm
+        .filter_map(|operation| Some((operation, operation.restore()?)))
+        .filter(|(_, restore)| restore.request.place == place)
+        .max_by_key(|(operation, _)| operation.began)
+        .ok_or_else(|| {
+            Failure::new(Code::WrongState, "this restore has ended, and its record was removed")
+                .hint("`holm vm list` shows whether the VM exists")
+        })?;
+    if let Some(vm) = state.vms.get(&vm) {
+        warnings.extend(differences(&this, state, vm, &restore::shown(state, vm, operation, restore)));
+    }
+    Ok(Begun { operation: operation.id, accepted, warnings })
+}
+
+fn differences(this: &Restoring<'_>, state: &State, vm: &Vm, restore: &Restore) -> Vec<String> {
     let cause = identity::cause_of_new_id(&this.record, &machine(state, vm), restore.created_vm);
     let has_password = state.seeds.get(&vm.id).is_some_and(|seed| seed.password_hash.is_some());
-    warnings.extend(
-        cause
-            .filter(|_| this.has_booted())
-            .map(|cause| identity::new_machine_warning(&vm.name, cause, has_password)),
-    );
-    warnings.extend(this.record.left_out.iter().map(|item| format!("the backup does not contain {item}")));
-    Ok(Begun { operation: OperationId(restore.operation), accepted, warnings })
+    let new_machine = cause
+        .filter(|_| this.has_booted())
+        .map(|cause| identity::new_machine_warning(&vm.name, cause, has_password));
+    let left_out = this.record.left_out.iter().map(|item| format!("the backup does not contain {item}"));
+    volume_warnings(&this.record, &vm.name, restore).chain(new_machine).chain(left_out).collect()
 }
 
 async fn replace_disk(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
@@ -84,7 +98,7 @@ async fn replace_disk(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
                 saved.name, vm.name, present.name
             )
         });
-    let request = this.request(identity::for_disk(record, &machine, true));
+    let request = this.request(identity::for_disk(record, &machine, true), Unattended::default());
     Ok((restore::begin(app, intent, &vm.id.to_string(), &request).await?, Vec::from_iter(warning)))
 }
 

@@ -36,6 +36,12 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackupSchedule) -> 
             .project
             .as_ref()
             .map_or_else(|| intent.project.clone(), |name| intent.project.of_record(name));
+        // A schedule keeps the id of a deleted VM, and a changed schedule may do so too.
+        let present = state.vault.schedules.get(&body.name).filter(|_| body.replace);
+        let find_vm = |name: &String| {
+            let known = present.and_then(|it| it.settings.vms.iter().find(|id| id.to_string() == *name));
+            known.map_or_else(|| find_local_vm(state, &project, name), |id| Ok(*id))
+        };
         let settings = ScheduleSettings {
             at_minutes: body
                 .at
@@ -44,7 +50,7 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackupSchedule) -> 
                 .collect::<Result<_>>()?,
             time_zone: calendar::checked_zone(body.time_zone.as_deref())?,
             project: body.project.clone(),
-            vms: body.vms.iter().map(|name| find_local_vm(state, &project, name)).collect::<Result<_>>()?,
+            vms: body.vms.iter().map(find_vm).collect::<Result<_>>()?,
             keep: body.keep.unwrap_or(KEEP),
             max_pause_s: max_pause_s(body.max_pause_s)?,
             check_bytes: body.check_bytes.unwrap_or(CHECK_BYTES),

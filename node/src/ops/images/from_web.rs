@@ -10,7 +10,7 @@ use holm_api::image_download::{ImageDownload, ImageDownloadState, StartImageDown
 use holm_api::{Code, catalog};
 use holm_model::access::AccessRole;
 use holm_model::{Reason, reply::Kind};
-use holm_store::download::{Expected, hide_password, is_address};
+use holm_store::download::{Expected, hide_secrets, is_address};
 use parking_lot::Mutex;
 
 use self::transfer::Source;
@@ -36,7 +36,7 @@ pub async fn start(app: &Shared, intent: &Intent, body: &StartImageDownload) -> 
         id: uuid::Uuid::now_v7(),
         name,
         project: project.to_owned(),
-        source: hide_password(&body.source),
+        source: hide_secrets(&body.source),
         state: ImageDownloadState::Downloading,
         done_bytes: 0,
         total_bytes: None,
@@ -44,16 +44,16 @@ pub async fn start(app: &Shared, intent: &Intent, body: &StartImageDownload) -> 
         warnings: Vec::new(),
     };
     let mut jobs = app.image_downloads.lock();
+    jobs.retain(|job| job.is_running() || !job.cancelled.is_cancelled());
     let has_same_name = |job: &Job| {
         let other = job.shown.lock();
-        (&other.project, &other.name) == (&shown.project, &shown.name)
+        (&other.project, &other.name) == (&shown.project, &shown.name) && !job.cancelled.is_cancelled()
     };
     let earlier =
         jobs.iter().find(|job| has_same_name(job) && (job.is_running() || job.key == *intent.key()));
-    let earlier = earlier.map(|job| job.shown.lock().clone());
     let existing = published.state.find_image(project, &shown.name);
     match earlier {
-        Some(earlier) if earlier.source == shown.source => return Ok(earlier),
+        Some(earlier) if earlier.source == body.source => return Ok(earlier.shown.lock().clone()),
         None if existing.is_none_or(|image| !is_held(&published.state, image)) => {}
         _ => return Err(Reason::NameTaken { kind: Kind::Image, name: shown.name }.into()),
     }
@@ -62,7 +62,7 @@ pub async fn start(app: &Shared, intent: &Intent, body: &StartImageDownload) -> 
             Code::LimitReached,
             format!("this node is already downloading {RUNNING_MAX} images"),
         )
-        .hint("wait until one has finished"));
+        .hint("wait until one has finished. A cancelled one can take a few minutes to end"));
     }
     jobs.retain(|job| !has_same_name(job));
     if let Some(oldest) =
@@ -72,6 +72,7 @@ pub async fn start(app: &Shared, intent: &Intent, body: &StartImageDownload) -> 
     }
     let job = Arc::new(Job {
         shown: Mutex::new(shown.clone()),
+        source: body.source.clone(),
         key: intent.key().clone(),
         cancelled: app.stopping.child_token(),
     });
@@ -101,9 +102,12 @@ fn resolve(caller: &Caller, body: &StartImageDownload) -> Result<(String, Source
         };
         return Ok((body.name.clone().unwrap_or(listed.image_name), source));
     }
-    if !is_address(&body.source) || body.source.len() > ADDRESS_MAX {
+    if !is_address(&body.source)
+        || body.source.len() > ADDRESS_MAX
+        || body.source.contains(char::is_whitespace)
+    {
         let message = format!(
-            "must be a name from the catalogue, or an http or https address of at most {ADDRESS_MAX} bytes"
+            "must be a name from the catalogue, or an http or https address without spaces, of at most {ADDRESS_MAX} bytes"
         );
         return Err(Failure::invalid("source", message).hint("`holm image catalog` lists the names"));
     }
@@ -119,13 +123,16 @@ fn is_visible(project: &Project, job: &Job) -> bool {
 /// The downloads of all projects that the caller has access to.
 pub fn list(app: &App, project: &Project) -> Vec<ImageDownload> {
     let jobs = app.image_downloads.lock();
-    jobs.iter().filter(|job| is_visible(project, job)).map(|job| job.shown.lock().clone()).collect()
+    jobs.iter()
+        .filter(|job| is_visible(project, job) && !job.cancelled.is_cancelled())
+        .map(|job| job.shown.lock().clone())
+        .collect()
 }
 
 /// Cancels a download, or forgets a finished one.
 pub fn delete(app: &App, caller: &Caller, project: &Project, id: &str) -> Result<()> {
     caller.require(AccessRole::Operator, "cancelling a download")?;
-    let mut jobs = app.image_downloads.lock();
+    let jobs = app.image_downloads.lock();
     let at = jobs.iter().position(|job| is_visible(project, job) && id.parse() == Ok(job.shown.lock().id));
     let at = at.ok_or_else(|| Failure::new(Code::NotFound, format!("this node has no download `{id}`")))?;
     let shown = jobs[at].shown.lock();
@@ -134,7 +141,5 @@ pub fn delete(app: &App, caller: &Caller, project: &Project, id: &str) -> Result
             .hint("wait for the image, and then delete it"));
     }
     jobs[at].cancelled.cancel();
-    drop(shown);
-    jobs.remove(at);
     Ok(())
 }

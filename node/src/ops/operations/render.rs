@@ -73,7 +73,7 @@ impl<'a> Renderer<'a> {
         }
         let idle = match operation.work {
             _ if !self.progress.covers(node) => Step::Unknown,
-            Work::Restore(ref restore) if restore.request.is_unattended => Step::WaitingForNode,
+            Work::Restore(ref restore) if restore.request.unattended.is_some() => Step::WaitingForNode,
             Work::Restore(_) => Step::WaitingForClient,
             Work::Job(_) | Work::Migration(_) | Work::Mirror(_) | Work::Backup(_) => Step::WaitingForNode,
         };
@@ -142,7 +142,7 @@ fn render_progress(operation: &Operation, progress: Progress) -> api::OperationP
         Step::HandingOver => ("handing_over", "handing the VM over"),
         Step::Reconnecting => ("reconnecting", "reconnecting to the destination"),
         Step::WaitingForRepository => {
-            ("waiting_for_repository", "waiting for other work or for the repository's time window")
+            ("waiting_for_repository", "waiting for the repository or for its time window")
         }
         Step::ReadingIndex => ("reading_index", "reading the repository's index"),
         Step::Uploading => ("uploading", "saving the data"),

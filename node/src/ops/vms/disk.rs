@@ -128,7 +128,7 @@ async fn check_unchanged(app: &App, actor: &Actor, before: &Target, digest: &str
 async fn begin_restore(app: &App, actor: &Actor, target: &Target, digest: &str) -> Result<OperationId> {
     let origin = app.raft.state().state.vms.get(&target.vm).and_then(|vm| vm.origin.as_deref().cloned());
     let request = RestoreRequest {
-        is_unattended: false,
+        unattended: None,
         source: target.vm,
         taken_at: String::new(),
         place: None,

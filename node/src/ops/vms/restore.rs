@@ -2,6 +2,7 @@
 
 use holm_api::{BeginRestore, restore as api};
 use holm_model::access::AccessRole;
+use holm_model::operation::Operation;
 use holm_model::reply::Kind;
 use holm_model::{Command, State, VmId, command, vm};
 use holm_wording::Worded;
@@ -39,7 +40,7 @@ pub async fn close(app: &App, intent: &Intent, name: &str, abandon: bool) -> Res
 /// How to continue or abandon the VM's unfinished restore.
 pub fn advice(state: &State, vm: &vm::Vm) -> Option<String> {
     let (operation, restore) =
-        state.awaited_restore(vm).filter(|(_, restore)| !restore.request.is_unattended)?;
+        state.awaited_restore(vm).filter(|(_, restore)| restore.request.unattended.is_none())?;
     let off =
         if restore.request.off { ". The VM stays off afterwards if you continue with --off" } else { "" };
     Some(operation.advice()?.worded() + off)
@@ -72,18 +73,21 @@ pub fn to_request(body: &BeginRestore) -> vm::RestoreRequest {
         },
         volumes: body.volumes.iter().map(volume).collect(),
         profile: body.profile,
-        is_unattended: body.is_unattended,
+        unattended: body.unattended,
     }
 }
 
 pub fn shown_restore(state: &State, vm: &vm::Vm) -> Option<api::Restore> {
-    let (operation, restore) = state.restore_of(vm)?;
+    state.restore_of(vm).map(|(operation, restore)| shown(state, vm, operation, restore))
+}
+
+pub fn shown(state: &State, vm: &vm::Vm, operation: &Operation, restore: &vm::Restore) -> api::Restore {
     let saved = &restore.request.volumes;
     let volumes = saved.iter().filter_map(|one| Some(state.volume_for_restore(vm, one, saved)?.name.clone()));
     let volumes: Vec<String> = volumes.collect();
     let local = state.local_volumes_of(vm).map(|(volume, _)| volume.name.clone());
     let kept_volumes = local.filter(|name| !volumes.contains(name)).collect();
-    Some(api::Restore {
+    api::Restore {
         operation: operation.id.0,
         source: restore.request.source.0,
         taken_at: holm_api::Timestamp(restore.request.taken_at.clone()),
@@ -94,7 +98,7 @@ pub fn shown_restore(state: &State, vm: &vm::Vm) -> Option<api::Restore> {
         next_step: advice(state, vm),
         volumes,
         kept_volumes,
-    })
+    }
 }
 
 pub fn shown_origin(vm: &vm::Vm) -> Option<api::Origin> {

@@ -46,7 +46,7 @@ impl Cx<'_> {
     pub(super) fn finish_job(&mut self, c: &FinishJob) -> Result<Outcome, Reason> {
         let operation = self.running_operation(c.operation, None)?;
         if let (Some(restore), JobResult::Failed { reason }) = (operation.restore(), &c.result)
-            && restore.request.is_unattended
+            && restore.request.unattended.is_some()
             && operation.node == Some(c.node)
         {
             self.abandon_restore(&operation, OperationResult::Failed { reason: limits::clip(reason) });

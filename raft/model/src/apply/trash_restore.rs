@@ -118,6 +118,9 @@ impl Cx<'_> {
         let snapshots = if keeps_identity { self.take_back_snapshots(&mut vm, item)? } else { Vec::new() };
         notes.extend(self.snapshots_left_out(item, &snapshots));
         vm.clone_of = Some(described.id);
+        if keeps_identity {
+            self.inherit_backups(&vm);
+        }
         let job = RestoreDisks { item: item.id, disks, snapshots, creates_vm: true, former: None, notes };
         self.begin_operation(&mut vm, Work::Job(Job::RestoreTrash(job)));
         let operation = vm.operation.expect("the operation has just begun");

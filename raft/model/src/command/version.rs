@@ -21,7 +21,7 @@ impl Command {
             Self::EjectIso(_) | Self::ChangeShutdown(_) => 7,
             Self::CreateVm(vm) if vm.guest.needs_version_7() => 7,
             Self::CreateVms(vms) if vms.items.iter().any(|vm| vm.guest.needs_version_7()) => 7,
-            Self::BeginRestore(restore) if restore.request.is_unattended => 7,
+            Self::BeginRestore(restore) if restore.request.unattended.is_some() => 7,
             Self::ReportCell(report) if report.summary.as_ref().is_some_and(|it| it.backups.is_some()) => 7,
             Self::AdoptOrphan(_) | Self::DeleteOrphan(_) | Self::AcceptStorage(_) => 7,
             Self::SetClusterPolicy(policy) if policy.trash_ms.is_some() => 7,

@@ -161,7 +161,7 @@ impl Cluster {
 
 fn request() -> RestoreRequest {
     RestoreRequest {
-        is_unattended: false,
+        unattended: None,
         source: SOURCE,
         taken_at: "2027-01-31T02:00:00.000Z".into(),
         place: Some("/mnt/my nas/till".into()),
@@ -401,7 +401,7 @@ fn existing_vm_needs_a_volume_with_the_serial_number_or_the_name_and_enough_spac
 #[test]
 fn only_an_unattended_restore_fails_by_the_report_of_its_node() {
     for is_unattended in [false, true] {
-        let request = RestoreRequest { is_unattended, ..request() };
+        let request = RestoreRequest { unattended: is_unattended.then(Default::default), ..request() };
         let begin = Command::BeginRestore(BeginRestore { vm: VM, request: request.clone(), expected: None });
         assert_eq!(begin.needs_version(), if is_unattended { 7 } else { 6 });
         let mut cluster = Cluster::with_vm(Some(request));

@@ -12,7 +12,7 @@ fn request() -> RestoreRequest {
     let (source, taken_at) = (VmId(uuid(70)), "2027-01-31T02:00:00.125Z".to_owned());
     let predecessor = Predecessor { vm: source, cluster: "shop".into(), taken_at: Some(taken_at.clone()) };
     RestoreRequest {
-        is_unattended: false,
+        unattended: None,
         source,
         taken_at,
         place: Some("/mnt/nas/till".into()),
@@ -75,7 +75,9 @@ fn restore_with_volumes_is_read_and_written_unchanged() {
 
 #[test]
 fn unattended_restore_needs_version_7_and_is_written_unchanged() {
-    let entry = entry(create(RestoreRequest { is_unattended: true, ..request() }));
+    let snapshot_schedule = Some(NewSchedule { every_s: 3600, keep: 3, max_pause_s: 60 });
+    let unattended = Some(holm_model::vm::Unattended { protects: true, snapshot_schedule });
+    let entry = entry(create(RestoreRequest { unattended, ..request() }));
     assert_eq!(entry.proposal.command.needs_version(), 7);
     let committed = committed("entry-CreateVm-restore-unattended.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));

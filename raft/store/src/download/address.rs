@@ -6,6 +6,19 @@ pub fn is_address(typed: &str) -> bool {
     scheme.is_some_and(|scheme| scheme == "http" || scheme == "https")
 }
 
+/// Removes the login and the query of every address in `text`, because either can be a token. For texts that other users read.
+pub fn hide_secrets(text: &str) -> String {
+    let hidden = |word: &str| {
+        let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
+        let address = rest.trim_end_matches(|end: char| end.is_whitespace() || ":,.`)".contains(end));
+        let (before, query) = address.split_at(address.find(['?', '#']).unwrap_or(address.len()));
+        // An `@` after a `?` ends either a login or a part of the query.
+        let shown = if query.contains('@') { "***" } else { before.rsplit('@').next().unwrap_or_default() };
+        format!("{scheme}://{shown}{}", &rest[address.len()..])
+    };
+    text.split_inclusive(char::is_whitespace).map(hidden).collect()
+}
+
 /// Replaces the password in `address`, which may be malformed or lack its scheme.
 pub fn hide_password(address: &str) -> String {
     let start = address.find("://").map_or(0, |at| at + 3);
@@ -35,6 +48,21 @@ fn is_host(host: &str, path: &str, follows_login: bool) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn logins_and_queries_are_hidden_from_other_users() {
+        for (text, shown) in [
+            (
+                "cannot download http://token@host/a.img?sig=secret: 403",
+                "cannot download http://host/a.img: 403",
+            ),
+            ("https://anna:se?cret@host/a.img", "https://***"),
+            ("https://host/a.img?user=a@b&sig=secret", "https://***"),
+            ("debian:13", "debian:13"),
+        ] {
+            assert_eq!(hide_secrets(text), shown);
+        }
+    }
 
     #[test]
     fn passwords_are_hidden_even_in_malformed_addresses() {

@@ -63,7 +63,7 @@ pub fn request(typed: &Restore, source: &Source, entry: &Entry, origin: Origin) 
         origin,
         volumes: volumes::request(&entry.kept),
         profile: Some(entry.kept.backup.profile.unwrap_or_default()),
-        is_unattended: false,
+        unattended: None,
     }
 }
 

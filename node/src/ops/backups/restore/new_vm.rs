@@ -6,10 +6,12 @@ use holm_api::settings::{Difference, Settings};
 use holm_api::{BackupImage, Code, CreateImageQuery, CreateVm};
 use holm_model::VmId;
 use holm_model::reply::Outcome;
+use holm_model::vm::Unattended;
 
 use super::request::Restoring;
 use crate::ops::backups::files;
 use crate::ops::images::import::{self, NewImage, is_held};
+use crate::ops::snapshots::schedule_settings;
 use crate::ops::vms::create;
 use crate::ops::{Accepted, Failure, Intent, Result, checked_name};
 
@@ -27,7 +29,7 @@ pub async fn create(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
     let created = loop {
         let origin = identity::for_new_vm(record, this.has_booted(), &fitting.body, cluster, fitting.is_copy);
         fitting.body.user_data.take_if(|_| origin.skips_user_data);
-        fitting.body.restore = Some(this.request(origin));
+        fitting.body.restore = Some(this.request(origin, later_settings(this, fitting.is_copy)));
         let failure = match create::create(app, &intent, &fitting.body).await {
             Ok(created) => break created,
             Err(failure) => failure,
@@ -41,6 +43,9 @@ pub async fn create(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
         intent = intent.next_try();
     };
     warnings.extend(created.warnings);
+    if record.protected && !later_settings(this, fitting.is_copy).protects {
+        warnings.push(format!("VM {name} is a copy, so it is not protected against deletion"));
+    }
     if let Some(flavor) = state.find_flavor(&fitting.body.flavor) {
         let differences = Settings::of_backup(record)
             .differences(&Settings::default().with_extra_specs(&flavor.extra_specs));
@@ -50,6 +55,14 @@ pub async fn create(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
         }));
     }
     Ok((created.accepted, warnings))
+}
+
+fn later_settings(this: &Restoring<'_>, is_copy: bool) -> Unattended {
+    Unattended {
+        // A copy with another name is as unprotected as a clone.
+        protects: this.record.protected && (!is_copy || this.name() == this.record.vm.name),
+        snapshot_schedule: this.record.snapshot_schedule.map(schedule_settings),
+    }
 }
 
 /// The request of the backup, with the images and the node of this cluster.

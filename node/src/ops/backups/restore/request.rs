@@ -4,6 +4,7 @@ use holm_api::backups::{PLACE_PREFIX, RestoreBackup};
 use holm_api::{BeginRestore, Origin, RestoreVolume, VmBackup};
 use holm_model::State;
 use holm_model::backup::Backup;
+use holm_model::vm::Unattended;
 
 use crate::app::Shared;
 use crate::ops::Intent;
@@ -28,13 +29,17 @@ impl Restoring<'_> {
         self.record.disk_bytes.is_some() || self.record.was_on
     }
 
-    pub fn request(&self, origin: Origin) -> BeginRestore {
+    pub fn place(&self) -> String {
         let repository = self.state.vault.repositories.get(&self.backup.repository).map_or("", |it| &it.name);
+        format!("{PLACE_PREFIX}{repository}:{}", self.backup.id)
+    }
+
+    pub fn request(&self, origin: Origin, settings: Unattended) -> BeginRestore {
         BeginRestore {
-            place: Some(format!("{PLACE_PREFIX}{repository}:{}", self.backup.id)),
+            place: Some(self.place()),
             off: self.body.off || !self.record.was_on,
             origin,
-            is_unattended: true,
+            unattended: Some(settings),
             ..from_repository(&self.backup, &self.record)
         }
     }
@@ -60,6 +65,6 @@ pub fn from_repository(backup: &Backup, record: &VmBackup) -> BeginRestore {
         origin: Origin::default(),
         volumes: record.volumes.iter().map(volume).collect(),
         profile: Some(record.profile.unwrap_or_default()),
-        is_unattended: false,
+        unattended: None,
     }
 }

@@ -42,7 +42,8 @@ pub async fn run(app: Shared, intent: Intent, source: Source, job: Arc<Job>) {
     match imported {
         Ok(warnings) => (shown.state, shown.warnings) = (ImageDownloadState::Succeeded, warnings),
         Err(failure) => {
-            (shown.state, shown.failure) = (ImageDownloadState::Failed, Some(failure.with_hint()))
+            (shown.state, shown.failure) =
+                (ImageDownloadState::Failed, Some(download::hide_secrets(&failure.with_hint())))
         }
     }
 }

@@ -30,7 +30,7 @@ pub enum Step {
     /// A cold migration has lost its connection, and will resume.
     Reconnecting,
     ComparingCopies,
-    /// The repository is busy, or its time window is closed.
+    /// The repository is busy or does not respond, or its time window is closed.
     WaitingForRepository,
     ReadingIndex,
     Uploading,

@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{GuestProfile, Power, Vm, WantPower};
+use crate::records::disk_snapshot::ScheduleSettings;
 use crate::values::defaults::is_default;
 use crate::values::id::{OperationId, VmId};
 
@@ -61,9 +62,16 @@ pub struct RestoreRequest {
     /// The hardware profile of a VM that the restore creates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<GuestProfile>,
-    /// Whether the VM's node completes the restore from the repository in `place`, without a client. From cluster version 7.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub is_unattended: bool,
+    /// Present if the VM's node completes the restore from the repository in `place`, without a client. From cluster version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unattended: Option<Unattended>,
+}
+
+/// The settings that the node gives a new VM after its disks, because an unfinished restore must be able to delete the VM.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unattended {
+    pub protects: bool,
+    pub snapshot_schedule: Option<ScheduleSettings>,
 }
 
 /// A local volume in a backup.
