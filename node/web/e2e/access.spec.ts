@@ -1,6 +1,17 @@
 import { createServer } from 'node:net';
 import type { Cluster } from './fixtures/cluster';
-import { button, expectAccessible, expectLoaded, field, link, pageHead, row, signIn, submit } from './fixtures/page';
+import {
+  button,
+  expectAccessible,
+  expectLoaded,
+  field,
+  goTo,
+  link,
+  pageHead,
+  row,
+  signIn,
+  submit,
+} from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 // The nodes' certificates come from the cluster's own authority.
@@ -40,28 +51,28 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await link(page, 'Disks').click();
   await expect(page.getByText('No second copy')).toBeVisible();
   await expect(link(page, 'Add second copy')).toHaveCount(0);
-  await link(page, 'Overview').click();
+  await goTo(page, 'Overview');
   await expect(page.getByRole('region', { name: 'Nodes' })).toBeVisible();
   await expect(page.getByRole('region', { name: 'Health' })).toContainText('connections are encrypted');
   await expect(link(page, 'Create VM')).toHaveCount(0);
-  await link(page, 'Alerts').click();
+  await goTo(page, 'Alerts');
   await expect(page.getByText('ask an administrator to add a webhook')).toBeVisible();
   await expect(page.getByRole('main').getByRole('link')).toHaveCount(0);
   await cluster.sh('holm image queue next');
-  await link(page, 'Images').click();
+  await goTo(page, 'Images');
   await expect(row(page, 'next')).toBeVisible();
   await expect(row(page, 'debian')).toBeVisible();
   await expect(page.getByRole('main').getByRole('link')).toHaveCount(0);
   await cluster.sh('holm vm create old --image debian --memory 1G --disk 1G && holm vm delete old');
-  await link(page, 'Trash').click();
+  await goTo(page, 'Trash');
   await expect(row(page, 'old')).toBeVisible();
   await expect(page.getByRole('region', { name: 'Policy' })).toContainText('1 day');
   await expect(page.getByRole('main').getByRole('link')).toHaveText(['n1']);
-  await link(page, 'Access').click();
+  await goTo(page, 'Access');
   await expect(page.getByText('No SSH keys')).toBeVisible();
   await expectLoaded(page);
   await expect(page.getByRole('region', { name: 'OpenStack API' })).toHaveCount(0);
-  await link(page, 'Overview').click();
+  await goTo(page, 'Overview');
 
   await cluster.sh('holm access token delete ruth');
   await expect(page.getByText('You are signed out')).toBeVisible();
@@ -93,7 +104,7 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
   await link(page, 'Delete').click();
   await expect(page.getByRole('dialog')).toContainText('If the trash is on');
   await submit(page, 'Delete vm-1');
-  await link(page, 'Trash').click();
+  await goTo(page, 'Trash');
   await expect(row(page, 'vm-1')).toContainText('shop');
   await expect(row(page, 'old')).toHaveCount(0);
   await expect(page.getByRole('region', { name: 'Policy' })).toHaveCount(0);
@@ -110,7 +121,7 @@ test('each role is offered only its own actions', async ({ page, newCluster }) =
 test('an administrator follows a link, gives access and adds a node', async ({ page, newCluster }) => {
   const cluster = await closedCluster(await newCluster(1));
   await page.goto(await cluster.sh('holm ui --link'));
-  await link(page, 'Access').click();
+  await goTo(page, 'Access');
   expect(page.url()).not.toContain('link=');
 
   await link(page, 'Create token').click();
@@ -129,7 +140,7 @@ test('an administrator follows a link, gives access and adds a node', async ({ p
   await submit(page, 'Delete token');
   await expect(link(page, 'Delete olga')).toHaveCount(0);
 
-  await link(page, 'Nodes').click();
+  await goTo(page, 'Nodes');
   await link(page, 'Add node').click();
   await button(page, 'Create join token').click();
   const join = await page.getByRole('figure', { name: 'Command for the new machine' }).getByRole('code').innerText();

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { button, command, expectAccessible, field, link, recordNotices, row, submit } from './fixtures/page';
+import { button, command, expectAccessible, field, goTo, link, recordNotices, row, submit } from './fixtures/page';
 import { test as base, expect } from './fixtures/test';
 
 const DESCRIPTION = '<img src=x onerror="throw new Error(1)">';
@@ -34,7 +34,7 @@ test('a webhook is added, tested, alerted and deleted', async ({ page, newCluste
   const cluster = await newCluster(1);
   await cluster.createVms({ name: 'till', description: DESCRIPTION });
   await page.goto(await cluster.proxy());
-  await link(page, 'Alerts').click();
+  await goTo(page, 'Alerts');
   await expect(page.getByText('Alerts are off')).toBeVisible();
   const noticeTexts = await recordNotices(page);
 
@@ -92,4 +92,17 @@ test('a webhook is added, tested, alerted and deleted', async ({ page, newCluste
   await expect(page.getByText('Alerts are off')).toBeVisible();
   await link(page.getByRole('main'), 'till').click();
   await expect(page.getByText('Last backup').locator('..').locator('time')).toBeVisible();
+});
+
+test('a failover that recreated a disk stays visible as a loss', async ({ page, newCluster, receiver }) => {
+  const cluster = await newCluster(3);
+  await cluster.createVms({ name: 'cache', availability: 'failover', disk_loss: 'recreate' });
+  await cluster.sh(`holm alert target create ops --webhook ${receiver.origin}
+    holm alert policy set --group 0s --disk-percent 100`);
+  const { node } = await cluster.vm('cache');
+  await page.goto(cluster.url('alerts', node === 'n1' ? 'n2' : 'n1'));
+  await cluster.kill(node ?? '');
+  const resolved = page.getByRole('region', { name: 'Recently resolved' });
+  await expect(resolved).toContainText(/cache.*runs again.*disk is recreated from its image/, { timeout: 180_000 });
+  await expectAccessible(page);
 });

@@ -10,6 +10,7 @@ import {
   expectAccessible,
   expectLoaded,
   field,
+  goTo,
   link,
   MARKUP,
   notices,
@@ -51,6 +52,10 @@ test('a VM is backed up on a schedule, deleted and restored, also at another sit
   await field(page, 'Directory').fill(share);
   await expectAccessible(page);
   await button(page, 'Add repository').click();
+  const questions: string[] = [];
+  page.once('dialog', (dialog) => questions.push(dialog.message()) && dialog.dismiss());
+  await button(page, 'Done').click();
+  expect(questions).toEqual([expect.stringContaining('You have not saved or printed the passphrase')]);
   const sheet = await downloaded(page, () => button(page, 'Save as a file').click());
   const passphrase = /Passphrase: ([\w-]{35})\n/.exec(sheet)?.[1] ?? '';
   await expectAccessible(page);
@@ -83,10 +88,19 @@ test('a VM is backed up on a schedule, deleted and restored, also at another sit
   await submit(page, 'Start drill');
   await expect.poll(shownNotices).toContain('started it without a network');
 
+  await cluster.sh('holm vm delete till');
+  await goTo(page, 'Trash');
+  await link(page, 'Restore till').click();
+  await submit(page, 'Restore');
+  await goTo(page, 'Backups');
+  await expect(row(page, 'till')).toContainText(/(now|ago)daily/);
+  await link(page, 'till').click();
+  await expect(pageHead(page)).toContainText('active');
+
   await chooseAction(page, 'Delete');
   await field(page, 'Skip the trash').check();
   await submit(page, 'Delete till');
-  await link(page, 'Backups').click();
+  await goTo(page, 'Backups');
   await expect(row(page, 'till')).toContainText('deleted');
   await link(page, 'Show backups of till').click();
   await page.getByRole('link', { name: /^Restore the backup of/ }).click();
@@ -139,15 +153,21 @@ test("a project's operator backs up and restores, and a reader only looks", asyn
   await expect(command(page)).toHaveText(
     /^holm vm stop till --project shop\sholm backup restore nas:\w+ --name till --replace-disk --project shop$/,
   );
+  await cluster.sh('holm vm set till --protect --project shop');
+  await button(page, 'Replace disks').click();
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('protected');
+  expect(JSON.parse(await cluster.sh('holm vm show till --project shop -o json')).power).toBe('on');
+  await cluster.sh('holm vm set till --unprotect --project shop');
   await submit(page, 'Replace disks');
   await expect(pageHead(page)).toContainText('active');
-  await link(page, 'Trash').click();
+  await goTo(page, 'Trash');
   await expect(row(page, 'till')).toContainText('Replaced by a restore');
-  await link(page, 'Projects').click();
+  await goTo(page, 'Projects');
   await expect(page.getByRole('row')).toHaveText([/Name/, /^shop1 of 5/]);
   await page.goto(cluster.url('vms?do=create'));
   await expect(field(page, 'Image')).toContainText('Debian 13');
   await expect(field(page, 'Image')).not.toContainText('URL');
+  await expect(field(page, 'Network')).not.toContainText('LAN');
   const secret = await page.evaluate(() => localStorage.getItem('holm.session') ?? '');
   const data = { source: cluster.url(), name: 'own' };
   const refused = await page.request.post(new URL('/v1/image-downloads', cluster.url()).href, {

@@ -6,6 +6,7 @@ import {
   expectAccessible,
   expectLoaded,
   field,
+  goTo,
   link,
   notices,
   row,
@@ -117,10 +118,10 @@ test('both themes are accessible, and the choice is kept', async ({ page, cluste
   await page.reload();
   await expect(page.locator('body')).toHaveCSS('background-color', 'rgb(11, 16, 18)');
   await expectAccessible(page);
-  await link(page, 'Cells').click();
+  await goTo(page, 'Cells');
   await expect(page.getByText('No cells')).toBeVisible();
   await expectAccessible(page);
-  await link(page, 'VMs').click();
+  await goTo(page, 'VMs');
   await page.getByLabel('Select web').check();
   await expectAccessible(page);
   await link(page, 'huge').click();
@@ -148,7 +149,7 @@ test('pages fit on a phone', async ({ page, cluster }) => {
     'VMs',
   ]) {
     await button(page, 'Menu').click();
-    await link(page.getByRole('navigation', { name: 'Main' }), section).click();
+    await goTo(page, section);
     await expect(page.getByRole('heading', { level: 1 })).toHaveText(section);
     await expectLoaded(page);
     expect(await overflow(), section).toBe(0);

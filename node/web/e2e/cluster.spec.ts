@@ -4,6 +4,7 @@ import {
   command,
   expectAccessible,
   field,
+  goTo,
   link,
   MARKUP,
   pageHead,
@@ -28,7 +29,7 @@ test('a node is emptied for maintenance, and returns', async ({ page, cluster })
   await expect(page.getByRole('region', { name: 'Details' })).toContainText(MARKUP);
   await link(page, 'End maintenance').click();
   await submit(page, 'End maintenance');
-  await expect(link(page, 'Cordon')).toBeVisible();
+  await expect(link(page, 'Start maintenance')).toBeVisible();
 });
 
 test('a dead node is reported, evacuated and removed from another node', async ({ page, newCluster }) => {
@@ -44,7 +45,7 @@ test('a dead node is reported, evacuated and removed from another node', async (
   await expect(findings.nth(1)).toContainText('UNREACHABLE');
   await expect(findings.first()).toContainText('n3 does not respond');
 
-  await link(page, 'What if').click();
+  await goTo(page, 'What if');
   await expect(page.getByRole('radiogroup', { name: 'n3' }).getByLabel('Is down')).toBeChecked();
   await expectAccessible(page);
 
@@ -105,7 +106,7 @@ test('a project gets a quota, which a flavor then exceeds', async ({ page, clust
   await expect(row(page, 'large')).toContainText('8 GiB');
   await expectAccessible(page);
 
-  await link(page, 'Projects').click();
+  await goTo(page, 'Projects');
   await link(page, 'Create project').click();
   await field(page, 'Name').fill('lab');
   await field(page, 'Description').fill(MARKUP);
@@ -130,4 +131,37 @@ test('a project gets a quota, which a flavor then exceeds', async ({ page, clust
   await link(page, 'Delete lab').click();
   await submit(page, 'Delete project');
   await expect(row(page, 'lab')).toHaveCount(0);
+});
+
+// A development cluster never reboots its host, so this test supplies the responses of that one route.
+test('a rolling reboot shows its plan and its steps, and is cancelled', async ({ page, cluster }) => {
+  const nodes = [
+    { name: 'n2', vms: 0, done: true },
+    { name: 'n3', vms: 2, done: false, step: 'draining' },
+  ];
+  const running = { id: 1, actor: 'admin', state: 'running', message: MARKUP, nodes, dry_run: false };
+  let reboot: object | undefined;
+  const writes: string[] = [];
+  await page.route(/\/v1\/cluster\/reboot\b/, async (route) => {
+    const request = route.request();
+    if (request.url().includes('dry_run=true')) return route.fulfill({ json: { ...running, dry_run: true } });
+    if (request.method() === 'GET') return reboot ? route.fulfill({ json: reboot }) : route.continue();
+    writes.push(`${request.method()} ${request.postData() ?? ''}`);
+    reboot = request.method() === 'POST' ? running : { ...running, state: 'cancelled' };
+    await route.fulfill({ json: reboot });
+  });
+  await page.goto(cluster.url('nodes?do=reboot'));
+  await expect(page.getByRole('dialog').getByRole('row')).toHaveText([/Node/, 'n20', 'n32']);
+  await field(page, 'Move the VMs back afterwards').check();
+  await submit(page, 'Reboot all nodes');
+  // A real reboot causes an event.
+  await page.reload();
+  const status = page.getByRole('region', { name: 'Rolling reboot' });
+  await expect(status).toContainText(MARKUP);
+  await expect(row(page, 'n3')).toContainText('draining');
+  await expectAccessible(page);
+  await link(status, 'Cancel reboot').click();
+  await submit(page, 'Cancel reboot');
+  await expect(link(status, 'Resume reboot')).toBeVisible();
+  expect(writes).toEqual(['POST {"return_vms":true}', 'DELETE ']);
 });

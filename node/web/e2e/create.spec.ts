@@ -2,9 +2,20 @@ import { createHash } from 'node:crypto';
 import { compareSync } from 'bcryptjs';
 import type { Image, Network } from '../src/api/types';
 import { diskImage } from './fixtures/cluster';
-import { button, chooseAction, command, expectAccessible, field, link, pageHead, row, submit } from './fixtures/page';
+import {
+  button,
+  chooseAction,
+  command,
+  expectAccessible,
+  field,
+  goTo,
+  link,
+  pageHead,
+  row,
+  submit,
+} from './fixtures/page';
 import { expect, test } from './fixtures/test';
-import { withWebServer } from './fixtures/web-server';
+import { SLOW_PATH, withWebServer } from './fixtures/web-server';
 
 const PASSWORD = 'correct "horse" ö';
 
@@ -106,7 +117,7 @@ test('the node downloads images from the catalogue and from a URL, and verifies 
   const files = {
     ...published('trixie', 'debian-13-genericcloud-amd64.qcow2', disk),
     ...published('bookworm', 'debian-12-genericcloud-amd64.qcow2', diskImage(3)),
-    '/own/till.img': diskImage(4),
+    '/own/till.img?signature=secret': diskImage(4),
   };
   await withWebServer(files, async (server) => {
     const cluster = await newCluster(1, { HOLM_IMAGE_MIRROR: server, no_proxy: '*' });
@@ -118,7 +129,7 @@ test('the node downloads images from the catalogue and from a URL, and verifies 
     await submit(page, 'Create VM');
     await expect(page.getByRole('region', { name: 'Machine' })).toContainText('debian-13');
 
-    await link(page, 'Images').click();
+    await goTo(page, 'Images');
     await link(page, 'Dismiss debian-12').click();
     await submit(page, 'Dismiss download');
     for (const [file, result] of [
@@ -127,17 +138,27 @@ test('the node downloads images from the catalogue and from a URL, and verifies 
     ] as const) {
       await link(page, 'Download image').click();
       await field(page, 'Source').selectOption('url');
-      await field(page, 'URL').fill(`${server.replace('//', '//anna:secret@')}/own/${file}.img`);
+      await field(page, 'URL').fill(`${server.replace('//', '//anna:secret@')}/own/${file}.img?signature=secret`);
       await expect(command(page)).toHaveText(`holm image import URL --name ${file}`);
       await submit(page, 'Download image');
       await expect(page.getByRole('row').filter({ hasText: result })).toContainText(file);
     }
-    await expect(page.getByRole('main')).not.toContainText('secret');
+    expect(JSON.stringify(await cluster.items('/v1/image-downloads'))).not.toMatch(/anna|secret/);
     await expectAccessible(page);
     expect((await cluster.items<Image>('/v1/images')).map(({ name }) => name).sort()).toEqual([
       'debian',
       'debian-13',
       'till',
     ]);
+
+    // A cancelled download counts until its connection has closed.
+    const start = (name: string): Promise<{ id: string }> =>
+      cluster.api('POST', '/v1/image-downloads', { name, source: `${server}${SLOW_PATH}` });
+    for (const name of ['a', 'b', 'c', 'd']) await start(name);
+    await page.reload();
+    await link(page, 'Cancel a').click();
+    await submit(page, 'Cancel download');
+    await expect(link(page, 'Cancel a')).toHaveCount(0);
+    await expect(start('e')).rejects.toThrow('already downloading 4 images');
   });
 });

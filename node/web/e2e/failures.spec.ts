@@ -1,4 +1,4 @@
-import { button, expectAccessible, field, link, pageHead, row } from './fixtures/page';
+import { button, expectAccessible, field, goTo, link, pageHead, row } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 test('a VM is created once although the leader dies during the request', async ({ page, cluster }) => {
@@ -23,7 +23,7 @@ test('a VM is created once although the leader dies during the request', async (
   await expect(pageHead(page)).toContainText(/survivor.*active/);
   expect(requests).toBeGreaterThan(1);
   expect(await cluster.items('/v1/vms')).toHaveLength(1);
-  await link(page, 'Overview').click();
+  await goTo(page, 'Overview');
   await expect(page.getByRole('region', { name: 'Health' })).toContainText(`${leader} does not respond at`);
   await expect(page.getByText('Live', { exact: true })).toBeVisible();
 });
@@ -39,11 +39,11 @@ test('data is marked as stale without a quorum, and recovers', async ({ page, cl
 
   await page.reload();
   await expect(banner).toBeVisible();
-  await link(page, 'Overview').click();
+  await goTo(page, 'Overview');
   await expect(page.getByRole('region', { name: 'Health' })).toContainText(
     '1 of 3 voters respond, but a quorum needs 2',
   );
-  await link(page.getByRole('navigation', { name: 'Main' }), 'VMs').click();
+  await goTo(page, 'VMs');
   await link(page, 'web').click();
   await link(page, 'Console').click();
   await expect(page.locator('.xterm-rows')).toContainText('Holm simulated guest web');

@@ -4,6 +4,7 @@ import {
   command,
   expectAccessible,
   field,
+  goTo,
   link,
   pageHead,
   row,
@@ -29,7 +30,7 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision',
   await page.goto(proxy.replace(/#.*/, ''));
   await expect(page.getByText('Open the link that holm ui printed')).toBeVisible();
   await page.goto(proxy);
-  await link(page, 'Cells').click();
+  await goTo(page, 'Cells');
   await link(page, 'Add cell').click();
   await button(page, 'Create token').click();
   const token = await page.getByRole('figure', { name: 'Token' }).getByRole('code').innerText();
@@ -37,7 +38,7 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision',
 
   const site = await page.context().newPage();
   await site.goto(await cell.proxy());
-  await link(site, 'Cells').click();
+  await goTo(site, 'Cells');
   await link(site, 'Join a top').click();
   await field(site, 'Token').fill(token);
   await field(site, 'Name of this cell').fill('harbour');
@@ -76,7 +77,7 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision',
   await expect(pageHead(page)).toContainText('done');
   await expectAccessible(page);
 
-  await link(page.getByRole('navigation', { name: 'Main' }), 'Cells').click();
+  await goTo(page, 'Cells');
   await expect(row(page, 'harbour')).toContainText('shop: rollout 1');
   await expectAccessible(page);
   await screenshot(page, 'cells');
@@ -85,7 +86,7 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision',
   await submit(page, 'Undo rollout');
   await expect(pageHead(page)).toContainText('undone');
 
-  await link(page, 'VMs').click();
+  await goTo(page, 'VMs');
   await expect(row(page, 'till')).toContainText('harbour/n1');
   await expect(row(page, 'cashier')).toHaveCount(0);
   await link(page, 'till').click();

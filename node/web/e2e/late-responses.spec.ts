@@ -1,7 +1,7 @@
 // A user can close a form before its response arrives. The response must then not navigate.
 
 import type { Page } from '@playwright/test';
-import { button, link, recordNotices } from './fixtures/page';
+import { button, goTo, link, recordNotices } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 /** Submits the open form, closes it, and opens the upload form. Only then does the request reach the daemon. */
@@ -17,7 +17,7 @@ async function submitAndLeave(page: Page, label: string, notice: string): Promis
   });
   await button(page.getByRole('dialog'), label).click();
   await page.keyboard.press('Escape');
-  await link(page, 'Images').click();
+  await goTo(page, 'Images');
   await link(page, 'Upload image').click();
   release();
   await expect.poll(shownNotices).toContain(notice);

@@ -1,5 +1,16 @@
 import type { Cluster } from './fixtures/cluster';
-import { button, command, expectAccessible, field, link, pageHead, row, screenshot, submit } from './fixtures/page';
+import {
+  button,
+  chooseFromMenu,
+  command,
+  expectAccessible,
+  field,
+  link,
+  pageHead,
+  row,
+  screenshot,
+  submit,
+} from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 /** Creates pinned VMs and a failover VM on n1, without tying them to it. */
@@ -58,7 +69,7 @@ test('a drain states its cost first, and empties the node', async ({ page, clust
   await expect(page.getByRole('figure', { name: 'Memory' }).locator('canvas')).toBeVisible();
   await expectAccessible(page);
 
-  await link(page, 'Drain').click();
+  await chooseFromMenu(pageHead(page), 'Drain');
   await field(page, 'Method').selectOption('stop');
   await expect(button(page, 'Drain and discard 1 root disk')).toBeEnabled();
   await expect(page.getByRole('listitem', { name: 'Not running' })).toContainText('database');

@@ -1,4 +1,4 @@
-import { command, expectAccessible, link, row, submit } from './fixtures/page';
+import { command, expectAccessible, goTo, link, row, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 // The nodes' certificates come from the cluster's own authority.
@@ -9,7 +9,7 @@ test('an administrator turns the OpenStack API on and off', async ({ page, newCl
   await cluster.close();
   // The address of `holm ui` must not become the auth URL.
   await page.goto(await cluster.proxy());
-  await link(page, 'Access').click();
+  await goTo(page, 'Access');
   const section = page.getByRole('region', { name: 'OpenStack API' });
   await link(section, 'Turn on').click();
   await expect(command(page)).toHaveText('holm openstack enable');

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { diskImage } from './fixtures/cluster';
-import { button, command, expectAccessible, field, link, pageHead, row, submit } from './fixtures/page';
+import { button, command, expectAccessible, field, goTo, link, pageHead, row, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 test('an upload shows progress and survives a broken connection', async ({ page, cluster }) => {
@@ -41,7 +41,7 @@ test('a volume is created, attached, detached and deleted', async ({ page, clust
 
   await page.goto(cluster.url('vms/db/disks?do=attach'));
   await submit(page, 'Attach volume');
-  await link(page, 'Volumes').click();
+  await goTo(page, 'Volumes');
   await expect(row(page, 'data')).toContainText('in-use');
   await expectAccessible(page);
   await link(row(page, 'data'), 'db').click();
@@ -49,7 +49,7 @@ test('a volume is created, attached, detached and deleted', async ({ page, clust
   await link(page, 'Detach data').click();
   await submit(page, 'Detach volume');
 
-  await link(page, 'Volumes').click();
+  await goTo(page, 'Volumes');
   await link(page, 'Delete data').click();
   await expect(page.getByRole('dialog')).toContainText('This deletes this volume of 1 GiB. The trash keeps the data');
   await submit(page, 'Delete volume');
@@ -67,6 +67,8 @@ test('a network is created and deleted by keyboard', async ({ page, cluster }) =
   await page.keyboard.press('Enter');
   await expect(field(page, 'Name')).toBeFocused();
   await page.keyboard.type('tills');
+  await page.keyboard.press('Tab');
+  await expect(field(page, 'Kind')).toBeFocused();
   await page.keyboard.press('Tab');
   await page.keyboard.type('10.90.0.0/24');
   await page.keyboard.press('Enter');

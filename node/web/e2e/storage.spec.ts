@@ -5,7 +5,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Snapshot } from '../src/api/types';
 import { diskImage } from './fixtures/cluster';
-import { command, expectAccessible, field, link, row, submit } from './fixtures/page';
+import { command, expectAccessible, field, goTo, link, row, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 test('orphans are adopted or moved to the trash', async ({ page, newCluster }) => {
@@ -27,9 +27,9 @@ test('orphans are adopted or moved to the trash', async ({ page, newCluster }) =
   await submit(page, 'Delete orphan');
   await expect(page.getByRole('region', { name: 'Orphans' })).toHaveCount(0);
 
-  await link(page, 'Volumes').click();
+  await goTo(page, 'Volumes');
   await expect(row(page, 'found')).toContainText('available');
-  await link(page, 'Trash').click();
+  await goTo(page, 'Trash');
   await expect(page.getByRole('table')).toContainText('Deleted as an orphan');
 });
 

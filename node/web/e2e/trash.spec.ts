@@ -6,6 +6,7 @@ import {
   command,
   expectAccessible,
   field,
+  goTo,
   link,
   notices,
   recordNotices,
@@ -30,7 +31,7 @@ test('a deleted VM returns from the trash', async ({ page, cluster }) => {
   await deleteVm(page, 'web');
   expect(await shownNotices()).toContain('Deleting web. The trash keeps the data for up to 1 day.');
 
-  await link(page, 'Trash').click();
+  await goTo(page, 'Trash');
   await cluster.sh('holm volume delete data --delete-data');
   await expect(link(page, 'Restore data')).toBeVisible();
   await expectAccessible(page);
@@ -46,7 +47,7 @@ test('a deleted VM returns from the trash', async ({ page, cluster }) => {
 
   await link(page, 'Restore data').click();
   await submit(page, 'Restore');
-  await link(page, 'Volumes').click();
+  await goTo(page, 'Volumes');
   await expect(row(page, 'data')).toContainText('available');
   await link(page, 'Delete data').click();
   await field(page, 'Skip the trash').check();
@@ -54,6 +55,18 @@ test('a deleted VM returns from the trash', async ({ page, cluster }) => {
   await submit(page, 'Delete volume');
   await expect(page.getByText('No volumes yet')).toBeVisible();
   expect(await cluster.items('/v1/trash')).toEqual([]);
+});
+
+test('a copy that a migration has left is marked as older', async ({ page, cluster }) => {
+  await cluster.createVms({ name: 'web', node: 'n1' });
+  await cluster.sh('holm vm set web --any-node && holm vm migrate web --node n2 && holm vm delete web');
+  await page.goto(cluster.url('trash'));
+  await expect(link(page, 'Restore web')).toHaveCount(2);
+  await link(row(page, 'older copy'), 'Restore web').click();
+  await expect(page.getByRole('dialog')).toContainText('The VM returns on n1');
+  await link(page, 'Restore the newer copy').click();
+  await expect(page.getByRole('dialog')).toContainText('The VM returns on n2');
+  await expect(link(page, 'Restore the newer copy')).toHaveCount(0);
 });
 
 test('a purged VM skips the trash', async ({ page, cluster }) => {

@@ -4,6 +4,7 @@ import {
   command,
   expectAccessible,
   field,
+  goTo,
   link,
   MARKUP,
   notices,
@@ -117,7 +118,7 @@ test('a snapshot is taken, restored and deleted', async ({ page, cluster }) => {
   await link(page, 'Restore before-upgrade').click();
   await expect(page.getByRole('dialog')).toContainText('is removed from: the root disk');
   await submit(page, 'Restore snapshot');
-  await link(page, 'Operations').click();
+  await goTo(page, 'Operations');
   await expect(page.getByRole('row', { name: /Restore.*before-upgrade/ })).toContainText('succeeded');
   await expectAccessible(page);
 

@@ -10,6 +10,8 @@ export class Problem extends Error {
     detail: string,
     readonly hint?: string,
     readonly response?: Response,
+    /** The code of the message, which is more specific than `code`. */
+    readonly messageCode?: string,
   ) {
     super(detail);
   }
@@ -35,7 +37,8 @@ export function noResponse(): Problem {
 
 export async function problemOf(response: Response): Promise<Problem> {
   const body: Partial<ProblemDocument> | null = await response.json().catch(() => null);
-  if (body?.code && body.detail) return new Problem(body.code, body.detail, body.hint ?? undefined, response);
+  if (body?.code && body.detail)
+    return new Problem(body.code, body.detail, body.hint ?? undefined, response, body.message_code ?? undefined);
   // A reverse proxy in front of the node can send any body.
   return new Problem(
     response.status >= 500 ? 'no_response' : 'in_page',

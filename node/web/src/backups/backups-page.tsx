@@ -43,6 +43,7 @@ function AllBackups(): VNode {
           {(all) => (
             <>
               <NextStep repositories={all} schedules={schedules.data ?? []} />
+              {schedules.data?.length ? <AlertsReminder /> : null}
               {all.length > 0 && <Coverage />}
               {all.length > 0 && <Schedules schedules={schedules.data ?? []} repositories={all} />}
               <Repositories repositories={all} hasSchedule={Boolean(schedules.data?.length)} />
@@ -55,6 +56,13 @@ function AllBackups(): VNode {
       {canBackUp && param('do') === 'back-up' && <BackUpPanel />}
     </Page>
   );
+}
+
+function AlertsReminder(): VNode | null {
+  const { data: targets } = useQuery('alert-targets', (signal) => list('/v1/alert-targets', { signal }));
+  return targets?.length === 0 ? (
+    <Callout tone="info" text="Nobody is told if a backup fails. To get a message, open `holm alert target create`." />
+  ) : null;
 }
 
 function NextStep({

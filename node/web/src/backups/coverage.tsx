@@ -67,7 +67,7 @@ export function Coverage(): VNode {
                   cell: ({ status }) => status && (status.schedules.join(', ') || <span class="muted">None</span>),
                 },
                 {
-                  title: 'Last drill',
+                  title: 'Last passed drill',
                   cell: ({ status }) =>
                     status &&
                     (status.last_drill_at ? <Age at={status.last_drill_at} /> : <span class="muted">None</span>),

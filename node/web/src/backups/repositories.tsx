@@ -116,7 +116,7 @@ export function Repositories({
               },
               { title: 'Location', cell: ({ location }) => <span class="mono">{location}</span> },
               {
-                title: 'Backups',
+                title: 'VM and cluster backups',
                 cell: ({ backups, damaged_backups }) => (
                   <>
                     {number(backups)}{' '}
@@ -124,7 +124,10 @@ export function Repositories({
                   </>
                 ),
               },
-              { title: 'Size', cell: ({ stored_bytes }) => typeof stored_bytes === 'number' && bytes(stored_bytes) },
+              {
+                title: 'Size when checked',
+                cell: ({ stored_bytes }) => typeof stored_bytes === 'number' && bytes(stored_bytes),
+              },
               {
                 title: 'Checked',
                 cell: ({ checked_at }) => (checked_at ? <Age at={checked_at} /> : <span class="muted">Not yet</span>),

@@ -116,7 +116,12 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
           required
           {...bind('directory')}
           placeholder="/mnt/backup"
-          help="An empty directory on a share that every node has mounted at this same path."
+          error={
+            /^\s*(\/|$)/.test(values.directory)
+              ? undefined
+              : 'Enter the whole path on the nodes, such as `/mnt/backup`.'
+          }
+          help="An empty directory on a share that every node has mounted at this same path. Holm does not mount it. For NFS, each node needs a line such as `nas:/backup /mnt/backup nfs defaults,nofail 0 0` in `/etc/fstab`. Many NAS devices also offer S3, which needs no change on the nodes."
         />
       )}
       <CheckField

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { list, read, write } from '../api/client';
 import { asProblem, Problem } from '../api/problem';
 import { pause } from '../api/transport';
-import type { Backup, Vm } from '../api/types';
+import type { Backup, Operation, Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { follow } from '../operations/follow';
 import { homeProject, may } from '../session/session';
@@ -25,6 +25,8 @@ import { ofBackup, referenceOf } from './backup-panels';
 const LIMIT_MS = 60 * 60_000;
 /** Longer than the time that Holm gives any guest to shut down. */
 const STOP_LIMIT_MS = 6 * 60_000;
+/** The refusals for a running VM, and for a paused or starting one. */
+const NEEDS_STOP: (string | undefined)[] = ['restore_needs_vm_off', 'action_not_allowed'];
 
 async function shutDown({ id, name }: Vm): Promise<void> {
   const deadline = performance.now() + STOP_LIMIT_MS;
@@ -56,23 +58,29 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
   const { name, project } = replaced ?? values;
   const mustStop = replaced?.power === 'on';
 
+  function begin(): Promise<Operation> {
+    setStep('Reading the repository…');
+    const body = { name, replace_disk: Boolean(replaced), off: values.off };
+    return write('post', '/v1/backups/{backup}/restore', {
+      ...ofBackup(backup),
+      project,
+      body,
+      limitMs: LIMIT_MS,
+      retryLimitMs: LIMIT_MS,
+    });
+  }
+
   async function submit(): Promise<undefined> {
     const url = location.href;
     let hasStopped = false;
     try {
-      if (replaced && mustStop) {
+      const operation = await begin().catch(async (error) => {
+        // This refusal comes after the others, so the VM is not stopped for a restore that is impossible.
+        if (!replaced || !mustStop || !NEEDS_STOP.includes(asProblem(error).messageCode)) throw error;
         setStep(`Shutting down ${name}…`);
         await shutDown(replaced);
         hasStopped = true;
-      }
-      setStep('Reading the repository…');
-      const body = { name, replace_disk: Boolean(replaced), off: values.off };
-      const operation = await write('post', '/v1/backups/{backup}/restore', {
-        ...ofBackup(backup),
-        project,
-        body,
-        limitMs: LIMIT_MS,
-        retryLimitMs: LIMIT_MS,
+        return begin();
       });
       // The differences are reported now, because the restore continues after the page is closed.
       notify(`Restoring ${name}.`, operation.warnings);

@@ -8,6 +8,8 @@ import { follow } from '../operations/follow';
 import { notify, notifyProblem } from '../shell/notices';
 import { holm } from '../text/command';
 import { exactDuration, parseSeconds } from '../text/durations';
+import { isId } from '../text/plain-words';
+import { count } from '../text/units';
 import { words } from '../text/words';
 import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
@@ -31,6 +33,8 @@ export function SchedulePanel({ repositories, present, taken = [] }: SchedulePan
     useQuery('projects', (signal) => list('/v1/projects', { signal })).data?.map(({ name }) => name) ?? [];
   const [before] = useState(present);
   const kept = (kind: Kind): string => String((before?.keep ?? DEFAULT_KEEP)[kind] ?? 0);
+  // A schedule lists a deleted VM by its id.
+  const deleted = before?.vms.filter(isId) ?? [];
   const drillEveryS = before?.drill_every_s ?? 7 * 86_400;
   const { values, bind } = useDraft({
     name: before?.name ?? (taken.includes('daily') ? '' : 'daily'),
@@ -38,7 +42,8 @@ export function SchedulePanel({ repositories, present, taken = [] }: SchedulePan
     times: before?.at.join(', ') ?? '02:00',
     timeZone: before?.time_zone ?? localTimeZone(),
     project: before?.project ?? '',
-    vms: before?.vms.join(', ') ?? '',
+    vms: before?.vms.filter((vm) => !isId(vm)).join(', ') ?? '',
+    keepsDeleted: deleted.length > 0,
     last: kept('last'),
     daily: kept('daily'),
     weekly: kept('weekly'),
@@ -56,7 +61,7 @@ export function SchedulePanel({ repositories, present, taken = [] }: SchedulePan
   };
   const kinds = Object.keys(KINDS) as Kind[];
   const drillS = /^\s*off\s*$/i.test(values.drill) ? 0 : parseSeconds(values.drill);
-  const vms = words(values.vms);
+  const vms = [...words(values.vms), ...(values.keepsDeleted ? deleted : [])];
   const keepsFewer = before && kinds.some((kind) => keep[kind] < (before.keep[kind] ?? 0));
 
   async function submit(): Promise<undefined> {
@@ -126,9 +131,12 @@ export function SchedulePanel({ repositories, present, taken = [] }: SchedulePan
       <TextField
         label="VMs"
         {...bind('vms')}
-        placeholder="All, including new ones"
+        placeholder={values.keepsDeleted ? 'No others' : 'All, including new ones'}
         help="To back up only some VMs, separate their names with commas."
       />
+      {deleted.length > 0 && (
+        <CheckField label={`Keep ${count(deleted.length, 'deleted VM')} in the schedule`} {...bind('keepsDeleted')} />
+      )}
       <fieldset class="pairs">
         <legend>Backups to keep</legend>
         <div class="field-row">
@@ -136,6 +144,9 @@ export function SchedulePanel({ repositories, present, taken = [] }: SchedulePan
             <TextField key={kind} label={KINDS[kind]} type="number" min={0} required {...bind(kind)} />
           ))}
         </div>
+        <p class="muted">
+          Holm keeps the last backup of that many days, weeks and months. It also keeps that many of the newest.
+        </p>
       </fieldset>
       {keepsFewer && (
         <Callout tone="bad" text="Holm permanently deletes the backups that these numbers no longer cover." />

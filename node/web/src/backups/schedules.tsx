@@ -5,6 +5,7 @@ import { follow } from '../operations/follow';
 import { may } from '../session/session';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
+import { isId } from '../text/plain-words';
 import { listed } from '../text/units';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { DeletePanel } from '../widgets/delete-panel';
@@ -15,7 +16,11 @@ import { writableNames } from './repository-state';
 import { SchedulePanel } from './schedule-panel';
 
 function scope({ vms, project }: BackupSchedule): string {
-  if (vms.length > 0) return listed(vms, 4);
+  if (vms.length > 0)
+    return listed(
+      vms.map((vm) => (isId(vm) ? 'a deleted VM' : vm)),
+      4,
+    );
   return project ? `All of project ${project}` : 'All';
 }
 

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
 import type { BackupRepository } from '../api/types';
 import { lastCluster } from '../live/members';
 import { panelHref } from '../shell/router';
@@ -6,6 +7,7 @@ import { saveFile } from '../text/files';
 import { Callout } from '../widgets/callout';
 import { CommandText } from '../widgets/command-text';
 import { InfoPanel } from '../widgets/panel';
+import { useLeaveWarning } from '../widgets/unfinished-work';
 import { recoverySheet } from './recovery-sheet';
 import { protectionWarning } from './repository-state';
 
@@ -19,8 +21,17 @@ interface SheetPanelProps {
 export function SheetPanel({ repository, passphrase, offersSchedule }: SheetPanelProps): VNode {
   const sheet = recoverySheet(repository, lastCluster.value?.name ?? '', passphrase);
   const warning = protectionWarning(repository);
+  const [isKept, setKept] = useState(!passphrase);
+  useLeaveWarning(!isKept);
+  const keep = (action: () => void) => (): void => {
+    action();
+    setKept(true);
+  };
   return (
-    <InfoPanel title="Recovery sheet">
+    <InfoPanel
+      title="Recovery sheet"
+      closeQuestion={isKept ? undefined : 'You have not saved or printed the passphrase. Close the sheet anyway?'}
+    >
       {passphrase ? (
         <Callout
           tone="warn"
@@ -37,11 +48,11 @@ export function SheetPanel({ repository, passphrase, offersSchedule }: SheetPane
         <button
           type="button"
           class="button primary"
-          onClick={() => saveFile(`holm-recovery-${repository.name}.txt`, new Blob([sheet]))}
+          onClick={keep(() => saveFile(`holm-recovery-${repository.name}.txt`, new Blob([sheet])))}
         >
           Save as a file
         </button>
-        <button type="button" class="button" onClick={() => print()}>
+        <button type="button" class="button" onClick={keep(() => print())}>
           Print
         </button>
       </div>
@@ -51,7 +62,7 @@ export function SheetPanel({ repository, passphrase, offersSchedule }: SheetPane
         </span>
       </pre>
       {warning && <Callout tone="warn" text={warning} />}
-      {offersSchedule && (
+      {offersSchedule && isKept && (
         <p>
           <a class="button" href={panelHref('create-schedule')}>
             Next: schedule backups

@@ -47,7 +47,7 @@ function Schedule({ vm: { id, project } }: { vm: Vm }): VNode | null {
       {data.schedules.length > 0 ? (
         <Callout
           tone="info"
-          text={`Scheduled by ${data.schedules.join(', ')}. ${data.last_drill_at ? `The last drill passed on ${moment(data.last_drill_at)}.` : 'No drill has tested a backup yet.'}`}
+          text={`Scheduled by ${data.schedules.join(', ')}. ${data.last_drill_at ? `The last drill passed on ${moment(data.last_drill_at)}.` : 'No drill has passed since the VM was created or restored.'}`}
         />
       ) : (
         <Callout tone="warn" text="No schedule backs up this VM.">
@@ -99,7 +99,7 @@ export function VmBackups({ project, name, vm }: { project: string; name: string
       <>
         <RowAction verb="Restore" name={`the backup of ${at}`} href={panelHref('restore-backup', target)} />
         <Menu
-          label="Other"
+          label="More"
           subject={`the backup of ${at}`}
           items={[
             { label: 'Get single files', href: panelHref('files', target) },

@@ -100,7 +100,7 @@ export function LoginFields({ draft: { values, bind }, offers }: FieldsProps): V
         {...bind('password')}
         error={passwordError(values.password)}
         placeholder="None"
-        help={`For ${user ? `the user \`${user}\`` : "the image's default user"}. Holm stores only a hash.${values.password || values.keypair ? '' : ' Without a password or an SSH key, most images allow no login.'}`}
+        help={`For ${user ? `the user \`${user}\`` : "the image's default user, whom its supplier can name"}. Holm stores only a hash.${values.password || values.keypair ? '' : ' Without a password or an SSH key, most images allow no login.'}`}
       />
       {values.password && <CheckField label="Show the password" value={isShown} onChange={setShown} />}
       {offers.keypairs.length > 0 && (
@@ -119,6 +119,9 @@ export function NetworkFields({ draft: { values, edit, bind }, offers, resolved 
   );
   if (!choices.some(([value]) => value === '')) choices.unshift(['', 'The default network']);
   const { subnet, range } = offers.networks.find(({ name }) => name === (values.network || 'default')) ?? values.lan;
+  const hasLan = offers.networks.some(({ kind }) => kind !== 'nat');
+  const mayConnect = currentUser().role === 'administrator';
+  const privateHelp = `Other machines reach the VM only through its published ports.${mayConnect || hasLan ? '' : ' An administrator can add a network on your LAN.'}`;
   const lanHelp = resolved.canFixAddress
     ? 'The VM is a machine on your LAN.'
     : 'The VM is a machine on your LAN, and gets its address from your router.';
@@ -127,8 +130,12 @@ export function NetworkFields({ draft: { values, edit, bind }, offers, resolved 
       <SelectField
         label="Network"
         {...bind('network')}
-        choices={[...choices, [NEW_LAN_NETWORK, 'Connect to your LAN…']]}
-        help={resolved.canPublish ? 'Other machines reach the VM only through its published ports.' : lanHelp}
+        choices={
+          mayConnect
+            ? [...choices, [NEW_LAN_NETWORK, hasLan ? 'Connect to another LAN…' : 'Connect to your LAN…']]
+            : choices
+        }
+        help={resolved.canPublish ? privateHelp : lanHelp}
       />
       {values.network === NEW_LAN_NETWORK && (
         <div class="stack group">

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { write } from '../api/client';
-import { homeProject } from '../session/session';
+import { currentUser, homeProject } from '../session/session';
 import { notify } from '../shell/notices';
 import { holm } from '../text/command';
 import { useDraft } from '../widgets/draft';
@@ -35,19 +35,21 @@ export function CreateNetworkPanel(): VNode {
     >
       <NameField {...bind('name')} />
       <ProjectField {...bind('project')} />
-      <SelectField
-        label="Kind"
-        {...bind('kind')}
-        choices={[
-          ['private', 'Private'],
-          ['lan', 'Your LAN'],
-        ]}
-        help={
-          isLan
-            ? 'Each VM is a machine on your LAN, with its own address.'
-            : 'Other machines reach these VMs only through published ports.'
-        }
-      />
+      {currentUser().role === 'administrator' && (
+        <SelectField
+          label="Kind"
+          {...bind('kind')}
+          choices={[
+            ['private', 'Private'],
+            ['lan', 'Your LAN'],
+          ]}
+          help={
+            isLan
+              ? 'Each VM is a machine on your LAN, with its own address.'
+              : 'Other machines reach these VMs only through published ports.'
+          }
+        />
+      )}
       {isLan ? (
         <LanFields lan={lan} onChange={(changed) => edit({ lan: changed })} />
       ) : (

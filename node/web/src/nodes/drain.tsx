@@ -17,8 +17,8 @@ import { FormPanel } from '../widgets/panel';
 const METHODS = {
   live: { label: 'Migrate the VMs while they run', body: { migrate: true } },
   cold: { label: 'Migrate the VMs, and shut them down if necessary', body: { migrate: true, allow_cold: true } },
-  stop: { label: 'Restart failover VMs elsewhere, and stop pinned VMs', body: { pinned: 'stop' } },
-  keep: { label: 'Restart failover VMs elsewhere, and keep pinned VMs running', body: { pinned: 'keep' } },
+  stop: { label: 'Stop the VMs, except those that fail over', body: { pinned: 'stop' } },
+  keep: { label: 'Leave the VMs running, except those that fail over', body: { pinned: 'keep' } },
 } satisfies Record<string, { label: string; body: DrainNode }>;
 
 type Method = keyof typeof METHODS;
@@ -107,7 +107,7 @@ export function DrainPanel({ node, isMaintenance }: { node: ClusterNode; isMaint
             {progress.left.some((vm) => vm.next === 'stuck') && (
               <Callout tone="warn" text="This drain would not finish, because some VMs cannot move." />
             )}
-            <FateDiagram sources={[{ name: node.name, event: 'is drained' }]} fates={fates ?? []} />
+            <FateDiagram sources={[{ name: node.name, event: 'would be emptied' }]} fates={fates ?? []} />
             <StayingVolumes progress={progress} />
           </>
         )}

@@ -21,16 +21,9 @@ export function NodeActions({ node }: { node: ClusterNode }): VNode {
   return (
     <>
       {node.up && whatIf}
-      {canDrain && !isDraining && (
-        <ButtonLink
-          href={panelHref(node.enabled ? 'cordon' : 'uncordon')}
-          label={node.enabled ? 'Cordon' : 'Uncordon'}
-        />
-      )}
+      {canDrain && !isDraining && !node.enabled && <ButtonLink href={panelHref('uncordon')} label="Uncordon" />}
       {canDrain && isDraining && <ButtonLink href={panelHref('cancel-drain')} label="Cancel drain" />}
-      {canDrain && !node.drain?.done && (
-        <ButtonLink href={panelHref('drain')} label={isDraining ? 'Change drain' : 'Drain'} />
-      )}
+      {canDrain && isDraining && <ButtonLink href={panelHref('drain')} label="Change drain" />}
       {node.maintenance && isDraining && <ButtonLink href={panelHref('maintenance')} label="Change method" />}
       <a class="button primary" href={panelHref(node.maintenance ? 'end-maintenance' : 'maintenance')}>
         {node.maintenance ? 'End maintenance' : 'Start maintenance'}
@@ -38,6 +31,8 @@ export function NodeActions({ node }: { node: ClusterNode }): VNode {
       <Menu
         label="More"
         items={[
+          canDrain && node.enabled && !isDraining && { label: 'Cordon', href: panelHref('cordon') },
+          canDrain && !node.drain && { label: 'Drain', href: panelHref('drain') },
           !node.up && node.vms > 0 && { label: 'Evacuate its VMs', href: panelHref('evacuate'), isDestructive: true },
           !node.up && { label: 'Replace', href: panelHref('replace'), isDestructive: true },
           { label: 'Remove', href: panelHref('remove'), isDestructive: true },

@@ -9,6 +9,7 @@ test('a command leads to its page or form', () => {
     path: ['vms', 'id-1', 'placement'],
   });
   expect(place('holm node replace n2')).toMatchObject({ path: ['nodes', 'n2'], form: 'replace' });
+  expect(place('holm vm set till --any-node')).toMatchObject({ form: 'recovery' });
   expect(place('holm vm explain NAME')).toMatchObject({ path: ['vms'] });
 });
 
@@ -17,6 +18,7 @@ test('a command stays if the page would do something else', () => {
     'holm vm delete unknown',
     'holm vm rebuild till --image old',
     'holm backup restore --all',
+    'holm node remove n1 --force',
     'holmd recover',
   ];
   expect(lines.filter(place)).toEqual([]);

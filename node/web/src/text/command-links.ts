@@ -16,7 +16,7 @@ const OPERATOR: Guarded = 'PATCH /v1/vms/{vm}';
 
 const PAGES: [command: RegExp, place: Place][] = [
   [/^check$/, { label: 'Health', path: [], requires: 'GET /v1/nodes' }],
-  [/^vm (list|top)\b|^vm \S+ (NAME|VM)\b/, { label: 'VMs', path: ['vms'] }],
+  [/^vm (list|top)\b|^vm \S+ (NAME|VM)$/, { label: 'VMs', path: ['vms'] }],
   [/^node (list$|\S+ (NAME|NODE)$)/, { label: 'Nodes', path: ['nodes'], requires: 'GET /v1/nodes' }],
   [
     /^cluster upgrade$/,
@@ -56,6 +56,8 @@ const OF_VM = new Map<string, [label: string, tab: string, form?: string]>([
   ['vm rebuild', ['Rebuild', '', 'rebuild']],
   ['vm unrescue', ['End rescue', '', 'unrescue']],
   ['vm eject', ['Eject ISO', '', 'eject']],
+  ['vm set --any-node', ['Failures and restarts', '', 'recovery']],
+  ['vm set --unprotect', ['Edit details', '', 'set']],
   ['vm delete', ['Delete', '', 'delete']],
 ]);
 
@@ -67,23 +69,24 @@ const NODE_FORMS = new Map([
 ]);
 
 /**
- * `idOfVm` resolves a name. A command of a VM or a node gets a link only without options, because its form would lack them.
+ * `idOfVm` resolves a name. A command of a VM or a node gets a link only if its form has all its options.
  */
 export function placeOf(line: string, idOfVm: (name: string) => string | undefined): Place | undefined {
   const command = /^holm (.+)$/.exec(line)?.[1];
   if (!command) return undefined;
   const page = PAGES.find(([pattern]) => pattern.test(command));
   if (page) return page[1];
-  const [, verb = '', name = ''] = /^([a-z ]+) (\w[\w./-]*)$/.exec(command) ?? [];
-  const [label, tab = '', form] = OF_VM.get(verb) ?? [];
+  const [, verb = '', name = '', option = ''] = /^([a-z ]+) (\w[\w./-]*)( --[a-z-]+)?$/.exec(command) ?? [];
+  const [label, tab = '', form] = OF_VM.get(verb + option) ?? [];
   const id = label && idOfVm(name);
   if (id)
     return {
-      label: `${name} › ${label}`,
+      label: `${name.replace(/^.*\//, '')} › ${label}`,
       path: ['vms', id, tab].filter(Boolean),
       form,
       requires: form ? OPERATOR : undefined,
     };
+  if (option) return undefined;
   if (verb === 'node show') return { label: `Nodes › ${name}`, path: ['nodes', name], requires: 'GET /v1/nodes' };
   const action = verb.replace(/^node /, '');
   return verb.startsWith('node ') && NODE_FORMS.has(action)

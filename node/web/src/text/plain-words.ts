@@ -1,5 +1,7 @@
 // Replaces the API's internal terms in messages. Scripts rely on those messages, so the API keeps them.
 
+import { moment } from './units';
+
 const CLASSES: Record<string, string> = {
   VCPU: 'vCPUs',
   MEMORY_MB: 'memory in MiB',
@@ -9,16 +11,21 @@ const CLASSES: Record<string, string> = {
 
 const UUID = /\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b/g;
 
+export function isId(text: string): boolean {
+  return text.match(UUID)?.[0] === text;
+}
+
 export function className(resourceClass: string): string {
   return Object.hasOwn(CLASSES, resourceClass) ? (CLASSES[resourceClass] as string) : resourceClass;
 }
 
-/** `nameOf` gives the name of a record. Other ids become their first digits, which the `holm` command accepts too. */
+/** `nameOf` gives the name of a record. Other ids become their last digits, because ids of one minute begin alike. */
 export function plainWords(text: string, nameOf: (id: string) => string | undefined): string {
   return text
-    .replace(/(?:,| at(?: its)?) epoch \d+/g, '')
+    .replace(/(?:,| at(?: its)?) epoch \d+|(?<=[Pp]laced on \S+) at revision \d+/g, '')
+    .replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g, (time) => moment(time))
     .replace(/(?<![\w.-])(?:VCPU|MEMORY_MB|DISK_GB|VMS)(?![\w-])/g, className)
-    .replace(UUID, (id) => nameOf(id) ?? id.slice(0, 8));
+    .replace(UUID, (id) => nameOf(id) ?? `…${id.slice(-6)}`);
 }
 
 /** For names such as `DiskReadOnly` and `vm-failed-over`. */

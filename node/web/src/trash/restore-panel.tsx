@@ -5,6 +5,7 @@ import type { TrashItem } from '../api/types';
 import { follow } from '../operations/follow';
 import { homeProject } from '../session/session';
 import { notify } from '../shell/notices';
+import { panelHref } from '../shell/router';
 import { holm } from '../text/command';
 import { Callout } from '../widgets/callout';
 import { CheckField, nameError, TextField } from '../widgets/fields';
@@ -19,7 +20,7 @@ function introduction({ kind, node }: TrashItem): string {
   return `Each disk of this item becomes a volume on ${node}.`;
 }
 
-export function RestoreItemPanel({ item }: { item: TrashItem }): VNode {
+export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: TrashItem }): VNode {
   const [name, setName] = useState('');
   const [isReplacing, setReplacing] = useState(false);
   const [isOff, setOff] = useState(false);
@@ -56,6 +57,25 @@ export function RestoreItemPanel({ item }: { item: TrashItem }): VNode {
       onSubmit={submit}
     >
       <p>{introduction(item)}</p>
+      {newer ? (
+        <Callout
+          tone="warn"
+          title={`The trash has newer data of ${item.name}`}
+          text="This copy lacks the later changes."
+        >
+          <p>
+            <a href={panelHref('restore', newer.id)}>Restore the newer copy</a>
+          </p>
+        </Callout>
+      ) : (
+        item.kind === 'vm' &&
+        item.cause !== 'deleted' && (
+          <Callout
+            tone="warn"
+            text="The VM left these disks behind before it was deleted, so they may lack its later changes."
+          />
+        )
+      )}
       {!item.project && <ProjectField value={project} onChange={setProject} />}
       {item.kind !== 'vm' && (
         <CheckField

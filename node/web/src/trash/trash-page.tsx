@@ -11,6 +11,7 @@ import { Empty, Loaded, Page } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
 import { DeleteItemPanel, EmptyTrashPanel } from './delete-panels';
+import { newerItem } from './newer';
 import { TrashPolicy } from './policy';
 import { RestoreItemPanel } from './restore-panel';
 
@@ -55,7 +56,7 @@ export function TrashPage(): VNode {
             <Empty
               icon="trash"
               title="The trash is empty"
-              text="While the trash is on, you can restore deleted VMs, deleted volumes and replaced disks here."
+              text="While the trash is on, you can restore deleted VMs, deleted volumes and replaced disks here. For an older VM, open `holm backup list`."
             />
           ) : (
             <Items items={items} />
@@ -63,7 +64,7 @@ export function TrashPage(): VNode {
         }
       </Loaded>
       {may('GET /v1/policy') && <TrashPolicy />}
-      {restored && <RestoreItemPanel key={restored.id} item={restored} />}
+      {restored && <RestoreItemPanel key={restored.id} item={restored} newer={newerItem(restored, items)} />}
       {doomed && <DeleteItemPanel item={doomed} />}
       {canEmpty && param('do') === 'empty' && <EmptyTrashPanel items={items} />}
     </Page>
@@ -81,7 +82,7 @@ function Items({ items }: { items: TrashItem[] }): VNode {
           title: 'Name',
           cell: (item) => (
             <>
-              <span class="name">{item.name}</span>
+              <span class="name">{item.name}</span> {newerItem(item, items) && <Badge label="older copy" tone="warn" />}
               <p class="muted">{contentsOf(item)}</p>
             </>
           ),

@@ -41,7 +41,13 @@ export function Attention({ vm }: { vm: Vm }): VNode {
           tone="bad"
           title={`${vm.cell_up === false ? `Cell ${vm.cell}` : `Node ${vm.node}`} does not respond`}
           text="The VM may still be running. This page shows its last known state."
-        />
+        >
+          {!vm.cell && vm.node && may('GET /v1/nodes') && (
+            <p>
+              <a href={href(['nodes', vm.node])}>See what you can do about {vm.node}</a>
+            </p>
+          )}
+        </Callout>
       )}
       {vm.iso && (
         <Callout

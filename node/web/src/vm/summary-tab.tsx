@@ -39,7 +39,11 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
                 ports.length > 0 &&
                 ports.map((port) => (
                   <p key={port.mac}>
-                    <span class="mono">{port.ip ?? port.mac}</span> <span class="muted">on {port.network}</span>
+                    <span class="mono">{port.ip ?? port.mac}</span>{' '}
+                    <span class="muted">
+                      on {port.network}
+                      {!port.ip && '. Your router assigns the address. Look it up there by this MAC address.'}
+                    </span>
                   </p>
                 )),
               'Published ports': ports.flatMap((port) => port.publish ?? []).join(', '),

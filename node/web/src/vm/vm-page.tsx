@@ -10,6 +10,7 @@ import { UsageCharts } from '../usage/usage-charts';
 import { isSimulated, needsRestart, statusOf } from '../vms/vm-state';
 import { Badge, SimulatedBadge } from '../widgets/badge';
 import { Empty, Loaded, Page, Tabs } from '../widgets/page';
+import { MessageSubject } from '../widgets/prose';
 import { DisksTab } from './disks-tab';
 import { HistoryTab } from './history-tab';
 import { NetworkTab } from './network-tab';
@@ -79,8 +80,10 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
           isCurrent: one.View === View,
         }))}
       />
-      <Loaded query={query}>{() => <View vm={vm} />}</Loaded>
-      {canChange && <VmPanel vm={vm} />}
+      <MessageSubject.Provider value={{ vm: `${vm.project}/${vm.name}`, isInCell: Boolean(vm.cell) }}>
+        <Loaded query={query}>{() => <View vm={vm} />}</Loaded>
+        {canChange && <VmPanel vm={vm} />}
+      </MessageSubject.Provider>
     </Page>
   );
 }

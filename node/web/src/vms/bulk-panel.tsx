@@ -130,6 +130,7 @@ function Deletion({ vms, isPurged, onChange }: DeletionProps): VNode {
   return (
     <>
       <Callout tone="bad" text={deletionCost(vms, trashMs, isPurged)} />
+      {vms.some((vm) => vm.last_backup_at) && <p>Existing backups are kept.</p>}
       {mayBeKept && <PurgeField value={isPurged} onChange={onChange} />}
     </>
   );

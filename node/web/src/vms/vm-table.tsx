@@ -137,6 +137,7 @@ function Row({ vm, index, usage, selection }: RowProps): VNode {
     if (!ids.delete(vm.id)) ids.add(vm.id);
     selection?.set(ids);
   };
+  const [address] = addressesOf(vm);
   return (
     <tr aria-rowindex={index + 2} style={{ height: `${ROW_PX}px` }}>
       {selection && (
@@ -185,7 +186,9 @@ function Row({ vm, index, usage, selection }: RowProps): VNode {
         <td class="column-size muted">{mebibytes(size.memory_mib)}</td>
       )}
       <td class="column-disk muted">{size.disk_gib > 0 && gibibytes(size.disk_gib)}</td>
-      <td class="column-address mono">{addressesOf(vm)[0]}</td>
+      <td class={address ? 'column-address mono' : 'column-address muted'}>
+        {address ?? (vm.ports?.length ? 'From your router' : '')}
+      </td>
     </tr>
   );
 }

@@ -42,7 +42,7 @@ export function VmsPage(): VNode {
               title="No VMs yet"
               text={
                 canChange
-                  ? 'Create a VM from a Linux distribution, your own image or an ISO. Holm chooses a node for it.'
+                  ? 'Create a VM from a Linux distribution, your own image or an ISO. Holm chooses a node for it. To get a deleted VM back, open `holm trash list` or `holm backup list`.'
                   : 'Your role can view VMs, but not create them.'
               }
             />

@@ -1,7 +1,7 @@
 // The building blocks of a page's layout.
 
 import type { ComponentChildren, VNode } from 'preact';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useRef } from 'preact/hooks';
 import { staleness } from '../live/connection';
 import type { Query } from '../live/query';
 import { ProblemCallout } from './callout';
@@ -54,7 +54,7 @@ export function Section({
 }): VNode {
   return (
     <section class="section" aria-label={title}>
-      <div class="row">
+      <div class="row section-head">
         <h2 class="grow">{title}</h2>
         {actions}
       </div>
@@ -127,8 +127,15 @@ export function Tabs({
   label: string;
   tabs: { label: string; href: string; isCurrent: boolean }[];
 }): VNode {
+  const bar = useRef<HTMLElement>(null);
+  const current = tabs.findIndex((tab) => tab.isCurrent);
+  // A phone shows only some of the tabs.
+  useEffect(() => {
+    const tab = bar.current?.children[current];
+    if (tab instanceof HTMLElement) bar.current?.scrollTo({ left: tab.offsetLeft - bar.current.clientWidth / 2 });
+  }, [current]);
   return (
-    <nav class="tabs" aria-label={label}>
+    <nav class="tabs" aria-label={label} ref={bar}>
       {tabs.map((tab) => (
         <a key={tab.href} href={tab.href} aria-current={tab.isCurrent ? 'page' : undefined}>
           {tab.label}

@@ -12,10 +12,16 @@ import { Icon } from './icon';
 interface DialogProps {
   title: string;
   isConfirmation?: boolean;
+  /** If this is set, the user must confirm it before the panel closes. */
+  closeQuestion?: string;
   children: ComponentChildren;
 }
 
-function Dialog({ title, isConfirmation, children }: DialogProps): VNode {
+function mayClose(question?: string): boolean {
+  return !question || confirm(question);
+}
+
+function Dialog({ title, isConfirmation, closeQuestion, children }: DialogProps): VNode {
   const id = useId();
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
@@ -24,12 +30,23 @@ function Dialog({ title, isConfirmation, children }: DialogProps): VNode {
     return () => queueMicrotask(() => opener instanceof HTMLElement && opener.focus({ preventScroll: true }));
   }, []);
   return (
-    <dialog ref={dialog} class={isConfirmation ? 'panel centred' : 'panel'} aria-labelledby={id} onClose={closePanel}>
+    <dialog
+      ref={dialog}
+      class={isConfirmation ? 'panel centred' : 'panel'}
+      aria-labelledby={id}
+      onCancel={(event) => mayClose(closeQuestion) || event.preventDefault()}
+      onClose={closePanel}
+    >
       <div class="panel-head">
         <h2 id={id} class="grow">
           {title}
         </h2>
-        <button type="button" class="icon-button" aria-label="Close" onClick={closePanel}>
+        <button
+          type="button"
+          class="icon-button"
+          aria-label="Close"
+          onClick={() => mayClose(closeQuestion) && closePanel()}
+        >
           <Icon name="close" />
         </button>
       </div>
@@ -44,7 +61,7 @@ export function InfoPanel({ children, ...dialog }: DialogProps): VNode {
     <Dialog {...dialog}>
       <div class="panel-body">{children}</div>
       <div class="panel-foot">
-        <button type="button" class="button" onClick={closePanel}>
+        <button type="button" class="button" onClick={() => mayClose(dialog.closeQuestion) && closePanel()}>
           Done
         </button>
       </div>
@@ -105,9 +122,14 @@ export function FormPanel({
     setBusy(false);
   }
 
+  /** Another choice makes the error outdated. While a text is being corrected, the error still helps. */
+  function forgetProblem({ target }: Event): void {
+    if (target instanceof HTMLSelectElement) setProblem(undefined);
+  }
+
   return (
     <Dialog {...dialog}>
-      <form onSubmit={submit} onInvalidCapture={reveal}>
+      <form onSubmit={submit} onChange={forgetProblem} onInvalidCapture={reveal}>
         <div class="panel-body">{children}</div>
         <div class="panel-foot">
           {status}

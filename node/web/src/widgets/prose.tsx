@@ -1,4 +1,5 @@
-import type { VNode } from 'preact';
+import { type ComponentChildren, createContext, type VNode } from 'preact';
+import { useContext } from 'preact/hooks';
 import { isVmListComplete, vmStore } from '../live/vm-store';
 import { may, session } from '../session/session';
 import { href } from '../shell/router';
@@ -9,7 +10,17 @@ import { CommandText } from './command-text';
 
 /** Messages of the API begin in lower case. Only common words are capitalised, because a name must stay as it is. */
 const OPENING_WORD =
-  /^(the|this|these|there|no|all|every|cannot|run|to|try|use|if|check|choose|ask|wait|give|add|any|create|change|remove|free|waiting|placed) /;
+  /^(a|the|this|these|there|no|all|every|cannot|run|to|try|use|if|check|choose|ask|wait|give|add|any|create|change|remove|free|waiting|placed) /;
+
+interface Subject {
+  /** The VM that `NAME` stands for in a command. */
+  vm?: string;
+  /** The commands in a cell's message are meant for that cell, so they get no links. */
+  isInCell?: boolean;
+}
+
+/** What the messages in a part of the page are about. */
+export const MessageSubject = createContext<Subject>({});
 
 /** A name in a message does not state its project, so it counts only if one VM has it. */
 function idOfVm(name: string): string | undefined {
@@ -32,7 +43,10 @@ export function Prose({ text }: { text: string }): VNode {
   if (text.includes('`holm ')) void isVmListComplete.value;
   const sentence = OPENING_WORD.test(text) ? text.charAt(0).toUpperCase() + text.slice(1) : text;
   const parts = sentence.split(/`([^`]+)`/);
-  const places = parts.map((part, index) => (index % 2 === 1 ? allowedPlace(part) : undefined));
+  const { vm = 'NAME', isInCell } = useContext(MessageSubject);
+  const places = parts.map((part, index) =>
+    index % 2 === 1 && !isInCell ? allowedPlace(part.replace(/(?<=^holm vm (?:set|explain) )NAME\b/, vm)) : undefined,
+  );
   const shown = (part: string, index: number): VNode | string => {
     const place = places[index];
     if (place) {
@@ -66,4 +80,9 @@ export function Age({ at }: { at: string }): VNode {
       {age(at)}
     </time>
   );
+}
+
+/** Marks its content as the messages of a cell. */
+export function FromCell({ children }: { children: ComponentChildren }): VNode {
+  return <MessageSubject.Provider value={{ isInCell: true }}>{children}</MessageSubject.Provider>;
 }
