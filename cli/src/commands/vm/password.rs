@@ -45,7 +45,13 @@ fn read(file: &Path) -> Result<String, Error> {
     if text.contains(char::REPLACEMENT_CHARACTER) {
         return Err(Error::usage(format!("{} is not valid UTF-8", file.display()), "save the file as UTF-8"));
     }
-    Ok(text.trim_end_matches('\n').to_owned())
+    let password = text.lines().filter(|line| !line.trim().is_empty()).collect::<Vec<_>>().join("\n");
+    // An editor does not show such a space, and the user could not log in without it.
+    if password != password.trim() {
+        let detail = format!("the password in {} begins or ends with a space", file.display());
+        return Err(Error::usage(detail, "remove the space"));
+    }
+    Ok(password)
 }
 
 fn ask() -> Result<String, Error> {
@@ -57,5 +63,21 @@ fn ask() -> Result<String, Error> {
     match prompt("Repeat the password: ")? == password {
         true => Ok(password),
         false => Err(Error::usage("the two passwords differ", "run the command again")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blank_lines_are_ignored_and_outer_spaces_are_refused() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let saved = |text: &str| {
+            std::fs::write(&file, text).unwrap();
+            read(file.path()).ok()
+        };
+        assert_eq!(saved("\u{feff}correct horse\r\n  \r\n").as_deref(), Some("correct horse"));
+        assert_eq!(saved("correct horse \n"), None);
     }
 }
