@@ -133,7 +133,7 @@ test('a project gets a quota, which a flavor then exceeds', async ({ page, clust
   await expect(row(page, 'lab')).toHaveCount(0);
 });
 
-// A development cluster never reboots its host, so this test supplies the responses of that one route.
+// A development cluster never reboots its host, so this test supplies the responses about the reboot.
 test('a rolling reboot shows its plan and its steps, and is cancelled', async ({ page, cluster }) => {
   const nodes = [
     { name: 'n2', vms: 0, done: true },
@@ -150,6 +150,9 @@ test('a rolling reboot shows its plan and its steps, and is cancelled', async ({
     reboot = request.method() === 'POST' ? running : { ...running, state: 'cancelled' };
     await route.fulfill({ json: reboot });
   });
+  await page.route('**/v1/cluster', async (route) =>
+    route.fulfill({ json: { ...(await cluster.api<object>('GET', '/v1/cluster')), reboot } }),
+  );
   await page.goto(cluster.url('nodes?do=reboot'));
   await expect(page.getByRole('dialog').getByRole('row')).toHaveText([/Node/, 'n20', 'n32']);
   await field(page, 'Move the VMs back afterwards').check();
@@ -163,5 +166,6 @@ test('a rolling reboot shows its plan and its steps, and is cancelled', async ({
   await link(status, 'Cancel reboot').click();
   await submit(page, 'Cancel reboot');
   await expect(link(status, 'Resume reboot')).toBeVisible();
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
   expect(writes).toEqual(['POST {"return_vms":true}', 'DELETE ']);
 });
