@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use holm_api::image_download::{ImageDownload, ImageDownloadState};
+use holm_api::image_download::{ImageDownload, ImageDownloadState, StartImageDownload};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 pub struct Job {
     pub shown: Mutex<ImageDownload>,
-    /// The source with its secrets, which `shown` lacks.
-    pub source: String,
+    /// The request with its secrets, which `shown` lacks.
+    pub request: StartImageDownload,
     /// The idempotency key of the request that began it.
     pub key: holm_model::IdempotencyKey,
     /// A cancelled download is no longer listed, but counts against the limit until its connection has closed.

@@ -155,6 +155,9 @@ test('the node downloads images from the catalogue and from a URL, and verifies 
     const start = (name: string): Promise<{ id: string }> =>
       cluster.api('POST', '/v1/image-downloads', { name, source: `${server}${SLOW_PATH}` });
     for (const name of ['a', 'b', 'c', 'd']) await start(name);
+    // The running download would not verify this checksum.
+    const checked = { name: 'a', source: `${server}${SLOW_PATH}`, checksum: '0'.repeat(64) };
+    await expect(cluster.api('POST', '/v1/image-downloads', checked)).rejects.toThrow('name_taken');
     await page.reload();
     await link(page, 'Cancel a').click();
     await submit(page, 'Cancel download');

@@ -24,7 +24,7 @@ const REMEMBERED_MAX: usize = 32;
 const ADDRESS_MAX: usize = 4096;
 const MIRROR_VARIABLE: &str = "HOLM_IMAGE_MIRROR";
 
-/// Begins a download, or returns the running one with the same name and source.
+/// Begins a download, or returns the running one with the same name, source and checksum.
 pub async fn start(app: &Shared, intent: &Intent, body: &StartImageDownload) -> Result<ImageDownload> {
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
@@ -52,8 +52,9 @@ pub async fn start(app: &Shared, intent: &Intent, body: &StartImageDownload) -> 
     let earlier =
         jobs.iter().find(|job| has_same_name(job) && (job.is_running() || job.key == *intent.key()));
     let existing = published.state.find_image(project, &shown.name);
+    let is_same = |job: &Job| job.request.source == body.source && job.request.checksum == body.checksum;
     match earlier {
-        Some(earlier) if earlier.source == body.source => return Ok(earlier.shown.lock().clone()),
+        Some(earlier) if is_same(earlier) => return Ok(earlier.shown.lock().clone()),
         None if existing.is_none_or(|image| !is_held(&published.state, image)) => {}
         _ => return Err(Reason::NameTaken { kind: Kind::Image, name: shown.name }.into()),
     }
@@ -72,7 +73,7 @@ pub async fn start(app: &Shared, intent: &Intent, body: &StartImageDownload) -> 
     }
     let job = Arc::new(Job {
         shown: Mutex::new(shown.clone()),
-        source: body.source.clone(),
+        request: body.clone(),
         key: intent.key().clone(),
         cancelled: app.stopping.child_token(),
     });
