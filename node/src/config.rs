@@ -200,10 +200,10 @@ impl Config {
             return Err(Error::Invalid { field: "hypervisor.firmware", message });
         }
         self.check_web(is_closed)?;
-        // sockaddr_un holds 108 bytes; a VM's sockets need room below.
+        // The sockets of real guests allow 57 bytes, which their driver checks. Simulated nodes with up to 60 keep working.
         if self.run_dir.as_os_str().len() > 60 {
             let message =
-                "is too long for the Unix sockets in that directory. Use a path of at most 60 bytes"
+                "is too long for the Unix sockets in that directory. Use a path of at most 57 bytes"
                     .to_owned();
             return Err(Error::Invalid { field: "run_dir", message });
         }

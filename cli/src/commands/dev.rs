@@ -7,6 +7,7 @@ mod guest;
 mod lock;
 mod process;
 mod record;
+mod run_dir;
 mod status;
 mod up;
 

@@ -11,6 +11,7 @@ mod check;
 mod cluster;
 mod console;
 mod dev;
+mod dev_paths;
 mod downloads;
 mod failures;
 mod images;

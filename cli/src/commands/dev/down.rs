@@ -192,10 +192,9 @@ fn left(dir: &Path, cluster: &DevCluster) -> Vec<(i32, String)> {
 /// Removes the files that `up` has made, and no others; true if the directory is gone.
 fn remove(dir: &Path, cluster: &DevCluster) -> Result<bool, Error> {
     for node in &cluster.nodes {
-        for made in [Some(node.run_dir.as_path()), node.log.parent()].into_iter().flatten() {
-            if made.exists() {
-                fs::remove_dir_all(made).map_err(Error::file("remove", made))?;
-            }
+        node.remove_run_dir()?;
+        if node.dir().exists() {
+            fs::remove_dir_all(node.dir()).map_err(Error::file("remove", node.dir()))?;
         }
     }
     DevCluster::remove_file(dir)?;

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::daemon;
 use super::process::Process;
+use super::{daemon, run_dir};
 use crate::args::dev::Hypervisor;
 use crate::client::{Client, Endpoint};
 use crate::error::Error;
@@ -44,6 +44,18 @@ pub struct DevNode {
 impl DevNode {
     pub fn is_running(&self) -> bool {
         self.process.is_some_and(Process::is_running)
+    }
+
+    /// The directory with the node's data and log.
+    pub fn dir(&self) -> &Path {
+        self.log.parent().unwrap_or(self.data_dir.as_path())
+    }
+
+    pub fn remove_run_dir(&self) -> Result<(), Error> {
+        if !run_dir::is_own(&self.run_dir, self.dir()) {
+            return Ok(());
+        }
+        fs::remove_dir_all(&self.run_dir).map_err(Error::file("remove", &self.run_dir))
     }
 
     pub fn endpoint(&self) -> Endpoint {
@@ -84,13 +96,28 @@ impl DevCluster {
 
     /// Starts the daemon of a prepared node, unless it runs.
     pub fn start(&mut self, at: usize, dir: &Path, holmd: &Path) -> Result<(), Error> {
-        let node = &self.nodes[at];
-        if node.is_running() {
+        if self.nodes[at].is_running() {
             return Ok(());
         }
-        fs::create_dir_all(&node.run_dir).map_err(Error::file("create", &node.run_dir))?;
-        self.nodes[at].process = Some(daemon::start(holmd, node, self.hypervisor)?);
+        self.provide_run_dir(at, dir)?;
+        self.nodes[at].process = Some(daemon::start(holmd, &self.nodes[at], self.hypervisor)?);
         self.write(dir)
+    }
+
+    /// Keeps the recorded run directory if it is usable, because running shims have their sockets there.
+    fn provide_run_dir(&mut self, at: usize, dir: &Path) -> Result<(), Error> {
+        let node = &mut self.nodes[at];
+        // Releases up to 0.4.0 chose some paths with which only the simulated hypervisor starts.
+        let fits = run_dir::is_short(&node.run_dir) || self.hypervisor == Hypervisor::Simulated;
+        if fits && run_dir::create(&node.run_dir, node.dir()).is_ok() {
+            return Ok(());
+        }
+        node.remove_run_dir()?;
+        node.run_dir = run_dir::choose(node.dir());
+        // The record comes first, so that `down` finds the directory after an interruption.
+        self.write(dir)?;
+        let node = &self.nodes[at];
+        run_dir::create(&node.run_dir, node.dir()).map_err(Error::file("create", &node.run_dir))
     }
 
     pub fn remove_file(dir: &Path) -> Result<(), Error> {

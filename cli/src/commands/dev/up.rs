@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::TcpListener;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use holm_api::{ListQuery, Node};
@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::lock::Lock;
 use super::record::{DevCluster, DevNode};
-use super::{daemon, directory, print_for_people};
+use super::{daemon, directory, print_for_people, run_dir};
 use crate::args::dev::Up;
 use crate::client::health;
 use crate::error::Error;
@@ -25,8 +25,6 @@ use crate::progress::Progress;
 const NODES: usize = 3;
 /// Ports to choose from: below those that the kernel gives to outgoing connections.
 const PORTS: std::ops::Range<u16> = 17_460..32_000;
-/// Longest run directory that the daemon accepts, since socket paths are limited.
-const RUN_DIR_MAX: usize = 60;
 /// Time limit for a node to be ready, and for the cluster to be complete.
 const READY_LIMIT: Duration = Duration::from_secs(60);
 /// Pause between questions while daemons start.
@@ -108,7 +106,7 @@ fn plan(cluster: &mut DevCluster, dir: &Path, wanted: usize) -> Result<(), Error
             api,
             peer,
             data_dir: node_dir.join("data"),
-            run_dir: run_dir(&node_dir, number)?,
+            run_dir: run_dir::choose(&node_dir),
             log: node_dir.join("holmd.log"),
             prepared: false,
             process: None,
@@ -130,35 +128,18 @@ fn is_free(port: u16) -> bool {
     TcpListener::bind(("127.0.0.1", port)).is_ok()
 }
 
-/// A directory below the node's, or, if that path is too long for sockets, one of its own elsewhere.
-fn run_dir(node_dir: &Path, number: usize) -> Result<PathBuf, Error> {
-    let run_dir = node_dir.join("run");
-    if run_dir.as_os_str().len() <= RUN_DIR_MAX {
-        return Ok(run_dir);
-    }
-    let unique = uuid::Uuid::new_v4().simple().to_string();
-    let short = std::env::temp_dir().join(format!("holm-{}-{number}", &unique[..8]));
-    if short.as_os_str().len() > RUN_DIR_MAX {
-        let detail =
-            format!("both {} and TMPDIR are too long for the path of a Unix socket", node_dir.display());
-        return Err(Error::usage(detail, "choose a shorter path with --dir"));
-    }
-    Ok(short)
-}
-
 /// Makes the directories of a new node: the first one begins the cluster, the others join it.
 async fn prepare(cluster: &mut DevCluster, at: usize, dir: &Path, holmd: &Path) -> Result<(), Error> {
     let node = &cluster.nodes[at];
     if node.prepared {
         return Ok(());
     }
-    for made in [&node.data_dir, &node.run_dir] {
-        // A folder that a failed attempt left behind is not a node.
-        if made.exists() {
-            fs::remove_dir_all(made).map_err(Error::file("remove", made))?;
-        }
-        fs::create_dir_all(made).map_err(Error::file("create", made))?;
+    // A folder that a failed attempt left behind is not a node.
+    node.remove_run_dir()?;
+    if node.data_dir.exists() {
+        fs::remove_dir_all(&node.data_dir).map_err(Error::file("remove", &node.data_dir))?;
     }
+    fs::create_dir_all(&node.data_dir).map_err(Error::file("create", &node.data_dir))?;
     let verb: &[&str] = if at == 0 { &["init", "--cluster", "dev"] } else { &["join"] };
     let mut args: Vec<String> = verb.iter().map(|&word| word.into()).collect();
     args.extend(["--data-dir".into(), node.data_dir.display().to_string()]);
