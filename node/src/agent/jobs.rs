@@ -165,11 +165,12 @@ async fn attempt(
     operation: OperationId,
     blocking: &TaskTracker,
 ) -> Result<JobResult, String> {
+    app.storage.until_examined().await;
     let (cx, job) = JobContext::read(app, operation, blocking).await?;
+    // Read this first, or an examination that ends in between would fail the job.
+    let is_pending = *app.storage.watch().borrow() == Recognition::Pending;
     let performed = match app.storage_problem() {
-        Some(problem) if *app.storage.watch().borrow() == Recognition::Pending => {
-            Err(JobError::Retry(problem))
-        }
+        Some(problem) if is_pending => Err(JobError::Retry(problem)),
         Some(problem) => Err(JobError::Failed(problem)),
         None => perform(&cx, images, &job).await,
     };

@@ -11,6 +11,7 @@ use crate::error_chain::chain;
 
 /// The state of `vm` on this host, after its directory has the mark that the records give it.
 pub async fn observe(app: &App, vm: VmId) -> Observation {
+    app.storage.until_examined().await;
     if let Some(reason) = app.storage_problem() {
         return Observation::Unknown { reason };
     }

@@ -1,8 +1,13 @@
 //! The latest result of examining the file system of this node's VMs.
 
+use std::time::Duration;
+
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use uuid::Uuid;
+
+/// How long work waits for the first result. The examination of a disk that hangs never ends.
+const FIRST_RESULT_LIMIT: Duration = Duration::from_secs(15);
 
 /// The result of comparing the mark on the file system with the one that this node expects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +42,13 @@ impl OwnStorage {
     pub fn publish(&self, expected: Option<Uuid>, recognition: Recognition) {
         *self.expected.lock() = expected;
         self.latest.send_if_modified(|latest| std::mem::replace(latest, recognition.clone()) != recognition);
+    }
+
+    /// Waits for the first result since the daemon started, for a limited time.
+    pub async fn until_examined(&self) {
+        let mut latest = self.watch();
+        let examined = async { latest.wait_for(|it| *it != Recognition::Pending).await.is_ok() };
+        let _ = tokio::time::timeout(FIRST_RESULT_LIMIT, examined).await;
     }
 
     /// The latest result. Reading it does not touch the disk.

@@ -13,6 +13,9 @@ use super::{App, chain};
 
 impl App {
     /// Why this node must neither trust nor change the files of its VMs now. It reads the mark, so call it right before the work.
+    ///
+    /// Every start of the daemon has a problem until the storage is examined. A caller that reports the problem, instead of
+    /// trying again later, must first wait with `self.storage.until_examined()`.
     pub fn storage_problem(&self) -> Option<String> {
         let root = || PathBuf::from(self.hypervisor.vm_root());
         match &*self.storage.latest.borrow() {
@@ -49,6 +52,7 @@ impl App {
     /// # Errors
     /// The difference between the records and the files, with the command that resolves it.
     pub async fn check_disks(&self, state: &State, vm: &Vm) -> Result<(), Message> {
+        self.storage.until_examined().await;
         if let Some(problem) = self.storage_problem() {
             return Err(problem.into());
         }

@@ -67,6 +67,7 @@ pub async fn next(turn: &Turn, images: &Images, save: Save) -> Ending {
 
 /// Reads the VM from the current state. The error ends the turn.
 async fn read_source(turn: &Turn, id: VmId, item: Item) -> Result<Source, TurnEnd> {
+    turn.app.storage.until_examined().await;
     let later = |cause: String| defer(item, cause);
     let published = turn.app.raft.read(READ_TIMEOUT).await.map_err(|error| later(error.to_string()))?;
     let state = &published.state;

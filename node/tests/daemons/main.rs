@@ -4,6 +4,7 @@
 mod access;
 mod action_manual;
 mod action_table;
+mod adoption;
 mod allocator;
 mod backup;
 mod cell_move_settings;

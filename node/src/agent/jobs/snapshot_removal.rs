@@ -31,6 +31,7 @@ pub async fn run(app: Shared, vm: VmId, snapshot: SnapshotId) {
 }
 
 async fn remove(app: &App, vm: VmId, snapshot: SnapshotId) -> Result<(), String> {
+    app.storage.until_examined().await;
     app.storage_problem().map_or(Ok(()), Err)?;
     let Some(disposal) = app.raft.state().state.snapshots.get(&snapshot).and_then(Snapshot::disposal) else {
         return Ok(());

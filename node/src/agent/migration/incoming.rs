@@ -92,6 +92,7 @@ async fn prepare(
     if caught_up.await != Ok(true) {
         return Err("the node has not caught up with the cluster since its daemon started".to_owned());
     }
+    app.storage.until_examined().await;
     app.storage_problem().map_or(Ok(()), Err)?;
     // The VM's worker removes an earlier epoch.
     let is_free = |observed: &Observation| match observed {

@@ -208,6 +208,7 @@ impl Target {
     }
 
     async fn read(app: &App, vm: VmId, digest: &str) -> Result<Self> {
+        app.storage.until_examined().await;
         let published = app.raft.read(READ_TIMEOUT).await?;
         let state = &published.state;
         let record = state.vms.get(&vm);
