@@ -59,7 +59,7 @@ use self::invocation::Invocation;
 /// The exit code is 0 on success, 1 if the request was refused or failed, and 2 if the command line is invalid. It is
 /// 3 if no node could be reached or the outcome is unknown.
 #[derive(Debug, Parser)]
-#[command(name = "holm", version = env!("HOLM_VERSION"), propagate_version = true, subcommand_required = true)]
+#[command(name = "holm", version, propagate_version = true, subcommand_required = true)]
 pub struct Cli {
     #[command(flatten)]
     pub global: Global,
@@ -72,8 +72,8 @@ impl Cli {
     ///
     /// # Errors
     /// A mistake in the arguments, or the requested help, in clap's words.
-    pub fn typed() -> Result<Self, clap::Error> {
-        let mut command = with_brief_help(with_negative_values(Self::command()));
+    pub fn typed(version: &'static str) -> Result<Self, clap::Error> {
+        let mut command = with_brief_help(with_negative_values(Self::command().version(version)));
         let matches = command.try_get_matches_from_mut(std::env::args_os())?;
         let words: Vec<String> =
             std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();

@@ -124,7 +124,7 @@ fn named_project(typed: Option<&str>, from_env: Option<String>) -> Result<Option
 ///
 /// # Errors
 /// Every failure that the operator has to know; its exit code is [`Error::exit_code`].
-pub async fn run(cli: Cli) -> Result<(), Error> {
+pub async fn run(cli: Cli, version: &'static str) -> Result<(), Error> {
     let global = cli.global;
     if global.stale && !cli.noun.may_be_stale() {
         let hint = "--stale works only with `list`, `show`, `explain` and `cluster status`";
@@ -133,7 +133,7 @@ pub async fn run(cli: Cli) -> Result<(), Error> {
     // These commands need no cluster, and work without one.
     match cli.noun {
         Noun::Completion { shell } => completion::run(shell),
-        Noun::Manual { folder } => Ok(clap_mangen::generate_to(Cli::command(), folder)?),
+        Noun::Manual { folder } => Ok(clap_mangen::generate_to(Cli::command().version(version), folder)?),
         Noun::Dev(verb) => Box::pin(dev::run(&global, verb)).await,
         Noun::Login(typed) => Box::pin(login::run(&global, &typed)).await,
         Noun::Logout => login::logout(&global),

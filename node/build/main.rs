@@ -5,7 +5,6 @@
 
 mod bundle;
 mod files;
-mod version;
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -16,7 +15,6 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const REMEDY: &str = "Install Node.js 20.19 or later with npm, and run `HOLM_WEB=required cargo build`";
 
 fn main() -> Result<()> {
-    version::export();
     println!("cargo::rerun-if-env-changed=HOLM_WEB");
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("Cargo did not set OUT_DIR")?);
     let page = out.join("page");

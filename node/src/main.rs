@@ -9,5 +9,5 @@ static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 static PAGE: holm_node::web::EmbeddedFiles = include!(concat!(env!("OUT_DIR"), "/page.rs"));
 
 fn main() -> std::process::ExitCode {
-    holm_node::commands::main(PAGE, env!("HOLM_VERSION"))
+    holm_node::commands::main(PAGE, holm_macros::version!())
 }

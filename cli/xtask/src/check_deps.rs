@@ -19,7 +19,7 @@ use serde::Deserialize;
 
 use crate::workspace;
 
-/// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup, restic, store` only; `trust ← raft ← raft/sim`.
+/// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup, macros, restic, store` only; `trust ← raft ← raft/sim`.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("base2histogram", &[]),
     ("holm-model", &[]),
@@ -42,7 +42,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-jepsen", &["holm-api", "holm-harness"]),
     ("holm-harness", &["holm-api"]),
     ("holm-manual", &[]),
-    ("holm", &["holm-api", "holm-backup", "holm-restic", "holm-store"]),
+    ("holm", &["holm-api", "holm-backup", "holm-macros", "holm-restic", "holm-store"]),
     ("xtask", &[HARNESS]),
     ("xtask-launcher", &[]),
 ];
@@ -61,6 +61,7 @@ const BELOW_NODE: &[&str] = &[
     "holm-wording",
 ];
 const FROM_NODE: &[&str] = &[
+    "holm-macros",
     "holm-model",
     "holm-api",
     "holm-backup",

@@ -1,4 +1,6 @@
-//! The attribute that declares a documented REST handler.
+//! The attribute that declares a documented REST handler, and the version of the programs.
+
+mod version;
 
 use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 
@@ -17,6 +19,15 @@ pub fn documented(arguments: TokenStream, handler: TokenStream) -> TokenStream {
     output.extend([TokenTree::from(Group::new(Delimiter::Bracket, call("cfg_attr", described)))]);
     output.extend(handler);
     output
+}
+
+/// The text for `--version`, such as `1.2.0 (commit 0123abcd)`. `HOLM_COMMIT` names the commit of a source tree without git.
+///
+/// Use it only in a small `main.rs`, because each commit recompiles the crate that uses it. A build script would recompile the
+/// whole package, including its library and its tests.
+#[proc_macro]
+pub fn version(_: TokenStream) -> TokenStream {
+    parse(&version::expression())
 }
 
 fn endpoint(arguments: &TokenStream, handler: &TokenStream) -> Option<TokenStream> {

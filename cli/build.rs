@@ -1,8 +1,0 @@
-//! Provides the version and the commit for `holm --version`.
-
-#[path = "../node/build/version.rs"]
-mod version;
-
-fn main() {
-    version::export();
-}
