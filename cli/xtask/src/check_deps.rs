@@ -2,9 +2,10 @@
 //! imports from which ([`layers`], [`cycles`]). The table has the arrows of the design; an arrow that is not in it is forbidden,
 //! development dependencies included, so that a test cannot tie together what the code keeps apart. Also checks that
 //! planted bugs, which the test suites need, are only in builds that ask for them: no default feature and no normal
-//! dependency turns them on.
+//! dependency turns them on. [`disabled_tests`] finds the tests that Cargo would never run.
 
 mod cycles;
+mod disabled_tests;
 mod layers;
 mod paths;
 mod plans;
@@ -101,6 +102,7 @@ struct Package {
     dependencies: Vec<Dependency>,
     #[serde(default)]
     features: BTreeMap<String, Vec<String>>,
+    targets: Vec<disabled_tests::Target>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -160,10 +162,12 @@ pub fn run() -> anyhow::Result<()> {
     let mut inside: Vec<String> = inside.iter().map(ToString::to_string).collect();
     inside.extend(cycles::check(&metadata.workspace_root)?);
     inside.extend(removals::check(&metadata.workspace_root)?);
+    let targets: Vec<_> = metadata.packages.iter().flat_map(|package| &package.targets).collect();
+    inside.extend(disabled_tests::check(&metadata.workspace_root, &targets)?);
     let forbidden = [between, inside].concat();
     forbidden.iter().for_each(|fault| eprintln!("{fault}"));
     if !forbidden.is_empty() {
-        bail!("{} dependencies or calls in the workspace are not allowed", forbidden.len());
+        bail!("{} dependencies, calls or tests in the workspace are not allowed", forbidden.len());
     }
     println!(
         "check-deps: {} crates, every arrow between and inside them is allowed",
@@ -226,6 +230,7 @@ mod tests {
                 name: (*name).to_owned(),
                 dependencies: Vec::new(),
                 features: BTreeMap::new(),
+                targets: Vec::new(),
             })
             .collect();
         for (from, to, kind) in arrows {
@@ -237,6 +242,7 @@ mod tests {
                     name: (*from).to_owned(),
                     dependencies: vec![dependency],
                     features: BTreeMap::new(),
+                    targets: Vec::new(),
                 }),
             }
         }
@@ -308,6 +314,7 @@ mod tests {
                 features: vec![feature.to_owned()],
             }],
             features: BTreeMap::new(),
+            targets: Vec::new(),
         };
         assert!(plants(&planted(None, "planted")));
         assert!(plants(&planted(None, "simulation")));
