@@ -170,7 +170,7 @@ fn simulated<'a>(found: impl IntoIterator<Item = (Option<&'a str>, Option<&'a Hy
 }
 
 #[cfg(test)]
-#[path = "../../../node/api/src/fixtures.rs"]
+#[path = "../../../node/api/tests/shapes/fixtures.rs"]
 #[allow(dead_code)] // The tests of `holm-api` use the others.
 pub mod fixtures;
 #[cfg(test)]

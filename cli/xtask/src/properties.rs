@@ -18,6 +18,8 @@ const TESTS: &[&str] = &[
     "properties",
     "--test",
     "sched",
+    "--test",
+    "shapes",
 ];
 /// Variable from which `proptest` reads its seed.
 const SEED: &str = "PROPTEST_RNG_SEED";

@@ -71,13 +71,6 @@ pub mod vm;
 pub mod volume;
 pub mod what_if;
 
-// The CLI includes the fixtures too, so they refer to this crate by its name.
-#[cfg(test)]
-extern crate self as holm_api;
-#[cfg(test)]
-#[allow(dead_code)] // The tests of the CLI use the others.
-mod fixtures;
-
 pub use access::{
     AccessMode, AccessRole, AccessStatus, AccessToken, CreateAccessToken, CreateJoinToken, JoinToken,
     NodeAccess, SetAccess, WhoAmI,

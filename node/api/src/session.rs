@@ -49,16 +49,3 @@ pub fn protocols_without_secret(offered: &str) -> String {
     let others = offered.split(',').map(str::trim).filter(|protocol| !protocol.starts_with(PROTOCOL_PREFIX));
     others.collect::<Vec<_>>().join(", ")
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn secret_is_separated_from_the_other_subprotocols() {
-        let offered = "holm-console, holm-session.abc";
-        assert_eq!(protocol_secret(offered), Some("abc"));
-        assert_eq!(protocols_without_secret(offered), "holm-console");
-        assert_eq!(protocol_secret("holm-console"), None);
-    }
-}

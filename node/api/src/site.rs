@@ -14,8 +14,6 @@ mod read;
 mod requests;
 mod schema;
 mod steps;
-#[cfg(test)]
-mod tests;
 mod write;
 mod yaml;
 

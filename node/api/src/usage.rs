@@ -130,14 +130,3 @@ pub struct UsageHistory {
     pub network_receive_bytes_per_s: Vec<Option<u64>>,
     pub network_transmit_bytes_per_s: Vec<Option<u64>>,
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn state_of_a_later_release_is_read_as_unavailable() {
-        let usage: Usage = serde_json::from_str(r#"{"state": "moving"}"#).unwrap();
-        assert_eq!(usage, Usage::default());
-    }
-}

@@ -454,7 +454,3 @@ pub fn listed(names: &[&str]) -> String {
     let more = if names.len() > NAMED { ", …" } else { "" };
     names[..names.len().min(NAMED)].join(", ") + more
 }
-
-#[cfg(test)]
-#[path = "evaluate_tests.rs"]
-mod tests;

@@ -95,14 +95,3 @@ fn http_date_ms(date: &str) -> Option<i64> {
     let month = MONTHS.iter().position(|name| *name == month)? + 1;
     text::unix_ms(&Timestamp(format!("{year}-{month:02}-{day}T{time}Z")))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn http_dates_are_read() {
-        assert_eq!(http_date_ms("Mon, 30 Nov 2026 12:35:44 GMT"), Some(1_796_042_144_000));
-        assert_eq!(http_date_ms("yesterday"), None);
-    }
-}

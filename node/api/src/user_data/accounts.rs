@@ -55,29 +55,3 @@ fn parse(text: &str) -> Option<Value> {
     let is_config = first_lines.any(|line| line.trim_end().eq_ignore_ascii_case(super::CLOUD_CONFIG));
     is_config.then(|| serde_yaml_ng::from_str(text).ok()).flatten()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn users_without_default_are_found_in_every_form() {
-        let omits = |yaml: &str| omits_default_user(&format!("#cloud-config\n{yaml}\n"));
-        for yaml in
-            ["users: [{name: anna}]", "users: []", "users:", "users: anna,ben", "users: {default: false}"]
-        {
-            assert!(omits(yaml), "{yaml}");
-        }
-        for yaml in [
-            "hostname: a",
-            "users: [{name: anna}, default]",
-            "users: [{name: default}]",
-            "users: anna, default",
-            "users: {default: true}",
-            "user: ben\nusers: [anna]",
-        ] {
-            assert!(!omits(yaml), "{yaml}");
-        }
-        assert!(!omits_default_user("#!/bin/sh\nusers: []\n"));
-    }
-}

@@ -5,7 +5,7 @@ use holm_api::{
 };
 use uuid::Uuid;
 
-fn record() -> VmBackup {
+pub fn record() -> VmBackup {
     VmBackup {
         frozen: false,
         freeze_problem: None,

@@ -1,12 +1,31 @@
-//! JSON shapes of all responses. A changed snapshot is a changed API. This file has the samples that several modules use.
+//! All tests of this crate: the JSON shapes of responses, the parsers and the rules. A changed snapshot is a changed API.
+//! This file has the samples that several modules use.
 
 mod access;
 mod backup;
+mod check;
 mod cluster;
+#[allow(dead_code)] // The tests of the CLI use the others.
+mod fixtures;
+mod frame;
+mod image_kind;
 mod keeping;
+mod message;
+mod password;
 mod placement;
 mod problems;
+mod quantity;
 mod requests;
+mod restore;
+mod rollout;
+mod scheduling;
+mod session;
+mod settings;
+mod site;
+mod ssh_key;
+mod text;
+mod usage;
+mod user_data;
 mod vms;
 mod volumes;
 

@@ -1,8 +1,10 @@
+//! Reading and writing site files.
+
 mod planning;
 
 use std::collections::BTreeMap;
 
-use super::*;
+use holm_api::site::*;
 
 const FILE: &str = "version: 1
 name: shop

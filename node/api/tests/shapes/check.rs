@@ -1,12 +1,15 @@
-//! Findings for fixed answers.
+//! The findings of `holm check` for fixed responses.
 
-use super::super::observations::NodeResponse;
-use super::*;
+mod observations;
+mod replication;
+
+use holm_api::check::*;
+use holm_api::{AccessMode, AccessStatus, Availability, Checkpoint, Cluster, Health, Member, Role, Upgrade};
+
 use crate::fixtures::{
     NOW, active, at, cluster_policy, drained_node, failed, failing_over, fence, freeze, id, laggard, leaving,
     node, node_ref, simulated, troubled_node, unreachable_and_simulated,
 };
-use crate::{AccessStatus, Availability, Checkpoint, Cluster, Health, Member, Upgrade};
 
 fn member(id: u64, name: &str) -> Member {
     Member {
@@ -88,7 +91,7 @@ fn healthy() -> Observations {
 }
 
 fn of(observed: &Observations, check: &str) -> Vec<(Level, String)> {
-    let findings = all(observed).into_iter().filter(|finding| finding.check == check);
+    let findings = evaluate(observed).into_iter().filter(|finding| finding.check == check);
     findings.map(|finding| (finding.level, finding.message)).collect()
 }
 
@@ -99,7 +102,7 @@ fn answer_of<'a>(observed: &'a mut Observations, name: &str) -> &'a mut NodeResp
 
 #[test]
 fn healthy_cluster_has_only_ok_findings() {
-    let findings = all(&healthy());
+    let findings = evaluate(&healthy());
     assert!(findings.iter().all(|finding| finding.level == Level::Ok), "{findings:#?}");
     assert_eq!(
         of(&healthy(), "quorum"),
@@ -124,7 +127,8 @@ fn the_quorum_check_counts_a_silent_node_as_lost() {
         )]
     );
     observed.endpoints.push(("http://10.0.0.3:7460".into(), Err("connection refused".into())));
-    let wrong: Vec<_> = all(&observed).into_iter().filter(|finding| finding.level == Level::Wrong).collect();
+    let wrong: Vec<_> =
+        evaluate(&observed).into_iter().filter(|finding| finding.level == Level::Wrong).collect();
     assert_eq!(wrong.len(), 1, "one cause is one thing wrong: {wrong:#?}");
 }
 
@@ -147,7 +151,7 @@ fn warnings_of_the_scheduler_are_printed() {
     let mut observed = healthy();
     let warning = "N+1: without node `n1`, 1 of its 3 failover VMs would fit nowhere";
     observed.warnings = vec![warning.into()];
-    let findings = all(&observed);
+    let findings = evaluate(&observed);
     let last = findings.last().unwrap();
     assert_eq!((last.check.as_str(), last.level, last.message.as_str()), ("scheduler", Level::Note, warning));
 }
@@ -155,7 +159,7 @@ fn warnings_of_the_scheduler_are_printed() {
 #[test]
 fn vms_in_error_are_named() {
     let mut observed = healthy();
-    observed.vms = vec![failed(), crate::Vm { name: "db".into(), ..failed() }];
+    observed.vms = vec![failed(), holm_api::Vm { name: "db".into(), ..failed() }];
     let message = "2 in ERROR: bad, db. Run `holm vm explain NAME` to see why";
     assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
 }
@@ -299,7 +303,7 @@ fn a_fence_that_lasts_although_its_node_answers_is_a_fault() {
 #[test]
 fn check_names_the_way_out_when_too_many_nodes_are_silent_to_be_fenced() {
     let mut observed = healthy();
-    let there = |name: &str, node: u64| crate::Vm {
+    let there = |name: &str, node: u64| holm_api::Vm {
         name: name.into(),
         node_id: Some(node),
         availability_in_force: Some(Availability::Failover),
@@ -330,7 +334,7 @@ fn check_explains_what_a_freeze_suspends() {
 #[test]
 fn check_names_nodes_without_a_watchdog_where_others_have_one() {
     let mut observed = healthy();
-    observed.vms = vec![crate::Vm {
+    observed.vms = vec![holm_api::Vm {
         availability: Availability::Failover,
         availability_in_force: Some(Availability::Failover),
         node_id: Some(2),
@@ -348,7 +352,7 @@ fn check_names_nodes_without_a_watchdog_where_others_have_one() {
 #[test]
 fn failover_takes_three_nodes() {
     let mut observed = healthy();
-    observed.vms = vec![crate::Vm { availability: Availability::Failover, ..active() }];
+    observed.vms = vec![holm_api::Vm { availability: Availability::Failover, ..active() }];
     assert_eq!(of(&observed, "failover")[0].0, Level::Ok);
     observed.nodes.pop();
     observed.responses.pop();
@@ -418,7 +422,7 @@ fn check_on_a_removed_node_says_how_to_rejoin() {
     let mut observed = healthy();
     observed.contacted[0].removed = true;
     observed.quorum = Err("this node was removed from the cluster".into());
-    let findings = all(&observed);
+    let findings = evaluate(&observed);
     let of = |check: &str| findings.iter().find(|finding| finding.check == check).expect("it is judged");
     assert_eq!((of("membership").level, of("quorum").level), (Level::Wrong, Level::Note));
     let message = &of("membership").message;
@@ -433,7 +437,7 @@ fn check_says_how_nodes_with_new_addresses_find_each_other() {
     for (_, answer) in &mut observed.responses {
         *answer = Err("cannot connect".into());
     }
-    let message = quorum(&observed).message;
+    let (_, message) = of(&observed, "quorum").remove(0);
     assert!(message.contains("`holmd set-address --member NAME=HOST:PORT`"), "{message}");
     assert!(!message.contains("Start holmd on"), "{message}");
 }
@@ -443,12 +447,12 @@ fn vms_that_wait_for_a_report_after_a_recovery_are_wrong() {
     let mut observed = healthy();
     let recovered =
         |observed: &mut Observations, recovery| observed.cluster.as_mut().unwrap().recovery = Some(recovery);
-    recovered(&mut observed, crate::ClusterRecovery::default());
+    recovered(&mut observed, holm_api::ClusterRecovery::default());
     assert_eq!(of(&observed, "recovery"), []);
     observed.vms[0].name = "till".into();
-    let unreported_nodes = vec![crate::UnreportedNode { node: "n3".into(), advice: "Start it".into() }];
+    let unreported_nodes = vec![holm_api::UnreportedNode { node: "n3".into(), advice: "Start it".into() }];
     let blocked_vms = vec![observed.vms[0].id];
-    recovered(&mut observed, crate::ClusterRecovery { unreported_nodes, blocked_vms });
+    recovered(&mut observed, holm_api::ClusterRecovery { unreported_nodes, blocked_vms });
     assert_eq!(
         of(&observed, "recovery"),
         [

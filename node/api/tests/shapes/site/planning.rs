@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use holm_api::site::*;
 use holm_model::site::Owned;
 use proptest::prelude::*;
-
-use crate::site::*;
 
 #[derive(Clone, Default)]
 struct Cluster {
