@@ -85,6 +85,9 @@ struct Run {
     nodes: u8,
     #[arg(long, value_enum, default_value_t = HypervisorName::Simulated)]
     hypervisor: HypervisorName,
+    /// Exit with 0 instead of 3 if this host lacks a prerequisite of the test.
+    #[arg(long)]
+    allow_skip: bool,
     /// Directory in which to store the run's history, logs and results.
     #[arg(long, default_value = "target/jepsen", value_name = "DIR")]
     store: PathBuf,
@@ -174,7 +177,7 @@ async fn one(args: Run) -> ExitCode {
         && let Some(why) = args.test.isolation_missing()
     {
         eprintln!("SKIPPED: {}: {why}", args.test.name());
-        return ExitCode::from(3);
+        return if args.allow_skip { ExitCode::SUCCESS } else { ExitCode::from(3) };
     }
     eprintln!("{} with seed {}", args.test.name(), options.seed);
     match run::run_under(args.test, &options, plan).await {

@@ -16,6 +16,8 @@ use crate::run::{self, FaultPlan, Options, Test};
 /// The lists of tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Profile {
+    /// Runs a fixed part of `ci`, with the same seeds. Takes a few minutes.
+    Sample,
     /// Runs each workload and each family of faults at least once. Takes less than ten minutes.
     Ci,
     /// Runs each workload with each kind of fault, five nodes and real guests. Takes more than two hours.
@@ -63,18 +65,32 @@ const fn long(test: Test, nemesis: Nemesis, seconds: u64) -> Entry {
 }
 
 impl Entry {
+    /// Whether this entry of [`Profile::Ci`] is also part of [`Profile::Sample`].
+    fn is_sampled(&self) -> bool {
+        matches!(
+            (self.test, self.nemesis),
+            (Test::VmLifecycle, Some(Nemesis::PowerAll))
+                | (Test::StaleRead, Some(Nemesis::PartitionOneWay))
+                | (Test::Register, Some(Nemesis::PartitionClients))
+                | (Test::Limits, Some(Nemesis::ClockJump))
+                | (Test::Migration | Test::Disks | Test::Failover, _)
+        )
+    }
+
     fn faults(&self) -> String {
         self.nemesis.map_or("its own".to_owned(), Nemesis::name)
     }
 }
 
 impl Profile {
-    fn entries(self) -> Vec<Entry> {
-        match self {
-            Self::Ci => ci(),
+    /// The runs with their seeds.
+    fn entries(self, first_seed: u64) -> Vec<(u64, Entry)> {
+        let all = match self {
+            Self::Sample | Self::Ci => ci(),
             Self::Nightly => nightly(),
             Self::Soak => soak(),
-        }
+        };
+        (first_seed..).zip(all).filter(|(_, entry)| self != Self::Sample || entry.is_sampled()).collect()
     }
 }
 
@@ -232,7 +248,7 @@ const AGAIN: u64 = 1_000_000;
 /// Runs the list, prints the table, and returns whether every run that was possible is valid.
 pub async fn run(profile: Profile, first_seed: u64, store: &Path) -> bool {
     let mut rows = Vec::new();
-    for (seed, entry) in (first_seed..).zip(profile.entries()) {
+    for (seed, entry) in profile.entries(first_seed) {
         for seed in [seed, seed + AGAIN] {
             let row = Row { entry, seed, outcome: one(entry, seed, store).await };
             eprintln!("{}", line(&row));
@@ -338,7 +354,7 @@ fn line(row: &Row) -> String {
                 verdict.to_owned(),
             ]);
         }
-        Outcome::Skipped(why) => cells.push(format!("SKIPPED: {why}")),
+        Outcome::Skipped(why) => cells.push(format!("skipped: {why}")),
         Outcome::Failed(_) => cells.push("UNKNOWN: the harness failed".to_owned()),
     }
     let cells = cells.into_iter().zip(HEAD).map(|(cell, (_, width))| format!("{cell:<width$}"));
