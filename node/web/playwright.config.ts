@@ -14,8 +14,8 @@ export default defineConfig({
   outputDir: '.test-results',
   reporter: 'list',
   forbidOnly: Boolean(process.env.CI),
-  // The tests share one cluster.
-  workers: 1,
+  // Each worker has its own browser and its own clusters, and runs one file at a time.
+  workers: 2,
   // Tests wait for conditions, so generous limits cost time only when a test fails.
   timeout: 300_000,
   expect: { timeout: 90_000 },

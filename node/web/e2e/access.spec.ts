@@ -30,14 +30,15 @@ function isFree(port: number): Promise<boolean> {
   });
 }
 
-// The kernel gives no port of this range to an outgoing connection, so the ports stay free.
+// The kernel gives no port of this range to an outgoing connection, so the ports stay free. Each worker has its own range.
 async function freeAddresses(amount: number): Promise<string[]> {
   const addresses: string[] = [];
-  for (let port = 9460; addresses.length < amount; port++) if (await isFree(port)) addresses.push(`127.0.0.1:${port}`);
+  const first = 9460 + 100 * test.info().parallelIndex;
+  for (let port = first; addresses.length < amount; port++) if (await isFree(port)) addresses.push(`127.0.0.1:${port}`);
   return addresses;
 }
 
-test('each role is offered only its own actions', async ({ page, newCluster }) => {
+test('each role is offered only its own actions @sample', async ({ page, newCluster }) => {
   const cluster = await closedCluster(await newCluster(1));
   await page.goto(cluster.url('vms/web/console'));
   await signIn(page, 'holm-login-1.cut');

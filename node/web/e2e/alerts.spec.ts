@@ -30,7 +30,7 @@ const test = base.extend<{ receiver: Receiver }>({
   },
 });
 
-test('a webhook is added, tested, alerted and deleted', async ({ page, newCluster, receiver }) => {
+test('a webhook is added, tested, alerted and deleted @sample', async ({ page, newCluster, receiver }) => {
   const cluster = await newCluster(1);
   await cluster.createVms({ name: 'till', description: DESCRIPTION });
   await page.goto(await cluster.proxy());

@@ -135,7 +135,7 @@ test('a VM is backed up on a schedule, deleted and restored, also at another sit
   expect(await other.api('GET', '/v1/backup-repositories/backups')).toMatchObject({ bandwidth_bytes_per_s: 2 ** 21 });
 });
 
-test("a project's operator backs up and restores, and a reader only looks", async ({ page, newCluster }) => {
+test("a project's operator backs up and restores, and a reader only looks @sample", async ({ page, newCluster }) => {
   const cluster = await newCluster(1);
   await cluster.createVms({ name: 'office' });
   await cluster.close();

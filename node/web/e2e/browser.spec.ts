@@ -36,7 +36,7 @@ async function setHidden(page: Page, isHidden: boolean): Promise<void> {
   }, isHidden);
 }
 
-test('the first view needs less than 150 KiB and no inline script', async ({ page, cluster }) => {
+test('the first view needs less than 150 KiB and no inline script @sample', async ({ page, cluster }) => {
   await cluster.createVms(
     { name: 'till', count: 5, vcpus: 2, memory_mib: 2048, disk_gib: 20 },
     { name: 'database', vcpus: 8, memory_mib: 16_384, disk_gib: 200 },

@@ -13,7 +13,7 @@ import {
 } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
-test('a node is emptied for maintenance, and returns', async ({ page, cluster }) => {
+test('a node is emptied for maintenance, and returns @sample', async ({ page, cluster }) => {
   await cluster.createVms({ name: 'web', node: 'n2' });
   await cluster.api('PATCH', '/v1/vms/web', { any_node: true });
   await page.goto(cluster.url('nodes/n2'));

@@ -19,7 +19,7 @@ async function showCopies(page: Page, url: string, state: string, copyState: str
 
 test.afterEach(({ page }) => page.unrouteAll({ behavior: 'ignoreErrors' }));
 
-test('a second copy states its cost, and the reason for a refusal', async ({ page, cluster }) => {
+test('a second copy states its cost, and the reason for a refusal @sample', async ({ page, cluster }) => {
   await cluster.createVms({ name: 'db', node: 'n1', disk_gib: 2 });
   await page.goto(cluster.url('vms/db/disks'));
   await link(page, 'Add second copy').click();

@@ -35,7 +35,7 @@ function installer(): Buffer {
   return iso;
 }
 
-test('one form puts a VM on the LAN with an address, a password and user data', async ({ page, cluster }) => {
+test('one form puts a VM on the LAN with an address, a password and user data @sample', async ({ page, cluster }) => {
   const sent: string[] = [];
   page.on('request', (request) => sent.push(request.postData() ?? ''));
   await page.goto(cluster.url('vms?do=create'));

@@ -1,7 +1,7 @@
 import { button, expectAccessible, field, goTo, link, pageHead, row } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
-test('a VM is created once although the leader dies during the request', async ({ page, cluster }) => {
+test('a VM is created once although the leader dies during the request @sample', async ({ page, cluster }) => {
   await page.goto(await cluster.proxy());
   await link(page, 'Create VM').click();
   await field(page, 'Name').fill('survivor');

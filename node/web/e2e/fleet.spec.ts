@@ -22,7 +22,10 @@ vms:
     disk: 1G
 `;
 
-test('a cell joins, gets a rollout, and shows its health, backups and revision', async ({ page, newCluster }) => {
+test('a cell joins, gets a rollout, and shows its health, backups and revision @sample', async ({
+  page,
+  newCluster,
+}) => {
   const [top, cell] = [await newCluster(1), await newCluster(1)];
   await cell.createVms({ name: 'till' });
   await Promise.all([top.close(), cell.close()]);

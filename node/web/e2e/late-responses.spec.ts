@@ -23,7 +23,7 @@ async function submitAndLeave(page: Page, label: string, notice: string): Promis
   await expect.poll(shownNotices).toContain(notice);
 }
 
-test('a late creation does not leave the current form', async ({ page, cluster }) => {
+test('a late creation does not leave the current form @sample', async ({ page, cluster }) => {
   await page.goto(cluster.url('vms?do=create'));
   await submitAndLeave(page, 'Create VM', 'Creating vm-1.');
   expect(await page.evaluate(() => location.href)).toBe(cluster.url('images?do=upload'));

@@ -1,7 +1,7 @@
 import { button, command, expectAccessible, field, link, row, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
-test('a rule is added, explained and removed', async ({ page, cluster }) => {
+test('a rule is added, explained and removed @sample', async ({ page, cluster }) => {
   await cluster.createVms({ name: 'till' }, { name: 'db' });
   await page.goto(cluster.url('security-groups?do=create'));
   await field(page, 'Name').fill('dbs');

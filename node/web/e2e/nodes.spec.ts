@@ -25,7 +25,7 @@ async function fillFirstNode(cluster: Cluster): Promise<void> {
   await expect.poll(async () => (await cluster.vm('proxy')).availability_in_force).toBe('failover');
 }
 
-test('placement gives the reason for each node', async ({ page, cluster }) => {
+test('placement gives the reason for each node @sample', async ({ page, cluster }) => {
   await cluster.api('PATCH', '/v1/nodes/n3', { enabled: false });
   await cluster.createVms({ name: 'web' }, { name: 'huge', memory_mib: 65_536 });
 

@@ -4,7 +4,7 @@ import { expect, test } from './fixtures/test';
 // The nodes' certificates come from the cluster's own authority.
 test.use({ ignoreHTTPSErrors: true });
 
-test('an administrator turns the OpenStack API on and off', async ({ page, newCluster }) => {
+test('an administrator turns the OpenStack API on and off @sample', async ({ page, newCluster }) => {
   const cluster = await newCluster(1);
   await cluster.close();
   // The address of `holm ui` must not become the auth URL.

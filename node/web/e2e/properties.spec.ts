@@ -3,7 +3,7 @@ import { diskImage } from './fixtures/cluster';
 import { button, chooseAction, command, expectAccessible, field, link, row, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
-test('an edit of metadata keeps the changes of other users', async ({ page, cluster }) => {
+test('an edit of metadata keeps the changes of other users @sample', async ({ page, cluster }) => {
   const metadata = { 'openstack:key_name': 'ann', owner: 'ann', rack: '4' };
   await cluster.createVms({ name: 'db', off: true, metadata });
   await page.goto(cluster.url('vms/db'));

@@ -31,7 +31,7 @@ test('an upload shows progress and survives a broken connection', async ({ page,
   await expect(row(page, 'Ann-s-disk')).toHaveCount(0);
 });
 
-test('a volume is created, attached, detached and deleted', async ({ page, cluster }) => {
+test('a volume is created, attached, detached and deleted @sample', async ({ page, cluster }) => {
   await cluster.createVms({ name: 'db', off: true });
   await page.goto(cluster.url('volumes?do=create'));
   await field(page, 'Name').fill('data');

@@ -8,7 +8,7 @@ import { diskImage } from './fixtures/cluster';
 import { command, expectAccessible, field, goTo, link, row, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
-test('orphans are adopted or moved to the trash', async ({ page, newCluster }) => {
+test('orphans are adopted or moved to the trash @sample', async ({ page, newCluster }) => {
   const cluster = await newCluster(1);
   const [kept, doomed] = [randomUUID(), randomUUID()];
   const volumes = join(cluster.storage('n1'), 'volumes');

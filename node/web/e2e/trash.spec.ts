@@ -22,7 +22,7 @@ async function deleteVm(page: Page, name: string): Promise<void> {
   await expect(page.getByText('No VMs yet')).toBeVisible();
 }
 
-test('a deleted VM returns from the trash', async ({ page, cluster }) => {
+test('a deleted VM returns from the trash @sample', async ({ page, cluster }) => {
   await cluster.sh('holm volume create data --size 1G');
   await cluster.createVms({ name: 'web', tags: ['shop'], volumes: ['data'] });
   const { id } = await cluster.vm('web');

@@ -49,7 +49,7 @@ test('a VM is paused, renamed, cloned, imaged, rescued and rebuilt', async ({ pa
   await expect(page.getByRole('table')).not.toContainText(/epoch|node\/\d|[0-9a-f]{8}-[0-9a-f]{4}/);
 });
 
-test('the settings for failures, restarts and snapshots are saved', async ({ page, cluster }) => {
+test('the settings for failures, restarts and snapshots are saved @sample', async ({ page, cluster }) => {
   await cluster.createVms({ name: 'web', node: 'n1' });
   await page.goto(cluster.url('vms/web/snapshots'));
   await chooseAction(page, 'Failures and restarts');

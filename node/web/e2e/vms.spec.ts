@@ -15,7 +15,7 @@ import {
 } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
-test('three clicks create a VM and open its console', async ({ page, cluster }) => {
+test('three clicks create a VM and open its console @sample', async ({ page, cluster }) => {
   await page.goto(cluster.url());
   await link(page, 'Create VM').click();
   await button(page, 'Create VM').click();
