@@ -1,0 +1,102 @@
+# Defines the steps. The step `a-b` is the function `step_a_b`. It runs in its own shell, with `set -euo pipefail`.
+
+source .ci/lib/install.sh
+source .ci/lib/leftovers.sh
+
+programs=$target/debug
+
+step_tools() { install_for_static_checks; }
+step_install() { install_for_tests; }
+
+step_format() { cargo fmt --all --check; }
+step_ci_tests() { .ci/tests/run; }
+step_web() { .ci/web; }
+step_clippy() { cargo clippy --workspace --all-targets -- -D warnings; }
+
+step_shell() {
+    require 'shell lints' shellcheck
+    grep -rlZ '^#!/usr/bin/env bash' .ci | xargs -0 shellcheck --shell bash --external-sources .ci/*/*.sh
+}
+
+step_python() {
+    install_venv ruff || skip 'Python lints' 'ruff is not installed'
+    cd node/tests/openstack || return
+    "$tools/ruff/bin/ruff" check --no-cache .
+    "$tools/ruff/bin/ruff" format --no-cache --check .
+}
+
+# One build gives programs and tests the same features, so later steps compile nothing again.
+step_build() { cargo build --workspace --bins --tests --examples; }
+
+# A page that does not build is only a warning for Cargo, and HOLM_WEB=required would invalidate a warm build.
+# This command fails if the daemon has no page.
+step_page() {
+    require 'the web page in holmd' npm
+    "$programs/holmd" web-licenses >/dev/null
+}
+
+step_check_deps() { "$programs/xtask" check-deps; }
+step_patches() { "$programs/xtask" mutants --check; }
+
+# Cargo's own selectors would compile more: `--lib` ignores `test = false`, and `--exclude` changes the features.
+step_unit() {
+    cargo test --workspace --tests --no-fail-fast --config "target.'cfg(unix)'.runner = [\"$PWD/.ci/unit-filter\"]"
+}
+
+step_test() { cargo test --workspace --no-fail-fast; }
+step_known_bug() { nice -n 19 "$programs/xtask" mutants --quick --only read-without-quorum; }
+step_api() { .ci/api/run; }
+step_monitoring() { .ci/monitoring "$programs"; }
+step_openstack() { .ci/openstack "$programs"; }
+step_demo() { "$programs/xtask" demo --programs "$programs"; }
+step_repair() { "$programs/xtask" repair --programs "$programs"; }
+
+step_matrix() {
+    local profile=sample
+    [ "${HOLM_TEST_FULL:-}" != 1 ] || profile=ci
+    "$programs/holm-jepsen" matrix --profile "$profile" --seed 1 --store "$target/jepsen"
+}
+
+step_browser() {
+    local selection=(--grep @sample)
+    [ "${HOLM_TEST_FULL:-}" != 1 ] || selection=()
+    .ci/browser "$programs" "${selection[@]}"
+}
+
+# Checks that the data, CLI and REST API of every release still work, if their records are next to this checkout.
+step_compat() {
+    local name='compatibility with earlier releases' check=../shared/compat/check without_drbd=()
+    [ -x "$check" ] || skip "$name" "there is no $check"
+    require "$name" python3 jq zstd
+    # The records include why a node cannot use DRBD, and come from a host without its utilities. Other tests need those, so
+    # they are hidden in a mount namespace of this check.
+    if [ -d /lib/drbd ]; then
+        [ "$(id -u)" = 0 ] || skip "$name" 'needs root to hide the DRBD utilities'
+        without_drbd=(unshare --mount sh -c 'mount -t tmpfs none /lib/drbd && exec "$@"' sh)
+    fi
+    "${without_drbd[@]}" "$check" "$programs"
+}
+
+# Three faults on real DRBD. Each system call of User-Mode Linux wakes another process, so its hosts lose their leases
+# on a busy machine. They therefore get real-time priority where that is allowed.
+step_replicated_disks() {
+    local priority=()
+    ! chrt --rr 1 true 2>/dev/null || priority=(chrt --rr 1)
+    "${priority[@]}" "$programs/holm-jepsen" run --test copies --rounds 3 --seed 1 --allow-skip --store "$target/jepsen"
+}
+
+# Usage: ignored_tests PROGRAM [LIBTEST ARGUMENTS]
+ignored_tests() { cargo test --workspace --no-fail-fast --test "$1" -- --ignored "${@:2}"; }
+
+step_slow_cli() { ignored_tests cli; }
+step_slow_daemons() { ignored_tests daemons; }
+step_slow_storage() { ignored_tests simulated storage::; }
+step_slow_replicated_disks() { ignored_tests replicated_disks --test-threads 1 --nocapture; }
+
+step_leftovers() { check_leftovers "$HOLM_CI_RUN"; }
+
+step_skips() {
+    local options=()
+    if can_install_packages && [ -e "${logs:?}/install.log" ]; then options=(--strict); fi
+    .ci/skips "${options[@]}" "$logs"/*.log
+}

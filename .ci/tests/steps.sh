@@ -1,0 +1,16 @@
+# Stand-in steps for the tests of the runner.
+
+step_good() { :; }
+step_dependent() { :; }
+step_skipping() { echo 'SKIPPED: a: needs root'; }
+
+step_bad() {
+    false
+    echo 'continued after an error'
+}
+
+step_hanging() {
+    setsid sleep 300 &
+    echo $! >"${logs:?}/daemon"
+    sleep 300
+}
