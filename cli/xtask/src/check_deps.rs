@@ -40,8 +40,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-node", BELOW_NODE),
     ("holmd", FROM_NODE),
     ("holm-sim", FROM_NODE),
-    ("holm-jepsen", &["holm-api", "holm-harness"]),
-    ("holm-harness", &["holm-api"]),
+    ("holm-jepsen", &["holm-api", HARNESS, TESTING]),
+    ("holm-harness", &["holm-api", TESTING]),
+    ("holm-testing", &[]),
     ("holm-manual", &[]),
     ("holm", &["holm-api", "holm-backup", "holm-macros", "holm-restic", "holm-store"]),
     ("xtask", &[HARNESS]),
@@ -79,6 +80,8 @@ const FROM_NODE: &[&str] = &[
 
 /// The crate that starts daemons for the tests of any crate.
 const HARNESS: &str = "holm-harness";
+/// The crate with the waits and skips for the tests of any crate.
+const TESTING: &str = "holm-testing";
 /// The crate that reads the manual for the tests of any crate.
 const MANUAL: &str = "holm-manual";
 /// The crate that words refusals for the tests of any crate.
@@ -195,7 +198,8 @@ fn faults(metadata: &Metadata) -> Vec<Fault> {
         let arrows = package.dependencies.iter().filter(|to| {
             members.contains_key(to.name.as_str())
                 && to.name != package.name
-                && !([HARNESS, MANUAL].contains(&to.name.as_str()) && to.kind.as_deref() == Some("dev"))
+                && !([HARNESS, TESTING, MANUAL].contains(&to.name.as_str())
+                    && to.kind.as_deref() == Some("dev"))
                 && !(to.name == WORDING && to.kind.as_deref() == Some("dev"))
                 && !allowed.contains(&to.name.as_str())
         });

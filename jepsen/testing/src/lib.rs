@@ -1,0 +1,13 @@
+//! How the tests of all crates wait, skip, take samples and share the machine.
+
+mod skip;
+mod slot;
+mod sockets;
+mod sweep;
+mod wait;
+
+pub use skip::{find_program, missing_program, skip, skips_without};
+pub use slot::DaemonSlot;
+pub use sockets::short_temp_dir;
+pub use sweep::{Sweep, is_full_run};
+pub use wait::{PATIENCE, Wait, until, until_some};
