@@ -10,6 +10,7 @@ use holm_api::{Code, CreateVm};
 use holm_model::command::{CreateImage, ReleaseCause, Released};
 use holm_model::image::ImageKind;
 use holm_model::policy::NPlusOne;
+use holm_model::vm::VmStatus;
 use holm_model::{Command, ImageId, State, VmId};
 use holm_wording::Worded;
 use parking_lot::Mutex;
@@ -108,8 +109,9 @@ pub async fn assess(
     let (mut node_loss, mut survives_node_loss_now) = (Vec::new(), true);
     if steps.iter().any(|step| matches!(step.work, Work::Vm(_))) {
         let created = steps.iter().filter(|step| matches!(step.work, Work::Vm(VmStep::Create(_))));
-        let created: Vec<VmId> =
-            created.filter_map(|step| Some(after.find_vm(project.name(), step.name())?.id)).collect();
+        let created = created.filter_map(|step| Some(after.find_vm(project.name(), step.name())?.id));
+        // After a refusal, the name still belongs to an earlier VM.
+        let created: Vec<VmId> = created.filter(|id| !state.vms.contains_key(id)).collect();
         let before = state.clone();
         let outlook = run_blocking(move || outlook(&before, &after, &created)).await?;
         (node_loss, survives_node_loss_now) = (outlook.node_loss, outlook.survives_now);
@@ -162,24 +164,32 @@ async fn try_step(
     step: &Step,
     expects_imports: bool,
 ) -> Result<()> {
-    let state = intent.rehearsal.as_ref().expect("the intent is a rehearsal").lock().clone();
+    let rehearsed = || intent.rehearsal.as_ref().expect("the intent is a rehearsal").lock().clone();
+    let state = rehearsed();
     let write = |command: Command| perform(&app.raft, intent, Basis::Local, move |_| Ok(command.clone()));
     if let Work::ImportImage(image) = &step.work
         && let Some(create) = expected_image(app, order, image, expects_imports)
     {
         return write(Command::CreateImage(create)).await.map(drop);
     }
-    step::make(app, intent, &state, step).await?;
-    let deleted =
-        state.find_vm(intent.project.name(), step.name()).filter(|_| step.work == Work::Vm(VmStep::Delete));
-    if let Some((vm, claim)) = deleted.and_then(|vm| Some((vm.id, vm.claim.as_ref()?))) {
-        write(Command::Released(Released {
-            node: claim.node,
-            vm,
-            epoch: claim.epoch,
-            cause: ReleaseCause::Deleted,
-        }))
-        .await?;
+    let held =
+        state.find_vm(intent.project.name(), step.name()).and_then(|vm| Some((vm, vm.claim.as_ref()?)));
+    let Some((vm, claim)) = held else { return step::make(app, intent, &state, step).await.map(drop) };
+    let release = Command::Released(Released {
+        node: claim.node,
+        vm: vm.id,
+        epoch: claim.epoch,
+        cause: ReleaseCause::Deleted,
+    });
+    let is_leaving =
+        vm.status == VmStatus::Deleting && state.nodes.get(&claim.node).is_some_and(|node| node.up);
+    // The real step waits until the node has deleted the earlier VM of this name.
+    if is_leaving && matches!(step.work, Work::Vm(VmStep::Create(_))) {
+        write(release.clone()).await?;
+    }
+    step::make(app, intent, &rehearsed(), step).await?;
+    if step.work == Work::Vm(VmStep::Delete) {
+        write(release).await?;
     }
     Ok(())
 }
