@@ -1,9 +1,11 @@
 //! The latest result of examining the file system of this node's VMs.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 /// How long work waits for the first result. The examination of a disk that hangs never ends.
@@ -24,6 +26,8 @@ pub struct OwnStorage {
     /// The id in the mark, once this node has one.
     pub(super) expected: Mutex<Option<Uuid>>,
     pub(super) latest: watch::Sender<Recognition>,
+    /// Set by the first wait, so that a hung disk delays work only once.
+    first_result_deadline: OnceLock<Instant>,
     /// Requests a comparison of the files with the records before its period has ended.
     pub compare_files: Notify,
 }
@@ -33,6 +37,7 @@ impl Default for OwnStorage {
         Self {
             expected: Mutex::default(),
             latest: watch::Sender::new(Recognition::Pending),
+            first_result_deadline: OnceLock::new(),
             compare_files: Notify::new(),
         }
     }
@@ -48,7 +53,9 @@ impl OwnStorage {
     pub async fn until_examined(&self) {
         let mut latest = self.watch();
         let examined = async { latest.wait_for(|it| *it != Recognition::Pending).await.is_ok() };
-        let _ = tokio::time::timeout(FIRST_RESULT_LIMIT, examined).await;
+        let deadline = *self.first_result_deadline.get_or_init(|| Instant::now() + FIRST_RESULT_LIMIT);
+        // After a timeout, `storage_problem` reports that the result is missing.
+        let _ = tokio::time::timeout_at(deadline, examined).await;
     }
 
     /// The latest result. Reading it does not touch the disk.
