@@ -2,6 +2,7 @@
 //! started, so that `down` finds every one of them.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -52,7 +53,7 @@ impl DevNode {
     }
 
     pub fn remove_run_dir(&self) -> Result<(), Error> {
-        if !run_dir::is_own(&self.run_dir, self.dir()) {
+        if !run_dir::is_own(&self.run_dir, self.dir()).map_err(Error::file("read", &self.run_dir))? {
             return Ok(());
         }
         fs::remove_dir_all(&self.run_dir).map_err(Error::file("remove", &self.run_dir))
@@ -70,7 +71,7 @@ impl DevCluster {
         let path = dir.join(FILE);
         let bytes = match fs::read(&path) {
             Ok(bytes) => bytes,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(Error::file("read", path)(error)),
         };
         serde_json::from_slice(&bytes).map(Some).map_err(|error| Error::Failed {
@@ -109,8 +110,12 @@ impl DevCluster {
         let node = &mut self.nodes[at];
         // Releases up to 0.4.0 chose some paths with which only the simulated hypervisor starts.
         let fits = run_dir::is_short(&node.run_dir) || self.hypervisor == Hypervisor::Simulated;
-        if fits && run_dir::create(&node.run_dir, node.dir()).is_ok() {
-            return Ok(());
+        if fits {
+            match run_dir::create(&node.run_dir, node.dir()) {
+                // The name is taken, or the temporary directory is gone.
+                Err(error) if matches!(error.kind(), ErrorKind::AlreadyExists | ErrorKind::NotFound) => {}
+                created => return created.map_err(Error::file("create", &node.run_dir)),
+            }
         }
         node.remove_run_dir()?;
         node.run_dir = run_dir::choose(node.dir());

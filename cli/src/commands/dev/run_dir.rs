@@ -33,7 +33,7 @@ pub fn choose(node_dir: &Path) -> PathBuf {
 
 /// Creates `run_dir`, unless the node in `node_dir` already has it.
 pub fn create(run_dir: &Path, node_dir: &Path) -> io::Result<()> {
-    if is_own(run_dir, node_dir) {
+    if is_own(run_dir, node_dir)? {
         return Ok(());
     }
     // This fails if the name is taken, even by a symbolic link.
@@ -41,12 +41,15 @@ pub fn create(run_dir: &Path, node_dir: &Path) -> io::Result<()> {
 }
 
 /// Whether `run_dir` exists and belongs to the node in `node_dir`.
-pub fn is_own(run_dir: &Path, node_dir: &Path) -> bool {
+pub fn is_own(run_dir: &Path, node_dir: &Path) -> io::Result<bool> {
     if run_dir.starts_with(node_dir) {
-        return run_dir.is_dir();
+        return run_dir.try_exists();
     }
     // Root may work on the cluster of another user.
     let is_trusted =
         |uid: u32| uid == geteuid().as_raw() || fs::metadata(node_dir).is_ok_and(|node| node.uid() == uid);
-    fs::symlink_metadata(run_dir).is_ok_and(|found| found.is_dir() && is_trusted(found.uid()))
+    match fs::symlink_metadata(run_dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        found => found.map(|found| found.is_dir() && is_trusted(found.uid())),
+    }
 }
