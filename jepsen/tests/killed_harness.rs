@@ -119,7 +119,7 @@ async fn leftovers_of_a_killed_harness_are_removed_by_the_next_and_nothing_else(
     if isolation::skipped("what_a_killed_harness_left") {
         return Ok(());
     }
-    let temp = tempfile::Builder::new().prefix("hj").tempdir()?;
+    let temp = tempfile::Builder::new().prefix("hj").tempdir_in("/tmp")?;
     let temp = temp.path();
     let before = traces(temp, &[]);
     let mut killed = Run::start(temp)?;

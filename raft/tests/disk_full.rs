@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 
 use futures::future::join_all;
 use holm_raft::{EXIT_CODE, Timing};
+use holm_testing::skip;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use support::{Cluster, PATIENCE, eventually, flavor, keyed, quick};
 use tempfile::TempDir;
@@ -52,11 +53,6 @@ impl Drop for SmallDisk {
     }
 }
 
-/// Writes past libtest's capture, which hides the output of passing tests.
-fn skip(test: &str, why: &str) {
-    drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("SKIPPED: {test}: {why}\n")));
-}
-
 /// Timing without purges, so that the log fills the disk.
 fn hoarding() -> Timing {
     Timing { snapshot_every: 1_000_000, ..quick() }
@@ -87,7 +83,7 @@ fn a_full_disk_ends_the_node_and_loses_no_acknowledged_write() {
     let disk = match SmallDisk::new() {
         Ok(disk) => disk,
         Err(why) => {
-            return skip("a_full_disk_ends_the_node_and_loses_no_acknowledged_write", &why);
+            return skip("a_full_disk_ends_the_node_and_loses_no_acknowledged_write", why);
         }
     };
     let mut child = Command::new(std::env::current_exe().unwrap())
@@ -123,7 +119,7 @@ async fn a_snapshot_without_room_is_retried_while_the_log_goes_on() {
     let disk = match SmallDisk::over(&cluster.places[0].data_dir().join("snapshot"), "64k") {
         Ok(disk) => disk,
         Err(why) => {
-            return skip("a_snapshot_without_room_is_retried_while_the_log_goes_on", &why);
+            return skip("a_snapshot_without_room_is_retried_while_the_log_goes_on", why);
         }
     };
     let node = cluster.node(0);

@@ -6,6 +6,7 @@ mod support;
 use std::path::{Path, PathBuf};
 
 use holm_raft::{Config, Timing, init_cluster, join_cluster, start};
+use holm_testing::skip;
 use support::{Cluster, PATIENCE, flavor, keyed, quick, remove};
 
 /// A cluster of one node that has led and written, and was stopped.
@@ -143,11 +144,7 @@ async fn the_node_of_another_machine_is_refused() {
     let file = cluster.places[0].data_dir().join("node.json");
     let mut identity: serde_json::Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
     if identity["machine"].is_null() {
-        // Written past libtest's capture, which hides the output of passing tests.
-        drop(std::io::Write::write_fmt(
-            &mut std::io::stderr(),
-            format_args!("SKIPPED: the_node_of_another_machine_is_refused: this machine has no id\n"),
-        ));
+        skip("the_node_of_another_machine_is_refused", "this machine has no id");
         return;
     }
     identity["machine"] = "0123".into();

@@ -296,11 +296,7 @@ mod tests {
         std::fs::write(&source, vec![7; 950 << 10]).expect("image");
         std::fs::create_dir(&small).expect("directory");
         if let Err(e) = mount(Some("none"), &small, Some("tmpfs"), MsFlags::empty(), Some("size=1m")) {
-            // Written past libtest's capture, which hides the output of passing tests.
-            drop(std::io::Write::write_fmt(
-                &mut std::io::stderr(),
-                format_args!("SKIPPED: a copy leaves the log its room: cannot mount a small tmpfs: {e}\n"),
-            ));
+            holm_testing::skip("a copy leaves the log its room", format!("cannot mount a small tmpfs: {e}"));
             return;
         }
         let _unmount = Unmount(&small);

@@ -340,11 +340,7 @@ mod tests {
                 .map_err(io::Error::from)
         });
         if let Err(e) = mounted {
-            // Written past libtest's capture, which hides the output of passing tests.
-            drop(std::io::Write::write_fmt(
-                &mut std::io::stderr(),
-                format_args!("SKIPPED: a removal that is cut short: cannot mount a tmpfs: {e}\n"),
-            ));
+            holm_testing::skip("a removal that is cut short", format!("cannot mount a tmpfs: {e}"));
             return;
         }
         let cut_short = forget(

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use holm_testing::skip;
 use holm_vmm::image_store::{Error, ImageStore, IncomingImage, Piece, StoredImage, receive, send};
 
 /// SHA-256 of `hello world`.
@@ -285,11 +286,7 @@ async fn a_full_disk_is_a_clear_error_and_leaves_nothing() {
         Some("size=1m"),
     );
     if let Err(e) = mounted {
-        // Written past libtest's capture, which hides the output of passing tests.
-        drop(std::io::Write::write_fmt(
-            &mut std::io::stderr(),
-            format_args!("SKIPPED: a full disk is a clear error: cannot mount a small tmpfs: {e}\n"),
-        ));
+        skip("a full disk is a clear error", format!("cannot mount a small tmpfs: {e}"));
         return;
     }
     struct Unmount<'a>(&'a Path);

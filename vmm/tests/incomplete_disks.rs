@@ -1,8 +1,8 @@
 //! A new import is the whole disk or a refusal. The files are made by the programs that users make them with.
 
-use std::io::Write;
 use std::process::Command;
 
+use holm_testing::skips_without;
 use holm_vmm::disk_image::{PreparedDisk, make, make_checked, open_appliance};
 use tempfile::TempDir;
 
@@ -16,10 +16,7 @@ struct Folder(TempDir);
 impl Folder {
     /// A folder with `disk`, or none if a program is missing.
     fn new(test: &str, programs: &[&str]) -> Option<Self> {
-        let is_missing = |program: &&&str| Command::new(program).arg("--version").output().is_err();
-        if let Some(program) = programs.iter().chain(&["sfdisk"]).find(is_missing) {
-            // Written past the test harness, which hides the output of tests that pass.
-            let _ = writeln!(std::io::stderr(), "SKIPPED: {test}: there is no `{program}`");
+        if skips_without(test, programs) || skips_without(test, &["sfdisk"]) {
             return None;
         }
         let folder = Self(tempfile::tempdir().unwrap());

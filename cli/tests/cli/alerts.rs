@@ -3,10 +3,11 @@
 pub mod receivers;
 
 use holm_api::AlertState::{Firing, Resolved};
+use holm_testing::until_some;
 use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 
-use self::receivers::{Hook, MailServer, until};
+use self::receivers::{Hook, MailServer};
 use crate::dev::Dev;
 
 const MARKUP: &str = "<img src=x onerror=alert(1)>";
@@ -48,7 +49,7 @@ fn undelivered_alerts_survive_the_leader_and_arrive_in_one_message() {
     hook.respond_with(503);
     let create = ["vm", "create", "lost", "--image", "guest", "--memory", "64", "--selector", "rack=none"];
     dev.bad(&[&create[..], &["--on-no-host", "fail", "--description", MARKUP]].concat());
-    let target = until("a failed delivery", || {
+    let target = until_some("a failed delivery", || {
         Some(json(&dev, "alert target show ops")).filter(|target| target["problem"].is_string())
     });
     assert!(target["problem"].as_str().unwrap().contains("responded with 503"), "{target}");
@@ -57,11 +58,11 @@ fn undelivered_alerts_survive_the_leader_and_arrive_in_one_message() {
     assert!(findings.contains("alert target ops is failing"), "{findings}");
 
     kill_node(&dev, &leader);
-    until("the alert about the node", || run(&dev, "alert list").contains("node-down").then_some(()));
+    until_some("the alert about the node", || run(&dev, "alert list").contains("node-down").then_some(()));
     // An attempt that began before the alert must not be the one that succeeds.
     run(&dev, &format!("alert target create ops --replace --webhook {}", hook.url()));
     let events = || run(&dev, "events");
-    until("another attempt", || events().split("replaced").nth(1)?.contains("503").then_some(()));
+    until_some("another attempt", || events().split("replaced").nth(1)?.contains("503").then_some(()));
     hook.respond_with(200);
     let (notice, alert) = hook.wait("vm-failed", "lost", Firing);
     assert_eq!(alert.description, MARKUP);
@@ -72,7 +73,7 @@ fn undelivered_alerts_survive_the_leader_and_arrive_in_one_message() {
     run(&dev, "vm delete lost");
     hook.wait("node-down", &leader, Resolved);
     assert_eq!(hook.wait("vm-failed", "lost", Resolved).1.resolution.unwrap(), "VM lost was deleted");
-    until("the end of the deliveries", || {
+    until_some("the end of the deliveries", || {
         Some(json(&dev, "alert target show ops"))
             .filter(|it| it["undelivered"] == 0 && it["problem"].is_null())
     });
@@ -97,7 +98,7 @@ fn failover_and_the_loss_of_the_quorum_are_reported() {
     assert_eq!(notice.node, others[1]);
     // The notice of recovery must survive a restart of the node.
     kill_node(&dev, others[1]);
-    until("the end of the daemons", || {
+    until_some("the end of the daemons", || {
         let is_gone = |node| std::fs::read_link(format!("/proc/{}/cwd", dev.pid(node))).is_err();
         (0..3).all(is_gone).then_some(())
     });
@@ -128,7 +129,7 @@ fn old_backup_and_full_disk_are_reported_by_email() {
     run(&dev, "alert policy set --backup-max-age 1s");
     mail.wait(&["FIRING: the last backup of VM web is older than 1 second"]);
 
-    let usage = until("a measurement", || {
+    let usage = until_some("a measurement", || {
         Some(json(&dev, "node show n1")["usage"].clone()).filter(|usage| usage["disk_used_bytes"].is_u64())
     });
     if usage["disk_used_bytes"].as_u64().unwrap() * 50 > usage["disk_total_bytes"].as_u64().unwrap() {

@@ -11,8 +11,9 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::alerts::receivers::until;
-use crate::cluster::{Cluster as Site, noise, skip, succeeded};
+use holm_testing::{skips_without, until_some};
+
+use crate::cluster::{Cluster as Site, noise, succeeded};
 use crate::s3::minio::{self, Minio};
 
 const PASSPHRASE: &str = "the passphrase of the sheet";
@@ -65,7 +66,7 @@ impl Site {
     }
 
     fn until_idle(&self) {
-        until("the operations have ended", || {
+        until_some("the operations have ended", || {
             self.good("operation list --state running -o name").is_empty().then_some(())
         });
     }
@@ -89,6 +90,9 @@ impl Site {
 
     /// Runs restic on the bucket. None if there is none.
     fn restic(&self, minio: &Minio, words: &str) -> Option<String> {
+        if skips_without(&format!("restic {words}"), &["restic"]) {
+            return None;
+        }
         let mut restic = Command::new("restic");
         restic
             .args(["--no-cache", "--repo", &format!("s3:http://{}/backups/berlin", minio.address)])
@@ -101,11 +105,7 @@ impl Site {
             .env("RESTIC_PASSWORD", PASSPHRASE)
             .env("AWS_DEFAULT_REGION", minio::REGION)
             .current_dir(self.dir.path());
-        restic
-            .output()
-            .inspect_err(|error| skip(&format!("restic {words}"), error))
-            .ok()
-            .map(|output| succeeded(words, output))
+        Some(succeeded(words, restic.output().expect("restic starts")))
     }
 }
 

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use holm_api::check::{CheckReport, Finding, Level};
 use holm_harness::Client;
 use holm_harness::client::Call;
+use holm_testing::Wait;
 use nix::sys::signal::{Signal, kill};
 
 use crate::dev::Dev;
@@ -33,7 +34,7 @@ fn comparable(mut findings: Vec<Finding>) -> Vec<Finding> {
 
 /// Waits until the command and the route agree on findings that include `expected`.
 async fn until_both_report(dev: &Dev, expected: (&str, Level, &str)) {
-    let (begun, (check, level, text)) = (Instant::now(), expected);
+    let (mut wait, (check, level, text)) = (Wait::up_to(PATIENCE), expected);
     loop {
         let output = dev.holm_with(&["check", "-o", "json"], &[]);
         let printed = comparable(serde_json::from_slice(&output.stdout).unwrap_or_default());
@@ -44,11 +45,7 @@ async fn until_both_report(dev: &Dev, expected: (&str, Level, &str)) {
         if printed == served && served.iter().any(is_expected) {
             return;
         }
-        assert!(
-            begun.elapsed() < PATIENCE,
-            "expected {expected:?}\ncommand: {printed:#?}\nroute: {served:#?}"
-        );
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        assert!(wait.pause_async().await, "expected {expected:?}\ncommand: {printed:#?}\nroute: {served:#?}");
     }
 }
 

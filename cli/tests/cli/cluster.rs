@@ -1,7 +1,7 @@
 //! A local cluster with a directory for the test's files. Commands are typed as one line.
 
 use std::fs::File;
-use std::io::{Read, Write};
+use std::io::Read;
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
@@ -23,7 +23,7 @@ impl Cluster {
     pub fn down() -> Option<Self> {
         Some(Self {
             dev: Dev::new()?,
-            dir: tempfile::tempdir().unwrap(),
+            dir: tempfile::tempdir_in(holm_testing::short_temp_dir()).unwrap(),
             variables: Vec::new(),
             namespace: None,
         })
@@ -88,10 +88,6 @@ pub fn succeeded(what: &str, output: Output) -> String {
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{what}: {text}{}", String::from_utf8_lossy(&output.stderr));
     text
-}
-
-pub fn skip(name: &str, reason: &dyn std::fmt::Display) {
-    drop(writeln!(std::io::stderr(), "SKIPPED: {name}: {reason}"));
 }
 
 pub fn noise(length: usize) -> Vec<u8> {

@@ -3,8 +3,9 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use holm_testing::{DaemonSlot, Wait, skip};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -14,25 +15,22 @@ use tempfile::TempDir;
 pub struct Dev {
     pub holm: PathBuf,
     dir: TempDir,
+    slot: DaemonSlot,
 }
 
 impl Dev {
     pub fn new() -> Option<Self> {
         let holm = PathBuf::from(env!("CARGO_BIN_EXE_holm"));
         if !holm.with_file_name("holmd").is_file() {
-            // Writes past the test harness, which hides the output of tests that pass.
-            drop(std::io::Write::write_fmt(
-                &mut std::io::stderr(),
-                format_args!(
-                    "SKIPPED: dev: there is no holmd beside {}; run cargo test --workspace\n",
-                    holm.display()
-                ),
-            ));
+            skip("dev", "holmd is not installed beside holm. Run the tests with --workspace");
             return None;
         }
         // A short path, since those of sockets are limited.
-        let dir = tempfile::Builder::new().prefix("hd").tempdir().expect("there is a temporary directory");
-        Some(Self { holm, dir })
+        let dir = tempfile::Builder::new()
+            .prefix("hd")
+            .tempdir_in(holm_testing::short_temp_dir())
+            .expect("there is a temporary directory");
+        Some(Self { holm, dir, slot: DaemonSlot::take() })
     }
 
     pub fn path(&self) -> PathBuf {
@@ -51,6 +49,7 @@ impl Dev {
     /// A command that runs `holm` against this cluster.
     pub fn command(&self, args: &[&str], variables: &[(&str, &str)]) -> Command {
         let endpoints = self.nodes().into_iter().map(|node| node["api"].as_str().unwrap_or("").to_owned());
+        self.slot.grow_to(endpoints.len());
         let mut command = Command::new(&self.holm);
         command
             .args(args)
@@ -73,7 +72,7 @@ impl Dev {
     /// Types `holm check` until it finds nothing wrong but a disk of this machine that is nearly full. While the machine is busy it may
     /// find more, such as clocks that seem to differ because a node answers late.
     fn check(&self) {
-        let begun = Instant::now();
+        let mut wait = Wait::up_to(Duration::from_secs(60));
         loop {
             let output = self.holm(&["check"]);
             let shown = String::from_utf8_lossy(&output.stdout);
@@ -81,8 +80,7 @@ impl Dev {
             if wrong.iter().all(|line| line.contains(": DiskLow: ")) {
                 return assert_eq!(output.status.success(), wrong.is_empty(), "{shown}");
             }
-            assert!(begun.elapsed() < Duration::from_secs(60), "{shown}");
-            std::thread::sleep(Duration::from_millis(200));
+            assert!(wait.pause(), "{shown}");
         }
     }
 

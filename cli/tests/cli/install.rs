@@ -12,6 +12,7 @@ use holm_harness::machine::Machine;
 use holm_harness::netns::Network;
 use holm_harness::wire::{Recording, Traffic};
 use holm_harness::{Scratch, binary, leftovers};
+use holm_testing::{DaemonSlot, Wait, skip};
 use serde_json::Value;
 
 use self::manual::{Line, Place};
@@ -34,15 +35,17 @@ struct Site {
     recording: Option<Recording>,
     network: Network,
     scratch: Scratch,
+    _slot: DaemonSlot,
 }
 
 impl Site {
     fn new(test: &str) -> Option<Self> {
         if let Some(why) = Network::missing().or_else(Machine::missing) {
-            // Writes past the test harness, which hides the output of tests that pass.
-            drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("SKIPPED: {test}: {why}\n")));
+            skip(test, why);
             return None;
         }
+        let slot = DaemonSlot::take();
+        slot.grow_to(OWN_MACHINE);
         leftovers::remove();
         let network = Network::on(SUBNET, OWN_MACHINE).expect("root makes networks");
         let recording = network.record().expect("root records packets");
@@ -51,7 +54,7 @@ impl Site {
         let machine =
             |at: usize| Machine::start(&network.path(at), &scratch.path().join(format!("host{at}")));
         let machines = (0..=OWN_MACHINE).map(|at| machine(at).expect("a machine starts")).collect();
-        Some(Self { machines, recording: Some(recording), network, scratch })
+        Some(Self { machines, recording: Some(recording), network, scratch, _slot: slot })
     }
 
     /// The folder in which everything is typed.
@@ -132,14 +135,13 @@ impl Site {
 
     /// Types `line` on the fourth machine until it shows what is waited for.
     fn wait(&self, what: &str, line: &str, met: impl Fn(&Value) -> bool) {
-        let begun = Instant::now();
+        let mut wait = Wait::up_to(PATIENCE);
         loop {
             let shown = self.type_in(OWN_MACHINE, line, "");
             if met(&serde_json::from_str(&shown).expect("it is JSON")) {
                 return;
             }
-            assert!(begun.elapsed() < PATIENCE, "waited in vain for {what}: {shown}");
-            std::thread::sleep(Duration::from_millis(200));
+            assert!(wait.pause(), "waited in vain for {what}: {shown}");
         }
     }
 

@@ -3,19 +3,22 @@
 use std::fs;
 use std::process::Command;
 
-use crate::cluster::{Cluster, skip};
+use holm_testing::skips_without;
+
+use crate::cluster::Cluster;
 
 #[test]
 fn vm_has_an_empty_disk_and_its_iso_until_the_ejection() {
+    if skips_without("vm create --iso", &["xorriso"]) {
+        return;
+    }
     let Some(site) = Cluster::down() else { return };
     fs::create_dir(site.path("root")).unwrap();
     fs::write(site.path("root/efi.img"), [0; 8192]).unwrap();
     for options in ["-o installer.iso -e efi.img -no-emul-boot", "-o data.iso"] {
         let arguments = format!("-as mkisofs {options} root");
-        match Command::new("xorriso").args(arguments.split(' ')).current_dir(site.dir.path()).output() {
-            Ok(output) => assert!(output.status.success()),
-            Err(error) => return skip("vm create --iso", &format!("xorriso: {error}")),
-        }
+        let made = Command::new("xorriso").args(arguments.split(' ')).current_dir(site.dir.path()).output();
+        assert!(made.unwrap().status.success());
     }
     site.good("dev up --nodes 2 --hypervisor simulated");
     let iso = fs::read(site.path("installer.iso")).unwrap();

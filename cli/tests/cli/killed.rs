@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use holm_harness::Steps;
+use holm_testing::Sweep;
 
 use crate::dev::Dev;
 
@@ -60,8 +61,8 @@ fn open(socket: &Path) {
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
 }
 
-#[test]
-fn closing_a_cluster_and_replacing_its_keys_are_finished_by_typing_the_killed_command_again() {
+#[tokio::test]
+async fn closing_a_cluster_and_replacing_its_keys_are_finished_by_typing_the_killed_command_again() {
     let Some(dev) = Dev::new() else { return };
     dev.good(&["dev", "up", "--nodes", "1", "--hypervisor", "simulated"]);
     let node = dev.nodes().remove(0);
@@ -71,18 +72,16 @@ fn closing_a_cluster_and_replacing_its_keys_are_finished_by_typing_the_killed_co
     let steps = Steps::new(home.path()).expect("a C compiler is there");
     let desk = Desk { dev: &dev, home: home.path(), steps };
 
-    let mut step = 1;
-    while desk.finish(&["access", "close"], Some(&api), step) {
-        open(&socket);
-        std::fs::remove_dir_all(home.path().join(".config")).expect("the operator was logged in");
-        step += 1;
-    }
-    assert!(step > FEWEST, "{step}");
-    step = 1;
-    while desk.finish(&["access", "rotate"], None, step) {
-        step += 1;
-    }
-    assert!(step > FEWEST, "{step}");
+    let close = async |step| {
+        let was_killed = desk.finish(&["access", "close"], Some(&api), step);
+        if was_killed {
+            open(&socket);
+            std::fs::remove_dir_all(home.path().join(".config")).expect("the operator was logged in");
+        }
+        was_killed
+    };
+    Sweep::of_at_least(FEWEST).run(close).await;
+    Sweep::of_at_least(FEWEST).run(async |step| desk.finish(&["access", "rotate"], None, step)).await;
     // So that `holm dev down` needs no login.
     open(&socket);
 }

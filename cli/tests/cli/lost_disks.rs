@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::program::stdout;
 use crate::vm_backup::Site;
@@ -16,11 +16,7 @@ fn refusal(site: &Site, line: &str) -> String {
 }
 
 pub fn until(what: &str, is_reached: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !is_reached() {
-        assert!(begun.elapsed() < Duration::from_secs(90), "not reached: {what}");
-        std::thread::sleep(Duration::from_millis(200));
-    }
+    holm_testing::until(what, Duration::from_secs(90), is_reached);
 }
 
 fn until_check_says(site: &Site, words: &str, says: bool) {

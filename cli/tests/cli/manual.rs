@@ -7,6 +7,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::Mutex;
 
 use holm_manual::{CodeKind, Page};
+use holm_testing::skip;
 use tempfile::TempDir;
 
 use crate::dev::Dev;
@@ -15,10 +16,6 @@ use crate::dev::Dev;
 const PAGES_AT_ONCE: usize = 3;
 /// Ends a page that hangs.
 const PAGE_LIMIT: &str = "600s";
-/// The exit code of `holm` when the cluster does not respond. On an overloaded machine, that is not the page's fault, so the
-/// page starts again on a new cluster.
-const NO_RESPONSE: i32 = 3;
-const ATTEMPTS: usize = 3;
 const IMAGE_FILE: &str = "debian-13-genericcloud-amd64.qcow2";
 const PUBLIC_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB anna\n";
@@ -157,26 +154,17 @@ fn run_page(page: &Page) -> Result<(), String> {
         is_used && !Path::new("/usr/bin").join(tool).exists()
     };
     if let Some(tool) = TOOLS.into_iter().find(is_missing) {
-        // Writes past the test harness, which hides the output of tests that pass.
-        let line = format!("SKIPPED: {}: {tool} is not installed\n", page.path.display());
-        drop(std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes()));
+        skip(page.path.display(), format!("{tool} is not installed"));
         return Ok(());
     }
-    let mut attempts_left = ATTEMPTS;
-    loop {
-        let Some(site) = Site::new() else { return Ok(()) };
-        let (status, output) = site.run(&site.prepare(&blocks));
-        let report = format!("{}: {status}\n{output}", page.path.display());
-        attempts_left -= 1;
-        match status.code() {
-            Some(0) => {
-                println!("{report}");
-                return Ok(());
-            }
-            Some(NO_RESPONSE) if attempts_left > 0 => println!("{report}"),
-            _ => return Err(report),
-        }
+    let Some(site) = Site::new() else { return Ok(()) };
+    let (status, output) = site.run(&site.prepare(&blocks));
+    let report = format!("{}: {status}\n{output}", page.path.display());
+    if !status.success() {
+        return Err(report);
     }
+    println!("{report}");
+    Ok(())
 }
 
 #[test]
@@ -191,7 +179,10 @@ fn manual_examples_run_on_a_development_cluster() {
     let next = || queue.lock().expect("taking a page does not panic").next();
     let work = || std::iter::from_fn(next).filter_map(|page| run_page(page).err()).collect::<Vec<_>>();
     let failures: Vec<String> = std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..PAGES_AT_ONCE).map(|_| scope.spawn(work)).collect();
+        // A thread with a name waits for its daemon slots, as a test does.
+        let spawn =
+            |_| std::thread::Builder::new().name("manual page".into()).spawn_scoped(scope, work).unwrap();
+        let workers: Vec<_> = (0..PAGES_AT_ONCE).map(spawn).collect();
         workers.into_iter().flat_map(|worker| worker.join().expect("clusters start")).collect()
     });
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));

@@ -1,7 +1,6 @@
 //! Downloads use the proxy variables as curl does.
 
-use std::io::Write;
-
+use holm_testing::skips_without;
 use tokio::process::Command;
 
 use crate::program::test_server::nobody;
@@ -18,14 +17,7 @@ fn seen(proxy: &WebServer) -> Vec<String> {
 
 #[tokio::test]
 async fn proxy_gets_the_same_requests_from_holm_as_from_curl() {
-    let has_curl = Command::new("curl").arg("--version").output().await.is_ok();
-    if !has_curl {
-        // Written past the test harness, which hides the output of tests that pass.
-        let _ = writeln!(
-            std::io::stderr(),
-            "SKIPPED: the comparison of proxy requests with curl: there is no `curl`"
-        );
-    }
+    let has_curl = !skips_without("the comparison of proxy requests with curl", &["curl"]);
     let proxy = WebServer::start(|_, _| response(403, "", b"")).await;
     let mirror = WebServer::start(|_, head| match head.request().strip_prefix("GET /to/") {
         Some(host) => response(302, &format!("location: http://{host}/a\r\n"), b""),

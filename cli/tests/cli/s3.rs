@@ -6,8 +6,9 @@ pub mod proxy;
 use std::fs;
 use std::io::Read;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use holm_testing::Wait;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -60,10 +61,9 @@ impl Setup {
     fn interrupt(&self, signal: Signal) -> String {
         let backup =
             self.holm(BACKUP, &[("partNumber=2", Fault::Hang)]).spawn().expect("holm can be started");
-        let begin = Instant::now();
+        let mut wait = Wait::up_to(Duration::from_secs(120));
         while !self.proxy.plan.lock().is_empty() {
-            assert!(begin.elapsed() < Duration::from_secs(120), "the second part is never sent");
-            std::thread::sleep(Duration::from_millis(20));
+            assert!(wait.pause(), "the second part is never sent");
         }
         kill(Pid::from_raw(backup.id().cast_signed()), signal).expect("it runs");
         String::from_utf8_lossy(&backup.wait_with_output().expect("it ends").stderr).into_owned()

@@ -1,6 +1,7 @@
 //! `holm cluster shutdown` on a development cluster, which never powers its host off.
 
-use crate::alerts::receivers::until;
+use holm_testing::until_some;
+
 use crate::cluster::Cluster;
 
 #[test]
@@ -21,7 +22,7 @@ fn vms_stop_in_reverse_order_and_stay_off_until_the_shutdown_is_cancelled() {
     site.bad("vm start db", &["holm cluster shutdown --cancel"]);
 
     site.good("cluster shutdown --cancel");
-    until("the shutdown has ended", || {
+    until_some("the shutdown has ended", || {
         (site.json("cluster shutdown --status")["phase"] == "ended").then_some(())
     });
     assert_eq!(statuses(), ["ACTIVE", "ACTIVE", "SHUTOFF"]);

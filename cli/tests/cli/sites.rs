@@ -6,9 +6,9 @@ mod slow_link;
 
 use std::fs;
 
+use holm_testing::until_some;
 use serde_json::Value;
 
-use crate::alerts::receivers::until;
 use crate::cluster::{Cluster, noise};
 
 const ALLOWED: &str = "--allow-restart --allow-rebuild --allow-replace --prune";
@@ -156,13 +156,35 @@ fn failed_update_returns_to_the_old_root_disk_and_keeps_the_data_of_volumes() {
     write(site.disk("db"), b"root");
     site.put("site.yaml", format!("{SHOP}    readiness: {{port: 443, timeout: 10s}}\n"));
     site.good("apply -f @/site.yaml --set image=v2 --allow-rebuild --no-wait");
-    until("the VM has the new image", || (site.vm("db")["image"]["name"] == "v2").then_some(()));
+    until_some("the VM has the new image", || (site.vm("db")["image"]["name"] == "v2").then_some(()));
     write(volume.clone(), b"sale");
-    let ended = until("the update has failed", || {
+    let ended = until_some("the update has failed", || {
         Some(site.json("site show shop")).filter(|it| it["stage"] == "failed")
     });
     assert!(ended["message"].as_str().unwrap().contains("has returned to its old root disk"), "{ended}");
     let vm = site.vm("db");
     assert!(vm["image"]["name"] == "v1" && vm["status"] == "ACTIVE", "{vm}");
     assert_eq!([read(site.disk("db")), read(volume)], [*b"root", *b"sale"]);
+}
+
+#[test]
+fn file_recreates_a_vm_that_is_still_being_deleted() {
+    let Some(site) = Cluster::up(2) else { return };
+    let vms = "vms: [{name: db, image: v1, memory: 64M, disk: 1G}]";
+    site.put("site.yaml", format!("version: 1\nname: shop\nimages: [{{name: v1, source: v1.raw}}]\n{vms}\n"));
+    site.good("image import @/v1.raw --name v1");
+    site.good("vm create db --image v1 --memory 64M --disk 1G");
+    let earlier = site.vm("db");
+    // A node cannot finish a deletion without its storage.
+    let storage = site.data_dir(&earlier["node"]).join("vms");
+    let hidden = storage.with_file_name("hidden");
+    fs::rename(&storage, &hidden).unwrap();
+    site.good("vm delete db --no-wait");
+
+    site.good("apply -f @/site.yaml --no-wait");
+    assert_eq!(site.vm("db")["status"], "DELETING");
+    fs::rename(&hidden, &storage).unwrap();
+    until_some("the new VM runs", || {
+        site.list("vm list").into_iter().find(|vm| vm["id"] != earlier["id"] && vm["status"] == "ACTIVE")
+    });
 }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::thread;
 
+use holm_testing::skip;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -15,8 +16,8 @@ use tempfile::TempDir;
 fn lacking() -> Option<&'static str> {
     let there = |program: &str| Command::new(program).arg("-V").stderr(Stdio::null()).status().is_ok();
     match () {
-        () if !there("/usr/sbin/sshd") => Some("there is no /usr/sbin/sshd"),
-        () if !there("ssh") => Some("there is no ssh"),
+        () if !there("/usr/sbin/sshd") => Some("sshd is not installed"),
+        () if !there("ssh") => Some("ssh is not installed"),
         // The ssh server needs a directory that only root can make; the test makes it in a mount namespace.
         () if !nix::unistd::geteuid().is_root() => Some("only root can start an ssh server of its own"),
         () => None,
@@ -164,15 +165,10 @@ fn image() -> Value {
     })
 }
 
-fn skipped(test: &str, reason: &str) {
-    // Writes past the test harness, which hides the output of tests that pass.
-    drop(std::io::stderr().write_all(format!("SKIPPED: {test}: {reason}\n").as_bytes()));
-}
-
 #[test]
 fn ssh_runs_a_command_and_accepts_a_new_vm_of_the_same_name() {
     if let Some(reason) = lacking() {
-        return skipped("ssh into a guest", reason);
+        return skip("ssh into a guest", reason);
     }
     let site = Site::new();
     for id in ["00000000-0000-0000-0000-000000000017", "00000000-0000-0000-0000-000000000018"] {
@@ -188,7 +184,7 @@ fn ssh_runs_a_command_and_accepts_a_new_vm_of_the_same_name() {
 #[test]
 fn a_forwarded_port_leads_to_the_guest() {
     if let Some(reason) = lacking() {
-        return skipped("a forwarded port", reason);
+        return skip("a forwarded port", reason);
     }
     let site = Site::new();
     let api = site.guest("00000000-0000-0000-0000-000000000017");

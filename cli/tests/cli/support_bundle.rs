@@ -5,9 +5,9 @@ use std::io::Read;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use holm_testing::until_some;
 use nix::sys::signal::{Signal, kill};
 
-use crate::alerts::receivers::until;
 use crate::cluster::Cluster;
 use crate::s3::minio::{self, Minio};
 
@@ -121,7 +121,7 @@ fn top_collects_the_bundle_of_a_cell() {
     let token = top.good("cell token create");
     cell.good(&format!("cell join {} --name berlin", token.trim()));
     cell.good("node cordon n1 --reason only-in-berlin");
-    until("the cell is connected", || (top.json("cell show berlin")["up"] == true).then_some(()));
+    until_some("the cell is connected", || (top.json("cell show berlin")["up"] == true).then_some(()));
     let (text, _) = bundle(&top, " --cell berlin");
     let id = cell.json("cluster status")["id"].as_str().unwrap().to_owned();
     assert!(

@@ -5,9 +5,10 @@ use std::fs;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use holm_harness::address;
+use holm_testing::{Wait, skips_without};
 use serde_json::Value;
 
 use crate::dev::Dev;
@@ -181,6 +182,9 @@ struct Weed {
 
 impl Weed {
     fn start(dir: &Path) -> Option<Self> {
+        if skips_without("a backup in an S3-compatible store", &["weed"]) {
+            return None;
+        }
         // An address that no other test has, and so free ports.
         let ip = address::pick(1).expect("there are free addresses")[0].api.ip();
         let config = dir.join("s3.json");
@@ -197,22 +201,12 @@ impl Weed {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
-            .spawn();
-        let process = match process {
-            Ok(process) => process,
-            Err(error) => {
-                let skipped = format!(
-                    "SKIPPED: a backup in an S3-compatible store: `weed` cannot be started: {error}\n"
-                );
-                drop(std::io::Write::write_all(&mut std::io::stderr(), skipped.as_bytes()));
-                return None;
-            }
-        };
+            .spawn()
+            .expect("weed starts");
         let weed = Self { process, address: format!("{ip}:7465") };
-        let begin = Instant::now();
+        let mut wait = Wait::up_to(Duration::from_secs(60));
         while TcpStream::connect(&weed.address).is_err() {
-            assert!(begin.elapsed() < Duration::from_secs(60), "weed does not listen");
-            std::thread::sleep(Duration::from_millis(100));
+            assert!(wait.pause(), "weed does not listen");
         }
         Some(weed)
     }
@@ -222,16 +216,15 @@ impl Weed {
         let bucket = rusty_s3::Bucket::new(address, rusty_s3::UrlStyle::Path, name.to_owned(), "us-east-1");
         let (bucket, credentials) =
             (bucket.expect("it is an address"), rusty_s3::Credentials::new("key", "secret"));
-        let begin = Instant::now();
+        let mut wait = Wait::up_to(Duration::from_secs(60));
         // The store refuses buckets until all its servers know each other.
         loop {
             let create =
                 rusty_s3::S3Action::sign(&bucket.create_bucket(&credentials), Duration::from_secs(60));
             match ureq::put(create.as_str()).send_empty() {
                 Ok(_) => return,
-                Err(error) => assert!(begin.elapsed() < Duration::from_secs(60), "no bucket: {error}"),
+                Err(error) => assert!(wait.pause(), "no bucket: {error}"),
             }
-            std::thread::sleep(Duration::from_millis(200));
         }
     }
 }

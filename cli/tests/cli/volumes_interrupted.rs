@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::FileExt;
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
@@ -32,11 +32,7 @@ fn show(dev: &Dev, record: &str, name: &str) -> Value {
 }
 
 fn until(what: &str, is_reached: impl Fn() -> bool) {
-    let begin = Instant::now();
-    while !is_reached() {
-        assert!(begin.elapsed() < Duration::from_secs(120), "{what}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    holm_testing::until(what, Duration::from_secs(120), is_reached);
 }
 
 /// The directory `vms` of the node that `record` names.

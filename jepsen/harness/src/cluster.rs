@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use futures::future::join_all;
 use holm_api::{Checkpoint, Cluster as ClusterView, Health, Role};
+use holm_testing::Wait;
 
 use crate::address::{self, Addresses};
 use crate::binary;
@@ -166,7 +167,8 @@ impl Cluster {
     /// # Errors
     /// When the node ends, or does not serve in time.
     pub async fn wait_ready(&mut self, at: usize) -> Result<Duration> {
-        let began = std::time::Instant::now();
+        // Faults and reads are aimed at a node that has just started.
+        let (began, mut wait) = (std::time::Instant::now(), Wait::up_to(START_LIMIT).closely());
         let daemon = &mut self.daemons[at];
         let mut client = daemon.client();
         loop {
@@ -177,7 +179,7 @@ impl Cluster {
             if let Some(status) = daemon.ended_by_itself() {
                 bail!("{} ended while it started ({status}):\n{}", daemon.name, daemon.last_words());
             }
-            if began.elapsed() > START_LIMIT {
+            if !wait.pause_async().await {
                 bail!(
                     "{} is not ready within {} s:\n{}",
                     daemon.name,
@@ -185,7 +187,6 @@ impl Cluster {
                     daemon.last_words()
                 );
             }
-            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 

@@ -9,6 +9,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use holm_testing::DaemonSlot;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -55,10 +56,11 @@ pub struct Daemon {
     /// The steps of its programs, if they are counted.
     steps: Option<Steps>,
     child: Option<Child>,
+    _slot: DaemonSlot,
 }
 
 impl Daemon {
-    /// Makes the folder of a node in `dir`, and starts nothing.
+    /// Makes the folder of a node in `dir`, and starts nothing. The first node of a test waits for a [`DaemonSlot`].
     ///
     /// # Errors
     /// When the folder cannot be made.
@@ -75,6 +77,7 @@ impl Daemon {
             clocks: None,
             steps: None,
             child: None,
+            _slot: DaemonSlot::take(),
         })
     }
 

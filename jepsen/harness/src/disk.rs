@@ -96,7 +96,7 @@ impl FileSystem {
             return Some(reason.to_owned());
         }
         if Command::new(&mkfs).arg("-V").output().is_err() {
-            return Some(format!("there is no `{mkfs}`"));
+            return Some(format!("{mkfs} is not installed"));
         }
         let is_built_in = Path::new("/sys/fs").join(name).exists();
         let is_known = is_built_in || call(Command::new("modprobe").arg(name)).is_ok();

@@ -40,7 +40,7 @@ pub fn disown(folder: &Path) {
 
 /// Removes the folders and namespaces of dead harnesses.
 pub fn remove() {
-    for entry in fs::read_dir(std::env::temp_dir()).into_iter().flatten().flatten() {
+    for entry in fs::read_dir(holm_testing::short_temp_dir()).into_iter().flatten().flatten() {
         let folder = entry.path();
         let ours = entry.file_name().to_string_lossy().starts_with(scratch::PREFIX);
         if ours && fs::read_to_string(folder.join(MARK)).is_ok_and(|owner| is_dead(&owner)) {

@@ -39,4 +39,4 @@ pub use delay_monitor::DelayMonitor;
 pub use process::Process;
 pub use scratch::Scratch;
 pub use steps::Steps;
-pub use wait::wait_for;
+pub use wait::{wait_closely, wait_for};

@@ -5,6 +5,8 @@ use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use holm_testing::find_program;
+
 use crate::binary;
 use crate::cluster::Cluster;
 use crate::process::{self, Process};
@@ -18,7 +20,7 @@ pub fn obstacle() -> Option<String> {
         return Some("needs root".to_owned());
     }
     if vmm_program().is_none() {
-        return Some(format!("{VMM} is not on PATH"));
+        return Some(format!("{VMM} is not installed"));
     }
     let kvm = OpenOptions::new().read(true).write(true).open("/dev/kvm");
     kvm.err().map(|error| format!("/dev/kvm cannot be used: {error}"))
@@ -28,8 +30,7 @@ pub fn obstacle() -> Option<String> {
 pub fn skipped(test: &str) -> bool {
     match obstacle() {
         Some(why) => {
-            // Writes past the test harness, which hides the output of tests that pass.
-            drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("SKIPPED: {test}: {why}\n")));
+            holm_testing::skip(test, why);
             true
         }
         None => false,
@@ -39,12 +40,6 @@ pub fn skipped(test: &str) -> bool {
 /// Path of the VMM.
 pub fn vmm_program() -> Option<PathBuf> {
     find_program(VMM)
-}
-
-/// The path of a program in `PATH`.
-pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|dir| dir.join(name)).find(|file| file.is_file())
 }
 
 /// A `PATH` that finds `script` in place of the VMM; the script is written to `dir`.

@@ -30,7 +30,10 @@ impl Scratch {
     /// # Errors
     /// When the folder cannot be made.
     pub fn new() -> Result<Self> {
-        let dir = tempfile::Builder::new().prefix(PREFIX).tempdir().context("no temporary folder")?;
+        let dir = tempfile::Builder::new()
+            .prefix(PREFIX)
+            .tempdir_in(holm_testing::short_temp_dir())
+            .context("no temporary folder")?;
         let path = dir.path().canonicalize()?;
         leftovers::own(&path)?;
         Ok(Self { dir: Some(dir), path, disks: Vec::new() })

@@ -16,7 +16,7 @@ use crate::environment::NodeEnvironment;
 use crate::netns::Network;
 use crate::scratch::Scratch;
 use crate::uml::{self, Host};
-use crate::wait::wait_patiently;
+use crate::wait::wait_for;
 use crate::{binary, leftovers, process};
 
 const START_LIMIT: Duration = Duration::from_secs(120);
@@ -89,7 +89,7 @@ impl Site {
         for node in 0..self.hosts.len() {
             self.wait_ready(node).await?;
         }
-        wait_patiently("all nodes to be up", START_LIMIT, || async {
+        wait_for("all nodes to be up", START_LIMIT, || async {
             let members = self.client().get::<ClusterView>("/v1/cluster").await?.members;
             let voters = members.iter().filter(|member| matches!(member.role, Role::Leader | Role::Voter));
             let up = members.iter().filter(|member| member.up);
@@ -104,7 +104,7 @@ impl Site {
     /// If that takes too long.
     pub async fn wait_ready(&self, node: usize) -> Result<()> {
         let host = &self.hosts[node];
-        wait_patiently(&format!("{} to be ready", host.name), START_LIMIT, || async {
+        wait_for(&format!("{} to be ready", host.name), START_LIMIT, || async {
             Ok(host.client().call::<Health>(Call::get("/health")).await?.body.ready.then_some(()))
         })
         .await

@@ -12,13 +12,14 @@ use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use holm_testing::find_program;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::client::{Client, Endpoint};
 use crate::netns::{self, Network, TAP};
-use crate::wait::wait_patiently;
+use crate::wait::wait_for;
 use crate::{address, binary, http, process, real};
 
 /// The terminal of a host that appends to the site's report file.
@@ -42,10 +43,9 @@ pub fn missing() -> Option<String> {
         ("socat", "socat"),
         ("mkfs.ext4", "e2fsprogs"),
     ];
-    let absent = programs.into_iter().filter(|(program, _)| real::find_program(program).is_none());
-    let packages: Vec<_> = absent.map(|(_, package)| package).collect();
+    let absent = programs.into_iter().find(|(program, _)| find_program(program).is_none());
     Network::missing()
-        .or_else(|| (!packages.is_empty()).then(|| format!("needs the packages {}", packages.join(" "))))
+        .or_else(|| absent.map(|(_, package)| format!("{package} is not installed")))
         .or_else(|| (!Path::new("/dev/net/tun").exists()).then(|| "needs /dev/net/tun".to_owned()))
 }
 
@@ -139,7 +139,7 @@ impl Host {
     /// Waits until the host runs commands.
     pub(crate) async fn wait_booted(&self) -> Result<()> {
         let booted = || async { self.run("true").await.map(Some) };
-        wait_patiently(&format!("{} to boot", self.name), LIMIT, booted).await.map(drop)
+        wait_for(&format!("{} to boot", self.name), LIMIT, booted).await.map(drop)
     }
 
     /// Kills the kernel, without waiting for its end.

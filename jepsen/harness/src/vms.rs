@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use holm_api::vm::OnNoHost;
 use holm_api::{Code, CreateFlavor, CreateVm, Deleted, Flavor, Image, List, Vm, VmStatus};
+use holm_testing::Wait;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -88,7 +89,7 @@ impl Client {
     /// When the VM goes to ERROR instead, or takes too long; with its record, or why it cannot be read.
     pub async fn wait_status(&mut self, vm: &str, status: VmStatus, limit: Duration) -> Result<Vm> {
         let path = format!("/v1/vms/{vm}");
-        let began = Instant::now();
+        let (began, mut wait) = (Instant::now(), Wait::up_to(limit));
         loop {
             let read = self.get::<Vm>(&path).await;
             let settled = read.as_ref().ok().filter(|record| record.task_state.is_none());
@@ -96,12 +97,11 @@ impl Client {
             if settled == Some(status) {
                 return read;
             }
-            if settled == Some(VmStatus::Error) || began.elapsed() > limit {
+            if settled == Some(VmStatus::Error) || !wait.pause_async().await {
                 let late = format!("{vm} is not {status} after {} s", began.elapsed().as_secs_f32());
                 let record = read.with_context(|| late.clone())?;
                 bail!("{late}: {record:#?}");
             }
-            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 

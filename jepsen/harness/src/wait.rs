@@ -1,12 +1,9 @@
 //! Waits for a condition, with a time limit and an error that names the condition.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-
-/// Time between two checks of a condition.
-const TICK: Duration = Duration::from_millis(10);
-const SLOW_TICK: Duration = Duration::from_millis(250);
+use holm_testing::Wait;
 
 /// Repeats `done` until it returns a value. A failure does not end the wait: a read fails during an election.
 ///
@@ -17,40 +14,38 @@ pub async fn wait_for<T, F: Future<Output = Result<Option<T>>>>(
     limit: Duration,
     done: impl FnMut() -> F,
 ) -> Result<T> {
-    check_every(TICK, what, limit, done).await
+    repeat(Wait::up_to(limit), what, limit, done).await
 }
 
-/// As [`wait_for`], for a check that is too expensive to repeat all the time.
+/// As [`wait_for`], for a caller that needs the moment at which the condition began to hold.
 ///
 /// # Errors
 /// As [`wait_for`].
-pub async fn wait_patiently<T, F: Future<Output = Result<Option<T>>>>(
+pub async fn wait_closely<T, F: Future<Output = Result<Option<T>>>>(
     what: &str,
     limit: Duration,
     done: impl FnMut() -> F,
 ) -> Result<T> {
-    check_every(SLOW_TICK, what, limit, done).await
+    repeat(Wait::up_to(limit).closely(), what, limit, done).await
 }
 
-async fn check_every<T, F: Future<Output = Result<Option<T>>>>(
-    tick: Duration,
+async fn repeat<T, F: Future<Output = Result<Option<T>>>>(
+    mut wait: Wait,
     what: &str,
     limit: Duration,
     mut done: impl FnMut() -> F,
 ) -> Result<T> {
-    let start = Instant::now();
     loop {
-        let answer = done().await;
-        if let Ok(Some(answer)) = answer {
-            return Ok(answer);
-        }
-        if start.elapsed() > limit {
+        let failure = match done().await {
+            Ok(Some(answer)) => return Ok(answer),
+            other => other.err(),
+        };
+        if !wait.pause_async().await {
             let in_vain = format!("waited {} s in vain for {what}", limit.as_secs_f32());
-            return Err(match answer {
-                Ok(_) => anyhow!(in_vain),
-                Err(failure) => failure.context(in_vain),
+            return Err(match failure {
+                None => anyhow!(in_vain),
+                Some(failure) => failure.context(in_vain),
             });
         }
-        tokio::time::sleep(tick).await;
     }
 }

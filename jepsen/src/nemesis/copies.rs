@@ -17,7 +17,7 @@ use self::aim::Promise;
 pub use self::aim::{Aim, Disturbance, Role, aims};
 use self::inject::Injected;
 use crate::harness::site::Site;
-use crate::harness::wait::wait_patiently;
+use crate::harness::wait::wait_for;
 use crate::history::{FaultKind, Journal};
 use crate::workload::copies::{FAST_RESYNC_BYTES_PER_S, LIMIT, Workload};
 use crate::workload::migration::LEASE;
@@ -139,14 +139,14 @@ impl<'a> Attack<'a> {
             Promise::Moves => {
                 let other = &self.site.hosts[self.secondary].name;
                 let has_moved = || async { Ok((self.workload.last_write()?.0.node == *other).then_some(())) };
-                wait_patiently(&format!("the guest to write on {other}"), LIMIT, has_moved).await?;
+                wait_for(&format!("the guest to write on {other}"), LIMIT, has_moved).await?;
                 round.failover_ms = Some(self.ms_since(injected.fault.began_ns));
             }
             Promise::ContinuesAlone => {
                 let is_degraded = || async {
                     Ok((!self.workload.status().await?.replication.survives_failure).then_some(()))
                 };
-                wait_patiently("the VM to be reported as unprotected", LIMIT, is_degraded).await?;
+                wait_for("the VM to be reported as unprotected", LIMIT, is_degraded).await?;
             }
             Promise::Runs if disturbance == Disturbance::KillShim => {}
             Promise::Runs => sleep(BEYOND_LEASE).await,
@@ -161,7 +161,7 @@ impl<'a> Attack<'a> {
     async fn migrate(&mut self) -> Result<()> {
         let operation = self.workload.migrate(&self.site.hosts[self.secondary].name).await?;
         let has_ended = || async { Ok(self.workload.operation(operation).await?.result) };
-        let result = wait_patiently("the migration to end", LIMIT, has_ended).await?;
+        let result = wait_for("the migration to end", LIMIT, has_ended).await?;
         ensure!(result.code == "succeeded", "a migration without a fault failed: {}", result.message);
         self.wait_protected().await
     }
@@ -194,7 +194,7 @@ impl<'a> Attack<'a> {
             (self.primary, self.secondary) = (self.secondary, self.primary);
         }
         self.heal(injected).await?;
-        let is_running = wait_patiently("the resynchronisation to begin", LIMIT, || async {
+        let is_running = wait_for("the resynchronisation to begin", LIMIT, || async {
             let drbd = self.drbd(self.primary).await?;
             Ok((drbd.contains("cs:SyncSource") || is_mirrored(&drbd)).then(|| !is_mirrored(&drbd)))
         });
@@ -229,7 +229,7 @@ impl<'a> Attack<'a> {
         self.workload.set_policy(json!({"replace_copy_after_ms": 10_000})).await?;
         let (old, injected) = (self.secondary, self.inject(Disturbance::PowerCut(Role::Secondary)).await?);
         let name = &self.site.hosts[old].name;
-        wait_patiently(&format!("the copy on {name} to be replaced"), LIMIT, || async {
+        wait_for(&format!("the copy on {name} to be replaced"), LIMIT, || async {
             let copies = self.workload.status().await?.replication.copies;
             Ok((copies.len() == 2 && copies.iter().all(|copy| copy.node != *name)).then_some(()))
         })
@@ -240,7 +240,7 @@ impl<'a> Attack<'a> {
 
     /// Waits until the guest writes, and both the cluster and DRBD report two current copies. Then notes the roles.
     async fn wait_protected(&mut self) -> Result<()> {
-        let roles = wait_patiently("the VM to run and be protected", LIMIT, || async {
+        let roles = wait_for("the VM to run and be protected", LIMIT, || async {
             let before = self.workload.last_write()?;
             let vm = self.workload.status().await?;
             if !(vm.replication.survives_failure && vm.status == VmStatus::Active && vm.task_state.is_none())

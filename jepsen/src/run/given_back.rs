@@ -17,7 +17,7 @@ use super::{TestContext, TestResult};
 use crate::checker::{Verdict, faults, no_leftovers};
 use crate::harness::client::Call;
 use crate::harness::vms::tiny_vm;
-use crate::harness::wait_for;
+use crate::harness::wait_closely;
 use crate::history::{Fault, FaultKind};
 use crate::report::Counts;
 
@@ -126,7 +126,7 @@ async fn given_back(running: &TestContext, other: usize, host: usize, name: &str
 async fn shows_the_claim(running: &TestContext, host: usize, name: &str) -> Result<bool> {
     let daemon = &running.cluster.daemons[host];
     let path = format!("/v1/vms/{name}?consistency=stale");
-    let record = wait_for("the daemon to answer", LIMIT, || async {
+    let record = wait_closely("the daemon to answer", LIMIT, || async {
         match daemon.client().call::<Vm>(Call::get(&path)).await {
             Ok(reply) => Ok(Some(Some(reply.body))),
             Err(error) if error.code() == Some(holm_api::Code::NotFound) => Ok(Some(None)),
@@ -141,7 +141,7 @@ async fn shows_the_claim(running: &TestContext, host: usize, name: &str) -> Resu
 /// gone.
 async fn process_within(running: &TestContext, host: usize, name: &str, limit: Duration) -> Option<String> {
     let node = &running.cluster.daemons[host].name;
-    let found = wait_for("a process", limit, || async { Ok(running.cluster.vmms_of(host).pop()) }).await;
+    let found = wait_closely("a process", limit, || async { Ok(running.cluster.vmms_of(host).pop()) }).await;
     let (vm, process) = found.ok()?;
     Some(format!("{name} ({vm}) was given back by {node} and runs there, as process {}", process.pid))
 }

@@ -16,7 +16,7 @@ use crate::checker::{Verdict, faults, no_leftovers};
 use crate::harness::client::Call;
 use crate::harness::process::Process;
 use crate::harness::vms::tiny_vm;
-use crate::harness::wait_for;
+use crate::harness::wait_closely;
 use crate::history::{Fault, FaultKind};
 use crate::report::Counts;
 
@@ -111,7 +111,7 @@ async fn first_process(running: &TestContext, host: usize, name: &str) -> Result
 async fn lags(running: &mut TestContext, host: usize, name: &str) -> Result<bool> {
     let endpoint = running.cluster.daemons[host].endpoint();
     let path = format!("/v1/vms/{name}?consistency=stale");
-    let record = wait_for("the daemon to answer", LIMIT, || async {
+    let record = wait_closely("the daemon to answer", LIMIT, || async {
         let mut client = crate::harness::Client::new(endpoint);
         match client.call::<Vm>(Call::get(&path)).await {
             Ok(reply) => Ok(Some(Some(reply.body))),

@@ -15,7 +15,7 @@ use super::migration::{LEASE, Migrator};
 use crate::harness::client::Call as Request;
 use crate::harness::site::Site;
 use crate::harness::uml::REPORT_TERMINAL;
-use crate::harness::wait::wait_patiently;
+use crate::harness::wait::wait_for;
 use crate::harness::{Client, cluster};
 use crate::history::witness::{Stint, Witness};
 use crate::history::{Journal, Outcome};
@@ -101,7 +101,7 @@ impl Workload {
     async fn change(&self, request: Request) -> Result<()> {
         let request = request.key(Uuid::new_v4().to_string());
         let send = || async { Ok(Some(self.client().raw(request.clone()).await?)) };
-        wait_patiently("a request to succeed", LIMIT, send).await.map(drop)
+        wait_for("a request to succeed", LIMIT, send).await.map(drop)
     }
 
     /// Changes the cluster's policy.
@@ -174,6 +174,6 @@ impl Workload {
         let (_, before) = self.last_write()?;
         // After a loss the numbers begin again at a lower one. The checker reports that loss.
         let has_written = || async { Ok((self.last_write()?.1.abs_diff(before) >= count).then_some(())) };
-        wait_patiently(&format!("the guest to flush {count} blocks"), limit, has_written).await
+        wait_for(&format!("the guest to flush {count} blocks"), limit, has_written).await
     }
 }

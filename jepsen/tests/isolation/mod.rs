@@ -6,13 +6,13 @@ use holm_jepsen::harness::Hypervisor;
 use holm_jepsen::harness::cluster::isolation_missing;
 use holm_jepsen::nemesis::{Nemesis, RunLength};
 use holm_jepsen::run::{self, FaultPlan, Options, Test};
+use holm_testing::skip;
 
 /// Whether `test` must be skipped; prints the reason in one visible line.
 pub fn skipped(test: &str) -> bool {
     match isolation_missing() {
         Some(why) => {
-            // Writes past the test harness, which hides the output of tests that pass.
-            drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("SKIPPED: {test}: {why}\n")));
+            skip(test, why);
             true
         }
         None => false,

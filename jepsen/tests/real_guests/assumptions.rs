@@ -13,6 +13,7 @@ use holm_api::{ClusterPolicy, CreateVm, Node, PatchClusterPolicy, Vm, VmStatus};
 use holm_jepsen::harness::client::Call;
 use holm_jepsen::harness::process::StoppedProcess;
 use holm_jepsen::harness::vms::tiny_vm;
+use holm_jepsen::harness::wait::wait_closely;
 use holm_jepsen::harness::{Cluster, DelayMonitor, Process, Setup, binary, process, real, wait_for};
 
 const LIMIT: Duration = Duration::from_secs(90);
@@ -149,7 +150,7 @@ fn stop_all(cluster: &Cluster, at: usize, which: impl Fn(&Process) -> bool) -> R
 }
 
 async fn until_gone(vmm: &Process, since: Instant) -> Result<Duration> {
-    wait_for("the VMM to end", LIMIT, || async { Ok((!vmm.is_alive()).then(|| since.elapsed())) }).await
+    wait_closely("the VMM to end", LIMIT, || async { Ok((!vmm.is_alive()).then(|| since.elapsed())) }).await
 }
 
 /// Starts the only VM, and waits until it is ACTIVE and bound to a lease: returns its node and its VMM.
@@ -169,7 +170,7 @@ async fn started(cluster: &Cluster) -> Result<(usize, Process)> {
 
 /// Waits for a VMM on another node than `lost`, and returns when it was first seen.
 async fn moved(cluster: &Cluster, lost: usize) -> Result<(Instant, Process)> {
-    wait_for("the VM to run elsewhere", LIMIT, || async {
+    wait_closely("the VM to run elsewhere", LIMIT, || async {
         Ok(vmm_elsewhere(cluster, lost).map(|vmm| (Instant::now(), vmm)))
     })
     .await

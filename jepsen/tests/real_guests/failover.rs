@@ -8,6 +8,7 @@ use holm_api::vm::Availability;
 use holm_api::{ClusterPolicy, CreateVm, Node, PatchClusterPolicy, Vm, VmStatus};
 use holm_jepsen::harness::client::Call;
 use holm_jepsen::harness::vms::tiny_vm;
+use holm_jepsen::harness::wait::wait_closely;
 use holm_jepsen::harness::{Cluster, Daemon, DelayMonitor, Process, Setup, process, real, wait_for};
 use serde_json::json;
 
@@ -43,7 +44,7 @@ async fn a_failover_vm_ends_with_its_lease_and_runs_elsewhere_and_its_host_comes
         "the daemon renewed its lease until it was killed: {left:?}"
     );
 
-    let ended = wait_for("the VMM to end with its lease", LIMIT, || async {
+    let ended = wait_closely("the VMM to end with its lease", LIMIT, || async {
         Ok((!failover.is_alive()).then(Instant::now))
     })
     .await?;
@@ -53,7 +54,7 @@ async fn a_failover_vm_ends_with_its_lease_and_runs_elsewhere_and_its_host_comes
     assert!(pinned.is_alive(), "a pinned VM needs no lease");
 
     let mut client = cluster.daemons[leader].client();
-    let moved = wait_for("the VM to run elsewhere", TTL + MARGIN + LIMIT, || async {
+    let moved = wait_closely("the VM to run elsewhere", TTL + MARGIN + LIMIT, || async {
         let vm: Vm = cluster.daemons[leader].client().get("/v1/vms/moves").await?;
         let runs = vm.status == VmStatus::Active && vm.node.as_ref().is_some_and(|node| *node != lost_name);
         Ok(runs.then_some(Instant::now()))

@@ -3,13 +3,13 @@
 //! it receives. The same with many processes that stand in for VMMs, under real shims: `HOLM_STAND_INS=1000` sets their
 //! number.
 
-use std::io::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use holm_api::{Vm, VmStatus};
 use holm_jepsen::harness::{Cluster, Daemon, Process, Setup, binary, process, real, wait_for};
+use holm_testing::{Wait, skip};
 
 const VMS: usize = 20;
 /// Number of VMs without guests, unless the environment sets another.
@@ -71,7 +71,7 @@ async fn a_restart_of_the_daemon_touches_no_vm() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_of_the_daemon_touches_none_of_many_vms() -> Result<()> {
     if let Some(why) = no_stand_ins() {
-        drop(writeln!(std::io::stderr(), "SKIPPED: a_restart_of_the_daemon_touches_none_of_many_vms: {why}"));
+        skip("a_restart_of_the_daemon_touches_none_of_many_vms", why);
         return Ok(());
     }
     let count = match std::env::var(STAND_INS_ENV) {
@@ -193,14 +193,13 @@ async fn assert_unchanged(daemon: &Daemon, before: &[Vm], were_late: bool, by: &
             |vm: &Vm| Vm { observed: None, revision: 0, updated_at: vm.created_at.clone(), ..vm.clone() };
         vms.iter().map(stripped).collect()
     };
-    let began = Instant::now();
+    let mut wait = Wait::up_to(LIMIT);
     loop {
         let now = lasting(&client.all_vms().await?);
         if now == lasting(before) {
             return Ok(());
         }
-        assert!(began.elapsed() < LIMIT, "a record changed after {by}: {now:#?}, before: {before:#?}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        assert!(wait.pause_async().await, "a record changed after {by}: {now:#?}, before: {before:#?}");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use holm_jepsen::harness::uml::VM_ROOT;
-use holm_jepsen::harness::wait::wait_patiently;
+use holm_jepsen::harness::wait::wait_for;
 
 use crate::shop::{LIMIT, Shop, only};
 
@@ -30,7 +30,7 @@ async fn volumes_and_snapshots_follow_the_vm_to_its_other_copy() -> Result<()> {
         let record = shop.get("vms/db").await?;
         Ok((record["status"] == "ACTIVE" && shop.primary().await? != first).then_some(()))
     };
-    wait_patiently("the VM to fail over", LIMIT, runs).await?;
+    wait_for("the VM to fail over", LIMIT, runs).await?;
     shop.holm("snapshot restore db snap-1").await?;
     shop.0.power_on(&[first]).await?;
     shop.until("protected").await?;

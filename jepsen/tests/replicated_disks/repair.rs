@@ -1,7 +1,7 @@
 //! Failed disks, replaced nodes and the loss of the majority.
 
 use anyhow::Result;
-use holm_jepsen::harness::wait::wait_patiently;
+use holm_jepsen::harness::wait::wait_for;
 
 use crate::shop::{CREATE, LIMIT, Shop};
 
@@ -16,7 +16,7 @@ async fn vm_leaves_a_disk_to_which_nothing_can_be_written() -> Result<()> {
         let record = shop.get("vms/db").await?;
         Ok((record["status"] == "ACTIVE" && shop.primary().await? != first).then_some(()))
     };
-    wait_patiently("the VM to run on its other copy", LIMIT, has_moved).await?;
+    wait_for("the VM to run on its other copy", LIMIT, has_moved).await?;
     assert_eq!(shop.read_disk(1 - first, &vm).await?, "late");
     Ok(())
 }

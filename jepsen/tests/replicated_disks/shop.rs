@@ -6,8 +6,9 @@ use anyhow::{Context, Result, ensure};
 use holm_jepsen::harness::client::Call;
 use holm_jepsen::harness::site::Site;
 use holm_jepsen::harness::uml::{self, VM_ROOT};
-use holm_jepsen::harness::wait::wait_patiently;
+use holm_jepsen::harness::wait::wait_for;
 use holm_jepsen::harness::{Scratch, binary};
+use holm_testing::skip;
 use serde_json::{Value, json};
 
 pub const LIMIT: Duration = Duration::from_secs(180);
@@ -27,7 +28,7 @@ impl Shop {
 
     pub async fn without_vm(hosts: usize) -> Result<Option<Self>> {
         if let Some(reason) = uml::missing() {
-            println!("SKIPPED: replicated_disks: {reason}");
+            skip("replicated_disks", reason);
             return Ok(None);
         }
         let scratch = Scratch::new()?;
@@ -73,7 +74,7 @@ impl Shop {
             ensure!(output.contains(text), "it printed {output}");
             Ok(Some(output))
         };
-        let output = wait_patiently(&format!("`holm {words}` to print {text:?}"), LIMIT, has_text).await?;
+        let output = wait_for(&format!("`holm {words}` to print {text:?}"), LIMIT, has_text).await?;
         println!("$ holm {words}\n{output}");
         Ok(output)
     }
@@ -92,7 +93,7 @@ impl Shop {
             ensure!(replication["state"] == state, "its copies are {replication}");
             Ok(Some(()))
         };
-        wait_patiently(&format!("the VM to be {state}"), LIMIT, is_reached).await
+        wait_for(&format!("the VM to be {state}"), LIMIT, is_reached).await
     }
 
     /// The index of the VM's host.
@@ -127,7 +128,7 @@ impl Shop {
 
     pub async fn until_words<const N: usize>(&self, file: &str, expected: [&str; N]) -> Result<()> {
         let has_words = || async { Ok((self.words(file).await? == expected).then_some(())) };
-        wait_patiently(&format!("{file} to contain {expected:?}"), LIMIT, has_words).await
+        wait_for(&format!("{file} to contain {expected:?}"), LIMIT, has_words).await
     }
 }
 

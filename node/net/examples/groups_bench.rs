@@ -211,7 +211,7 @@ fn print(name: &str, unit: &str, mut values: Vec<f64>, note: &str) {
 }
 
 fn main() {
-    if !namespace::is_possible("the benchmark of security groups") {
+    if !namespace::is_possible("the benchmark of security groups", &[]) {
         return;
     }
     let rounds: u16 = if std::env::args().any(|argument| argument == "--quick") { 5 } else { 21 };

@@ -123,8 +123,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mounted = mount(Some("holm"), dir.path(), Some("tmpfs"), MsFlags::MS_RDONLY, None::<&str>);
         if let Err(error) = mounted {
-            let skipped = format_args!("SKIPPED: {name}: cannot mount a tmpfs: {error}\n");
-            drop(std::io::Write::write_fmt(&mut std::io::stderr(), skipped));
+            holm_testing::skip(name, format!("cannot mount a tmpfs: {error}"));
             return;
         }
         let found = space(dir.path());

@@ -116,6 +116,9 @@ mod tests {
     #[test]
     fn a_cable_that_is_pulled_and_an_interface_that_is_switched_off_are_seen() {
         let name = "a_cable_that_is_pulled_and_an_interface_that_is_switched_off_are_seen";
+        if holm_testing::skips_without(name, &["ip"]) {
+            return;
+        }
         let alone = std::thread::spawn(|| {
             nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).is_ok()
                 && run_ip("link add near type veth peer name far")
@@ -124,9 +127,7 @@ mod tests {
                 && run_ip("link set far up")
         });
         if !alone.join().unwrap() {
-            let skipped =
-                format_args!("SKIPPED: {name}: no network namespace with a veth pair can be made\n");
-            drop(std::io::Write::write_fmt(&mut std::io::stderr(), skipped));
+            holm_testing::skip(name, "no network namespace with a veth pair can be made");
             return;
         }
         std::thread::spawn(|| {

@@ -3,6 +3,7 @@
 
 use std::cell::RefCell;
 
+use holm_testing::Sweep;
 use holm_vmm::test_guest;
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -244,7 +245,7 @@ async fn create_at_every_step(top_is_killed: bool) {
         cell.count_steps().await
     }
     until_cell(&top, "berlin", true).await;
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let name = format!("vm{step}");
         let mut is_acknowledged = false;
         if top_is_killed {
@@ -269,18 +270,17 @@ async fn create_at_every_step(top_is_killed: bool) {
         };
         let there = list(&cell, "").await;
         assert_eq!(there.iter().filter(|vm| vm.0 == name).count(), 1, "step {step}: {there:?}");
-        if !was_killed {
-            // The request, the choice and the reports of the cell, and what the cell makes of it.
-            assert!(step > 2, "{step}");
-            break;
+        if was_killed {
+            // The cell has room for few, and may not have its connection to the top again yet.
+            top.until("the VM can be deleted", async |top| {
+                let status = top.delete(&path).await.status;
+                [StatusCode::ACCEPTED, StatusCode::NOT_FOUND].contains(&status).then_some(())
+            })
+            .await;
         }
-        // The cell has room for few, and may not have its connection to the top again yet.
-        top.until("the VM can be deleted", async |top| {
-            let status = top.delete(&path).await.status;
-            [StatusCode::ACCEPTED, StatusCode::NOT_FOUND].contains(&status).then_some(())
-        })
-        .await;
-    }
+        was_killed
+    };
+    Sweep::of_at_least(2).run(attempt).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -443,8 +443,8 @@ async fn moved_vm_is_in_one_cell_although_the_top_is_killed_at_any_step() {
         until_cell(&top, name, true).await;
     }
     let state = MoveState::default();
-    for step in 1.. {
-        let (from, to) = if step % 2 == 1 { (0, 1) } else { (1, 0) };
+    let (mut from, mut to) = (0, 1);
+    let attempt = async |step: u32| {
         let target = ["berlin", "hamburg"][to];
         let goal = format!("ACTIVE in {target}, with the top killed before step {step}");
         top.kill_before_step(step);
@@ -462,11 +462,12 @@ async fn moved_vm_is_in_one_cell_although_the_top_is_killed_at_any_step() {
             .await;
         assert_eq!(list(&cells[to], "").await.len(), 1, "step {step}");
         if !was_killed {
-            assert!(step > 2, "{step}");
             until_listed(&top, &[listed("web", target, "ACTIVE")]).await;
-            break;
         }
-    }
+        (from, to) = (to, from);
+        was_killed
+    };
+    Sweep::of_at_least(2).run(attempt).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

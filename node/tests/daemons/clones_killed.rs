@@ -1,5 +1,6 @@
 //! The daemon is killed before each durable step of a clone and of a rebuild.
 
+use holm_testing::Sweep;
 use hyper::Method;
 use serde_json::{Value, json};
 
@@ -18,7 +19,7 @@ async fn vm_is_cloned_by_a_daemon_that_is_killed_at_any_step() {
     create_web(&daemon).await;
     daemon.count_steps().await;
     let before = (files(&daemon), used_gib(&daemon).await);
-    for step in 1.. {
+    let attempt = async |step: u32| {
         daemon.kill_before_step(step);
         let clone = async |daemon: &Daemon| {
             let vm = daemon.try_get("/v1/vms/web2").await?.json;
@@ -38,11 +39,9 @@ async fn vm_is_cloned_by_a_daemon_that_is_killed_at_any_step() {
         };
         daemon.until("the volume can be deleted", is_deleted).await;
         until_only(&daemon, &before).await;
-        if !was_killed {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(FEWEST).run(attempt).await;
     let operations = daemon.get("/v1/operations?state=failed").await.expect(200).json;
     assert_eq!(operations["items"], json!([]));
 }
@@ -53,7 +52,7 @@ async fn vm_is_rebuilt_by_a_daemon_that_is_killed_at_any_step() {
     create_web(&daemon).await;
     daemon.count_steps().await;
     let before = (files(&daemon), used_gib(&daemon).await);
-    for step in 1.. {
+    let attempt = async |step: u32| {
         write(&daemon, "web", "old").await;
         let run = daemon.until_status("web", "ACTIVE").await["run"].clone();
         daemon.kill_before_step(step);
@@ -67,9 +66,7 @@ async fn vm_is_rebuilt_by_a_daemon_that_is_killed_at_any_step() {
         let was_killed = finish(&mut daemon, rebuild).await;
         assert_eq!(read(&daemon, "web").await, ["deb", "old"], "step {step}");
         assert_eq!((files(&daemon), used_gib(&daemon).await), before, "step {step}");
-        if !was_killed {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(FEWEST).run(attempt).await;
 }

@@ -3,11 +3,11 @@
 //! cause does.
 
 use std::fs::OpenOptions;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use holm_harness::binary;
+use holm_testing::skip;
 use holm_vmm::{host, test_guest};
 use hyper::Method;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -158,7 +158,7 @@ fn vm(name: &str) -> Value {
 async fn condition_of_a_host_shows_since_when_and_ends_with_its_cause() {
     let name = "condition_of_a_host_shows_since_when_and_ends_with_its_cause";
     if let Some(why) = missing() {
-        drop(writeln!(std::io::stderr(), "SKIPPED: {name}: {why}"));
+        skip(name, why);
         return;
     }
     disk::enter_namespace();

@@ -7,19 +7,18 @@ mod requests;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use holm_harness::http::Endpoint;
 pub use holm_harness::http::HttpResponse;
 use holm_harness::{Setup, address, binary, http};
+pub use holm_testing::PATIENCE;
+use holm_testing::Wait;
 use holm_vmm::test_guest;
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-/// Time limit for every wait, after which the test fails.
-pub const PATIENCE: Duration = Duration::from_secs(180);
 
 /// A running daemon, with its folder.
 pub struct Daemon {
@@ -74,10 +73,9 @@ impl Daemon {
 
     /// Types `holmd join` until it succeeds: after half a minute without an answer it gives up.
     fn join(&self, seed: &Daemon) {
-        let begun = Instant::now();
+        let mut wait = Wait::up_to(PATIENCE);
         while let Err(error) = self.process.join(&seed.process) {
-            assert!(begun.elapsed() < PATIENCE, "a node can join: {error:#}");
-            std::thread::sleep(Duration::from_millis(200));
+            assert!(wait.pause(), "a node can join: {error:#}");
         }
     }
 
@@ -300,12 +298,12 @@ impl Daemon {
         let pid = nix::unistd::Pid::from_raw(self.process.pid().expect("the daemon runs"));
         nix::sys::signal::kill(pid, signal).expect("our child can get signals");
         // The other threads keep running until the one that takes the signal is scheduled.
-        let (process, start) = (holm_harness::Process::find(pid.as_raw()), Instant::now());
+        let (process, mut wait) =
+            (holm_harness::Process::find(pid.as_raw()), Wait::up_to(Duration::from_secs(60)));
         while signal == nix::sys::signal::Signal::SIGSTOP
             && process.as_ref().is_some_and(|it| !it.is_stopped())
         {
-            assert!(start.elapsed() < Duration::from_secs(60), "the daemon does not stop");
-            std::thread::sleep(Duration::from_millis(1));
+            assert!(wait.pause(), "the daemon does not stop");
         }
     }
 
@@ -344,10 +342,9 @@ impl Daemon {
 
     /// Waits until the daemon has ended by itself.
     pub async fn until_ended(&mut self) {
-        let begun = Instant::now();
+        let mut wait = Wait::up_to(PATIENCE);
         while self.ended().is_none() {
-            assert!(begun.elapsed() < PATIENCE, "{} still runs", self.name);
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            assert!(wait.pause_async().await, "{} still runs", self.name);
         }
     }
 
@@ -389,7 +386,7 @@ impl Daemon {
 
     fn prepared(name: &str, setup: &Setup) -> Self {
         let addresses = address::pick(1).expect("there are free addresses")[0];
-        let dir = TempDir::new().expect("a directory can be made");
+        let dir = TempDir::new_in(holm_testing::short_temp_dir()).expect("a directory can be made");
         let program = Path::new(env!("CARGO_BIN_EXE_holmd"));
         let process = holm_harness::Daemon::new(name, addresses, dir.path(), program, setup);
         let process = process.expect("a folder can be used");
@@ -424,13 +421,12 @@ impl Daemon {
 
     /// Repeats `met` until it returns a value; fails after the test's time limit.
     pub async fn until<T>(&self, what: &str, met: impl AsyncFn(&Self) -> Option<T>) -> T {
-        let begun = Instant::now();
+        let mut wait = Wait::up_to(PATIENCE);
         loop {
             if let Some(answer) = met(self).await {
                 return answer;
             }
-            assert!(begun.elapsed() < PATIENCE, "{}: waited in vain until {what}", self.name);
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            assert!(wait.pause_async().await, "{}: waited in vain until {what}", self.name);
         }
     }
 

@@ -2,12 +2,12 @@
 //! A frozen disk is always thawed, even if the test is killed: by a process that waits for its end.
 
 use std::fs::File;
-use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use holm_testing::{Wait, skip};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 
@@ -29,7 +29,7 @@ pub fn missing() -> Option<&'static str> {
 /// Whether `test` has to be skipped here. Reports that past the test harness, which hides the output.
 pub fn skipped(test: &str) -> bool {
     let Some(why) = missing() else { return false };
-    drop(writeln!(std::io::stderr(), "SKIPPED: {test}: {why}"));
+    skip(test, why);
     true
 }
 
@@ -86,12 +86,11 @@ impl Disk {
 
     /// Remounts the disk with another option. A concurrent write makes that fail for a moment.
     pub fn remount(&self, option: &str) {
-        let begun = Instant::now();
+        let mut wait = Wait::up_to(Duration::from_secs(10));
         let options = format!("remount,{option}");
         let is_done = || Command::new("mount").args(["-o", &options]).arg(&self.mount_point).output();
         while !is_done().expect("mount runs").status.success() {
-            assert!(begun.elapsed() < Duration::from_secs(10), "{} is busy", self.mount_point.display());
-            std::thread::sleep(Duration::from_millis(20));
+            assert!(wait.pause(), "{} is busy", self.mount_point.display());
         }
     }
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
+use holm_testing::skip;
 use serde_json::json;
 
 use crate::daemon::{Daemon, address};
@@ -27,12 +28,7 @@ fn start(data: &Path) -> Output {
 #[tokio::test]
 async fn a_copied_data_directory_runs_no_vm_a_second_time() {
     if !nix::unistd::geteuid().is_root() {
-        drop(std::io::Write::write_fmt(
-            &mut std::io::stderr(),
-            format_args!(
-                "SKIPPED: a_copied_data_directory_runs_no_vm_a_second_time: needs root to give a host its boot id\n"
-            ),
-        ));
+        skip("a_copied_data_directory_runs_no_vm_a_second_time", "needs root to give a host its boot id");
         return;
     }
     // A busy machine may hold up the original for so long that it counts as off, and then the copy rightly starts.
@@ -54,7 +50,7 @@ async fn copy_finds_its_original() -> bool {
 
     let mut original = daemons.remove(1);
     original.kill();
-    let elsewhere = tempfile::tempdir().expect("a directory can be made");
+    let elsewhere = tempfile::tempdir_in(holm_testing::short_temp_dir()).expect("a directory can be made");
     let copy = elsewhere.path().join("data");
     let copied = Command::new("cp").arg("-a").arg(original.data_dir()).arg(&copy).status();
     assert!(copied.expect("cp can be run").success());

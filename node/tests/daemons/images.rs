@@ -3,6 +3,7 @@
 use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 
+use holm_testing::skips_without;
 use hyper::Method;
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt;
@@ -15,6 +16,9 @@ const MIB: u64 = 1 << 20;
 
 /// A qcow2 of 2 GiB that holds 4 MiB, packed with gzip; none without `qemu-img`.
 fn thin_disk(test: &str) -> Option<Vec<u8>> {
+    if skips_without(test, &["qemu-img", "gzip"]) {
+        return None;
+    }
     let dir = tempfile::tempdir().expect("a directory");
     let make = "
          qemu-img create -q -f raw disk 2G
@@ -22,13 +26,8 @@ fn thin_disk(test: &str) -> Option<Vec<u8>> {
          qemu-img convert -f raw -O qcow2 disk disk.qcow2
          gzip -1 disk.qcow2";
     let output = Command::new("sh").args(["-euc", make]).current_dir(dir.path()).output().expect("sh");
-    if output.status.success() {
-        return Some(std::fs::read(dir.path().join("disk.qcow2.gz")).expect("read"));
-    }
-    // Writes past the test harness, which hides the output of tests that pass.
-    let why = String::from_utf8_lossy(&output.stderr);
-    drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("SKIPPED: {test}: {why}\n")));
-    None
+    assert!(output.status.success(), "{output:?}");
+    Some(std::fs::read(dir.path().join("disk.qcow2.gz")).expect("read"))
 }
 
 /// Number of files in the image store, and the disk space that they use.

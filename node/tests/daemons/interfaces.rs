@@ -1,5 +1,6 @@
 //! Interfaces that are attached to and detached from running simulated VMs.
 
+use holm_testing::Sweep;
 use hyper::Method;
 use serde_json::{Value, json};
 
@@ -79,7 +80,7 @@ async fn pending_interface_changes_are_listed_until_the_node_has_made_them() {
 async fn interface_change_is_completed_wherever_the_daemon_is_killed() {
     let mut daemon = Daemon::first_with_steps().await;
     start_web(&daemon).await;
-    for step in 1u32.. {
+    let attempt = async |step: u32| {
         let mut was_killed = false;
         for (count, method, path, body) in [
             (2, Method::POST, INTERFACES, json!({"network": "backend"})),
@@ -99,9 +100,7 @@ async fn interface_change_is_completed_wherever_the_daemon_is_killed() {
             assert_eq!(macs_of_guest(&daemon, &web), of_ports(&web, "mac"), "step {step}");
             assert_eq!(web["run"], 1, "step {step}");
         }
-        if !was_killed {
-            assert!(step > 1, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(1).run(attempt).await;
 }

@@ -1,8 +1,7 @@
 //! An open cluster of three nodes is closed, and the keys of a closed one are replaced, while the leader or a follower is killed: a
 //! little later in each round, until it survives. The operator repeats what failed, at whichever node answers.
 
-use std::time::Instant;
-
+use holm_testing::{Sweep, Wait, is_full_run};
 use hyper::Method;
 use serde_json::{Value, json};
 
@@ -11,7 +10,7 @@ use crate::daemon::{Daemon, PATIENCE};
 use crate::killed_at_steps::{access, fingerprint, let_live, write};
 
 /// Fewer rounds than any of these changes needs.
-const FEWEST: usize = 5;
+const FEWEST: u32 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Victim {
@@ -29,9 +28,14 @@ impl Victim {
     }
 }
 
-/// The steps before which a victim is killed, further and further apart: rounds of three daemons take long.
-fn rounds() -> impl Iterator<Item = (usize, u32)> {
-    std::iter::successors(Some(1), |step| Some(step + 1 + step / 2)).enumerate()
+/// The step before which the victim of a round is killed. Rounds of three daemons take long, so the distance grows.
+fn step_of(round: u32) -> u32 {
+    (1..round).fold(1, |step, _| step + 1 + step / 2)
+}
+
+/// The rounds already skip steps, so their sample is denser than the usual one.
+fn sweep() -> Sweep {
+    Sweep::of_at_least(FEWEST).every(if is_full_run() { 1 } else { 2 })
 }
 
 /// Calls `advance` on each node until all say that the change is done; whether the victim was killed meanwhile.
@@ -41,7 +45,7 @@ async fn finish(
     step: u32,
     advance: impl AsyncFn(&Daemon) -> Option<bool>,
 ) -> bool {
-    let (begun, mut was_killed) = (Instant::now(), false);
+    let (mut wait, mut was_killed) = (Wait::up_to(PATIENCE), false);
     nodes[victim].kill_before_step(step);
     loop {
         if nodes[victim].ended().is_some() {
@@ -56,8 +60,7 @@ async fn finish(
             let_live(&mut nodes[victim]).await;
             return was_killed;
         }
-        assert!(begun.elapsed() < PATIENCE, "step {step} of {}: the change does not end", nodes[victim].name);
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        assert!(wait.pause_async().await, "step {step} of {}: the change does not end", nodes[victim].name);
     }
 }
 
@@ -81,7 +84,7 @@ async fn check(nodes: &[Daemon]) {
 async fn replace_keys(victim: Victim) {
     let mut nodes = Daemon::three_by_steps().await;
     close(&mut nodes).await;
-    for (round, step) in rounds() {
+    let attempt = async |round: u32| {
         let former = fingerprint(&nodes[0]).await;
         let rotate = async |node: &Daemon| {
             let access = access(node).await?;
@@ -94,18 +97,15 @@ async fn replace_keys(victim: Victim) {
             Some(access["fingerprint"] != former && !is_due)
         };
         let at = victim.find(&nodes).await;
-        let was_killed = finish(&mut nodes, at, step, rotate).await;
+        let was_killed = finish(&mut nodes, at, step_of(round), rotate).await;
         check(&nodes).await;
-        if !was_killed {
-            assert!(round >= FEWEST, "{step}");
-            eprintln!("keys are replaced: {victim:?} was killed {round} times within {step} steps");
-            break;
-        }
-    }
+        was_killed
+    };
+    sweep().run(attempt).await;
 }
 
 async fn close_cluster(victim: Victim) {
-    for (round, step) in rounds() {
+    let attempt = async |round: u32| {
         let mut nodes = Daemon::three_by_steps().await;
         nodes.iter_mut().for_each(Daemon::use_socket);
         let close = async |node: &Daemon| {
@@ -121,14 +121,11 @@ async fn close_cluster(victim: Victim) {
             None
         };
         let at = victim.find(&nodes).await;
-        let was_killed = finish(&mut nodes, at, step, close).await;
+        let was_killed = finish(&mut nodes, at, step_of(round), close).await;
         check(&nodes).await;
-        if !was_killed {
-            assert!(round >= FEWEST, "{step}");
-            eprintln!("cluster is closed: {victim:?} was killed {round} times within {step} steps");
-            break;
-        }
-    }
+        was_killed
+    };
+    sweep().run(attempt).await;
 }
 
 #[tokio::test]

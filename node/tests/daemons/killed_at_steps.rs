@@ -2,8 +2,7 @@
 //! it, the second and so on, until it survives. A step is a durable change or a new connection. Every change is finished by the
 //! daemon that starts again, or by the same request once more, and leaves nothing half done.
 
-use std::time::Instant;
-
+use holm_testing::{Sweep, Wait};
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 
@@ -15,7 +14,7 @@ pub const FEWEST: u32 = 5;
 
 /// Calls `advance` until it says that the change is done. The daemon is started again when it was killed; whether it was.
 pub async fn finish(daemon: &mut Daemon, advance: impl AsyncFn(&Daemon) -> Option<bool>) -> bool {
-    let (begun, mut was_killed) = (Instant::now(), false);
+    let (mut wait, mut was_killed) = (Wait::up_to(PATIENCE), false);
     loop {
         if daemon.ended().is_some() {
             was_killed = true;
@@ -25,19 +24,19 @@ pub async fn finish(daemon: &mut Daemon, advance: impl AsyncFn(&Daemon) -> Optio
             let_live(daemon).await;
             return was_killed;
         }
-        assert!(begun.elapsed() < PATIENCE, "{}: the change does not end", daemon.name);
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        assert!(wait.pause_async().await, "{}: the change does not end", daemon.name);
     }
 }
 
 /// Stops killing the daemon. A step that no longer belongs to the change may have killed it: then it is started again.
 pub async fn let_live(daemon: &mut Daemon) {
     daemon.kill_before_step(0);
+    let mut wait = Wait::up_to(PATIENCE);
     while daemon.try_get("/v1/cluster").await.is_none() {
         if daemon.ended().is_some() {
             daemon.restart().await;
         }
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        assert!(wait.pause_async().await, "{} does not respond", daemon.name);
     }
 }
 
@@ -83,7 +82,7 @@ async fn keys_are_replaced_by_a_daemon_that_is_killed_at_any_step() {
     close(&mut nodes).await;
     let mut daemon = nodes.remove(0);
     daemon.count_steps().await;
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let former = fingerprint(&daemon).await;
         daemon.kill_before_step(step);
         let rotate = async |daemon: &Daemon| {
@@ -94,16 +93,14 @@ async fn keys_are_replaced_by_a_daemon_that_is_killed_at_any_step() {
             }
             Some(access["fingerprint"] != former && !is_due)
         };
-        if !finish(&mut daemon, rotate).await {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        finish(&mut daemon, rotate).await
+    };
+    Sweep::of_at_least(FEWEST).run(attempt).await;
 }
 
 #[tokio::test]
 async fn cluster_is_closed_by_a_daemon_that_is_killed_at_any_step() {
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let mut daemon = Daemon::first().await;
         daemon.use_socket();
         daemon.count_steps().await;
@@ -119,11 +116,9 @@ async fn cluster_is_closed_by_a_daemon_that_is_killed_at_any_step() {
             write(daemon, Method::PUT, "/v1/access", json!({"mode": mode})).await?;
             None
         };
-        if !finish(&mut daemon, close).await {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        finish(&mut daemon, close).await
+    };
+    Sweep::of_at_least(FEWEST).run(attempt).await;
 }
 
 #[tokio::test]
@@ -132,7 +127,7 @@ async fn node_joins_and_leaves_although_the_command_and_the_leader_are_killed_at
     close(&mut nodes).await;
     let mut first = nodes.remove(0);
     first.count_steps().await;
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let (name, token) = (format!("late{step}"), join_token(&first).await);
         let (mut late, was_join_killed) = Daemon::invited_again(&name, &token, step);
         late.restart().await;
@@ -140,11 +135,9 @@ async fn node_joins_and_leaves_although_the_command_and_the_leader_are_killed_at
 
         first.kill_before_step(step);
         let was_killed = finish(&mut first, async |first| remove(first, &name).await).await;
-        if !was_killed && !was_join_killed {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        was_killed || was_join_killed
+    };
+    Sweep::of_at_least(FEWEST).run(attempt).await;
 }
 
 #[tokio::test]
@@ -153,7 +146,7 @@ async fn node_is_admitted_once_by_a_member_that_is_killed_at_any_step() {
     close(&mut nodes).await;
     let mut member = nodes.remove(0);
     member.count_steps().await;
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let (name, token) = (format!("late{step}"), join_token(&member).await);
         member.kill_before_step(step);
         let joining = tokio::task::spawn_blocking({
@@ -165,11 +158,11 @@ async fn node_is_admitted_once_by_a_member_that_is_killed_at_any_step() {
         joining.await.expect("it joins");
         let admitted = names(&member).await;
         assert_eq!(admitted.iter().filter(|admitted| **admitted == name).count(), 1, "{admitted:?}");
-        if !was_killed {
-            assert!(step > 2, "{step}");
-            break;
+        if was_killed {
+            // The member would go on looking for it, and each connection is a step.
+            finish(&mut member, async |member| remove(member, &name).await).await;
         }
-        // The member would go on looking for it, and each connection is a step.
-        finish(&mut member, async |member| remove(member, &name).await).await;
-    }
+        was_killed
+    };
+    Sweep::of_at_least(2).run(attempt).await;
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use holm_testing::Sweep;
 use serde_json::json;
 
 use crate::backup::{records, save};
@@ -43,17 +44,15 @@ async fn reset_is_finished_by_the_same_command_and_keeps_the_disks() {
     node.say(&["stop-guests", "--run-dir", &run_dir]).expect("the guest stops");
     let saved = node.path().join("saved");
     copy(&node.data_dir(), &saved);
-    for step in 1.. {
+    let attempt = async |step: u32| {
         copy(&saved, &node.data_dir());
         let was_killed = node.say_again(&["reset", "--run-dir", &run_dir, "--confirm", "n1"], step);
         let disks = std::fs::read_dir(node.data_dir().join("disks-of-n1")).expect("the disks are kept");
         assert_eq!(disks.flatten().filter(|entry| entry.path().is_dir()).count(), 1, "step {step}");
         node.make_again(&["init"], 0);
-        if !was_killed {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(FEWEST).every(1).run(attempt).await;
 }
 
 #[tokio::test]
@@ -64,7 +63,7 @@ async fn new_addresses_are_set_by_the_same_command_and_the_old_ones_stay_until_t
         let said = node.say(&["set-address"]).expect_err("nothing is to be set");
         said.split(" listens on ").nth(1).map(str::to_owned).expect("it names its addresses")
     };
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let before = listens(&node);
         let peer = format!("127.0.0.1:{}", 20_000 + step);
         node.kill_before_step(step);
@@ -75,11 +74,9 @@ async fn new_addresses_are_set_by_the_same_command_and_the_old_ones_stay_until_t
         assert!(after == before || after.starts_with(&peer), "step {step}: {after}");
         node.say(&words).expect("the same command sets it");
         assert!(listens(&node).starts_with(&peer));
-        if !was_killed {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(FEWEST).every(1).run(attempt).await;
     node.move_away(&[]);
     node.again().await;
 }
@@ -89,19 +86,19 @@ async fn new_addresses_are_set_by_the_same_command_and_the_old_ones_stay_until_t
 async fn carry_out_at_each_step(node: &mut Daemon) {
     let saved = node.path().join("saved");
     copy(&node.data_dir(), &saved);
-    for step in 1.. {
+    let attempt = async |step: u32| {
         copy(&saved, &node.data_dir());
         node.kill_before_step(step);
         let was_killed = carry_out(node).await;
         node.kill_before_step(0);
-        if !was_killed {
-            assert!(step > FEWEST, "{step}");
-            break;
+        if was_killed {
+            assert!(!carry_out(node).await, "step {step}");
+            assert!(!node.data_dir().join("next").exists(), "step {step}");
+            node.kill();
         }
-        assert!(!carry_out(node).await, "step {step}");
-        assert!(!node.data_dir().join("next").exists(), "step {step}");
-        node.kill();
-    }
+        was_killed
+    };
+    Sweep::of_at_least(FEWEST).run(attempt).await;
     // It may have been killed by a step after the plan.
     finish(node, async |node| Some(node.try_get("/v1/vms").await?.status == 200)).await;
     node.is_up().await;
@@ -134,13 +131,11 @@ async fn cluster_is_restored_by_the_same_command_and_the_next_start() {
     drop(old);
     let restore = ["init", "--restore", &backup, "--passphrase-file", &passphrase];
     let mut new = Daemon::unmade("new");
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let _ = std::fs::remove_dir_all(new.data_dir());
-        if !new.make_again(&restore, step) {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        new.make_again(&restore, step)
+    };
+    Sweep::of_at_least(FEWEST).run(attempt).await;
     carry_out_at_each_step(&mut new).await;
     assert_eq!(records(&new).await, before);
 }
@@ -203,18 +198,16 @@ async fn dead_node_is_replaced_once_although_the_command_is_killed_at_any_step()
     old.make_again(&["join", "--seed", &member.peer], 0);
     let join = ["join", "--seed", &member.peer, "--replace", "n2", "--confirm-node-off"];
     let mut id = member_beside(&member).await;
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let mut new = Daemon::unmade("n2");
         new.take_addresses_of(&old);
         let was_killed = new.make_again(&join, step);
         let next = member_beside(&member).await;
         assert_eq!(next, id + 1, "step {step}: one node took the place of the other");
         (old, id) = (new, next);
-        if !was_killed {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(FEWEST).run(attempt).await;
     old.again().await;
 }
 
@@ -232,8 +225,8 @@ async fn member_beside(node: &Daemon) -> u64 {
 #[tokio::test]
 async fn node_becomes_a_voter_although_the_leader_is_killed_at_any_step() {
     // A leader takes steps all the time, so later ones are further apart.
-    let mut step = 1;
-    loop {
+    let attempt = async |round: u32| {
+        let step = (1..round).fold(1, |step, _| step + 1 + step / 3);
         let mut leader = Daemon::first_with_steps().await;
         let mut late = Daemon::unmade("n2");
         late.make_again(&["join", "--seed", &leader.peer], 0);
@@ -249,10 +242,8 @@ async fn node_becomes_a_voter_although_the_leader_is_killed_at_any_step() {
         })
         .await;
         late.is_up().await;
-        if !was_killed {
-            assert!(step > FEWEST, "{step}");
-            return;
-        }
-        step += 1 + step / 3;
-    }
+        was_killed
+    };
+    // Round 4 is step 5.
+    Sweep::of_at_least(4).every(1).run(attempt).await;
 }

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use holm_testing::Sweep;
 use serde_json::json;
 
 use crate::daemon::{Daemon, PATIENCE};
@@ -20,11 +21,11 @@ enum Victim {
 }
 
 /// Kills the victim before every `stride`th step.
-async fn kill_at_steps(victim: Victim, cold: bool, stride: usize) {
+async fn kill_at_steps(victim: Victim, cold: bool, stride: u32) {
     let mut site = Site::on(Daemon::three_by_steps().await, json!({"node": "n2"})).await;
     site.add_volume().await;
     let (mut from, mut to, mut run) = (N2, N3, 1);
-    for step in (1..).step_by(stride) {
+    let attempt = async |step: u32| {
         let letters = format!("{step:03}");
         site.write(from, &letters);
         let killed = if victim == Victim::Source { from } else { to };
@@ -67,11 +68,10 @@ async fn kill_at_steps(victim: Victim, cold: bool, stride: usize) {
         run += u64::from(cold || code == "guest_restarted");
         assert_eq!(site.until_only_on(from, "ACTIVE").await["run"], run, "step {step}: {ended}");
         site.assert_disks(from, &letters);
-        if !was_killed && code == "succeeded" {
-            assert!(step > FEWEST, "{step}");
-            break;
-        }
-    }
+        was_killed || code != "succeeded"
+    };
+    // The count of steps begins after the request, so a sample relies only on the first one.
+    Sweep::of_at_least(if stride == 1 { FEWEST } else { 1 }).every(stride).run(attempt).await;
 }
 
 #[tokio::test]

@@ -1,8 +1,8 @@
 //! Requests that would take a port, a subnet or an interface away from the nodes are refused.
 
-use std::io::Write;
 use std::process::Command;
 
+use holm_testing::{skip, skips_without};
 use hyper::Method;
 use nix::sched::{CloneFlags, unshare};
 use serde_json::{Value, json};
@@ -105,8 +105,11 @@ async fn ports_of_the_nodes_are_reserved_in_cells_too() {
 #[tokio::test]
 async fn network_that_conflicts_with_any_host_is_refused() {
     let name = "network_that_conflicts_with_any_host_is_refused";
+    if skips_without(name, &["ip"]) {
+        return;
+    }
     if !nix::unistd::geteuid().is_root() || unshare(CloneFlags::CLONE_NEWNET).is_err() {
-        drop(writeln!(std::io::stderr(), "SKIPPED: {name}: needs root and a network namespace"));
+        skip(name, "needs root and a network namespace");
         return;
     }
     let sh =

@@ -1,9 +1,9 @@
 //! A real guest on a network, under a daemon that is killed repeatedly, in a network namespace of their own.
 
-use std::io::Write;
 use std::process::Command;
 use std::time::Duration;
 
+use holm_testing::skip;
 use holm_vmm::test_guest;
 use hyper::Method;
 use nix::sched::{CloneFlags, unshare};
@@ -25,7 +25,7 @@ fn interfaces(prefix: &str) -> Vec<String> {
 async fn every_guest_has_its_network_however_often_the_daemon_is_killed() {
     let name = "every_guest_has_its_network_however_often_the_daemon_is_killed";
     if let Some(why) = missing() {
-        drop(writeln!(std::io::stderr(), "SKIPPED: {name}: {why}"));
+        skip(name, why);
         return;
     }
     disk::enter_namespace();

@@ -2,8 +2,8 @@
 //! are refused until they follow.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
 
+use holm_testing::Wait;
 use serde_json::json;
 
 use crate::daemon::{Daemon, PATIENCE};
@@ -21,15 +21,14 @@ async fn recover(node: &Daemon, options: &[&str]) -> (bool, String) {
 /// Types `holmd recover` on the survivors in turn until it says `expected` on one, which is then the first of them: only the
 /// survivor with the longest log may go on, and on a busy machine a node may answer too late to count. Returns as [`recover`] does.
 async fn recover_until(survivors: &mut [Daemon], options: &[&str], expected: &str) -> (bool, String) {
-    let begun = Instant::now();
+    let mut wait = Wait::up_to(PATIENCE);
     loop {
         let (done, said) = recover(&survivors[0], options).await;
         if said.contains(expected) {
             return (done, said);
         }
-        assert!(begun.elapsed() < PATIENCE, "`holmd recover` does not say {expected:?}: {said}");
+        assert!(wait.pause_async().await, "`holmd recover` does not say {expected:?}: {said}");
         survivors.rotate_left(1);
-        tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 

@@ -1,5 +1,6 @@
 //! Resizing with real daemons: live and pending changes, refusals, cells, and a daemon that is killed at each step.
 
+use holm_testing::Sweep;
 use hyper::Method;
 use serde_json::{Value, json};
 
@@ -195,8 +196,9 @@ async fn vm_of_a_cell_grows_within_the_quota_of_the_top() {
 async fn resize_is_finished_by_a_daemon_that_is_killed_at_any_step() {
     let mut daemon = Daemon::first_with_steps().await;
     start_web(&daemon).await;
-    for step in 1u32.. {
-        let (gib, mib) = (u64::from(step) + 1, 256 + 128 * u64::from(step));
+    let (mut gib, mut mib) = (1, 256);
+    let attempt = async |step: u32| {
+        (gib, mib) = (gib + 1, mib + 128);
         daemon.kill_before_step(step);
         let advance = async |daemon: &Daemon| {
             let web = Some(daemon.try_get(WEB).await?.json).filter(|web| web["name"] == "web")?;
@@ -221,11 +223,9 @@ async fn resize_is_finished_by_a_daemon_that_is_killed_at_any_step() {
             "step {step}"
         );
         assert_eq!((&web["run"], root_gib(&daemon, &web)), (&json!(1), gib), "step {step}");
-        if !was_killed {
-            assert!(step > 2, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(2).run(attempt).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,7 +1,6 @@
 //! Rolling reboots of three nodes. No client waits for them, and the tests play the part of the hosts.
 
-use std::io::Write;
-
+use holm_testing::skip;
 use serde_json::{Value, json};
 
 use crate::daemon::Daemon;
@@ -12,8 +11,7 @@ const ALL: &[&str] = &["n1", "n2", "n3"];
 pub fn skipped(test: &str) -> bool {
     let is_root = nix::unistd::geteuid().is_root();
     if !is_root {
-        // Writes past the test harness, which hides the output of tests that pass.
-        drop(writeln!(std::io::stderr(), "SKIPPED: {test}: needs root to give a host its boot id"));
+        skip(test, "needs root to give a host its boot id");
     }
     !is_root
 }

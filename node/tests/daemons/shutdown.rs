@@ -1,9 +1,9 @@
 //! Power failures of three nodes, with the real server of Network UPS Tools and its driver `dummy-ups`.
 
 use std::fs;
-use std::io::Write;
 use std::process::{Child, Command, Stdio};
 
+use holm_testing::skips_without;
 use serde_json::{Value, json};
 
 use crate::daemon::{Daemon, address};
@@ -19,6 +19,9 @@ struct Ups {
 
 impl Ups {
     fn start(test: &str) -> Option<Self> {
+        if skips_without(test, &["/lib/nut/dummy-ups", "/lib/nut/upsd"]) {
+            return None;
+        }
         let (dir, host) = (tempfile::tempdir().unwrap(), address());
         let driver = format!(
             "[ups]\ndriver = dummy-ups\nport = {}/ups.dev\nmode = dummy-loop\npollinterval = 1\n",
@@ -38,9 +41,7 @@ impl Ups {
             command.args(arguments).args(["-u", "root", "-D"]).stdout(Stdio::null()).stderr(Stdio::null());
             command
                 .envs(["NUT_CONFPATH", "NUT_STATEPATH", "NUT_ALTPIDPATH"].map(|name| (name, ups.dir.path())));
-            let report =
-                |error| writeln!(std::io::stderr(), "SKIPPED: {test}: cannot run {program}: {error}");
-            ups.processes.push(command.spawn().map_err(report).ok()?);
+            ups.processes.push(command.spawn().expect("NUT starts"));
         }
         Some(ups)
     }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use holm_testing::Sweep;
 use hyper::Method;
 use serde_json::json;
 
@@ -33,7 +34,7 @@ async fn snapshot_is_taken_and_deleted_by_a_daemon_that_is_killed_at_any_step() 
     daemon.count_removals();
     daemon.count_steps().await;
     let before = used_gib(&daemon).await;
-    for step in 1.. {
+    let attempt = async |step: u32| {
         daemon.kill_before_step(step);
         let take = async |daemon: &Daemon| {
             let listed = listed(daemon).await?;
@@ -66,11 +67,9 @@ async fn snapshot_is_taken_and_deleted_by_a_daemon_that_is_killed_at_any_step() 
         };
         was_killed |= finish(&mut daemon, delete).await;
         assert_eq!((web.stored_snapshots(), &used_gib(&daemon).await), (0, &before), "step {step}");
-        if !was_killed {
-            assert!(step > 5, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(5).run(attempt).await;
 }
 
 #[tokio::test]
@@ -85,7 +84,7 @@ async fn snapshot_is_restored_by_a_daemon_that_is_killed_at_any_step() {
     daemon.count_steps().await;
     let vms = daemon.data_dir().join("vms");
     let before = (files(&vms), used_gib(&daemon).await);
-    for step in 1.. {
+    let attempt = async |step: u32| {
         web.write("new");
         let run = daemon.until_status("web", "ACTIVE").await["run"].clone();
         daemon.kill_before_step(step);
@@ -101,9 +100,7 @@ async fn snapshot_is_restored_by_a_daemon_that_is_killed_at_any_step() {
         let was_killed = finish(&mut daemon, restore).await;
         assert!(web.read().iter().all(|text| text == "old"), "step {step}: {:?}", web.read());
         assert_eq!((files(&vms), used_gib(&daemon).await), before, "step {step}");
-        if !was_killed {
-            assert!(step > 5, "{step}");
-            break;
-        }
-    }
+        was_killed
+    };
+    Sweep::of_at_least(5).run(attempt).await;
 }

@@ -1,9 +1,8 @@
 //! Connections to ports of guests, through the node that holds them and through another. In a network namespace of the
 //! test's own, a listener at the guest's address stands in for the guest.
 
-use std::io::Write;
-
 use bytes::Bytes;
+use holm_testing::{skip, skips_without};
 use http_body_util::BodyExt;
 use hyper::Method;
 use hyper_util::rt::TokioIo;
@@ -29,8 +28,11 @@ async fn refused(daemon: &Daemon, target: &str) -> (Value, String) {
 #[tokio::test]
 async fn a_tunnel_leads_to_the_guest_through_any_node_or_says_why_not() {
     let name = "a_tunnel_leads_to_the_guest_through_any_node_or_says_why_not";
+    if skips_without(name, &["ip"]) {
+        return;
+    }
     if let Err(why) = unshare(CloneFlags::CLONE_NEWNET) {
-        drop(writeln!(std::io::stderr(), "SKIPPED: {name}: no network namespace of its own: {why}"));
+        skip(name, format!("no network namespace of its own: {why}"));
         return;
     }
     ip("link set lo up");

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use holm_model::version::CLUSTER_VERSION;
+use holm_testing::skip;
 use serde_json::{Value, json};
 
 use crate::daemon::Daemon;
@@ -109,8 +110,9 @@ fn text(value: &Value) -> &str {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back() {
     let Some(released) = std::env::var_os(RELEASED).map(|dir| PathBuf::from(dir).join("holmd")) else {
-        eprintln!(
-            "SKIPPED: a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back: {RELEASED} is not set: {HOW}"
+        skip(
+            "a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back",
+            format!("{RELEASED} is not set: {HOW}"),
         );
         return;
     };

@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use holm_testing::skip;
 use holm_vmm::test_guest;
 use hyper::Method;
 use nix::sched::{CloneFlags, unshare};
@@ -101,7 +102,7 @@ async fn history_survives_a_restart_but_not_damage_or_a_reset() {
     let dir = daemon.data_dir().join("usage");
     if !holm_vmm::disk_floor::has_space(&daemon.data_dir()) {
         let name = "history_survives_a_restart_but_not_damage_or_a_reset";
-        return drop(writeln!(std::io::stderr(), "SKIPPED: {name}: the disk is nearly full"));
+        return skip(name, "the disk is nearly full");
     }
     until_state(&daemon, "/v1/nodes/n1/usage", "measured").await;
     let stopped_s = *known(&history(&daemon, "nodes/n1", "").await["times_s"]).last().expect("an interval");
@@ -184,7 +185,7 @@ async fn top_forwards_a_single_vm_and_names_the_cell_in_lists() {
 #[tokio::test]
 async fn real_guest_is_measured_by_a_later_daemon() {
     if let Some(why) = missing() {
-        return drop(writeln!(std::io::stderr(), "SKIPPED: real_guest_is_measured_by_a_later_daemon: {why}"));
+        return skip("real_guest_is_measured_by_a_later_daemon", why);
     }
     disk::enter_namespace();
     unshare(CloneFlags::CLONE_NEWNET).expect("root may have a network of its own");

@@ -1,9 +1,9 @@
 //! `holmd init --storage-file` and `--storage-device`, on real loop devices in a mount namespace.
 
-use std::io::Write;
 use std::process::Command;
 
 use holm_harness::disk::FileSystem;
+use holm_testing::skip;
 
 /// Hides systemd, so that no unit is installed on this host. `init` prints its errors too.
 const PRELUDE: &str = r#"set -eu
@@ -20,7 +20,7 @@ fn shell(test: &str, script: &str) -> Option<String> {
     if let Some(why) =
         FileSystem::Xfs.missing().or((free < 4 << 30).then(|| "less than 4 GiB are free".to_owned()))
     {
-        let _ = writeln!(std::io::stderr(), "SKIPPED: {test}: {why}");
+        skip(test, why);
         return None;
     }
     let mut command = Command::new("unshare");

@@ -3,8 +3,9 @@
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use holm_testing::Wait;
 use holm_vmm::host;
 use holm_vmm::lease::{ArmedRecord, Lease, LeaseFile, LeaseId, ProcessId};
 
@@ -63,10 +64,9 @@ fn said(dir: &Path) -> Vec<u8> {
 
 /// Waits until the watchdog was fed twice more; before the second time it has checked since this call.
 fn assert_is_fed(dir: &Path) {
-    let (before, deadline) = (said(dir).len(), Instant::now() + PATIENCE);
+    let (before, mut wait) = (said(dir).len(), Wait::up_to(PATIENCE));
     while said(dir).len() < before + 2 {
-        assert!(Instant::now() < deadline, "it is not fed");
-        std::thread::sleep(Duration::from_millis(10));
+        assert!(wait.pause(), "it is not fed");
     }
 }
 

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use holm_raft::{Identity, faults, store};
+use holm_testing::{skip, skips_without};
 use image::Image;
 use loader::VoteTerm;
 use nix::sys::signal::{Signal, kill};
@@ -156,6 +157,9 @@ fn expect_loss(image: &mut Image, load: Load) {
 }
 
 fn image_or_skip(test: &str) -> Option<Image> {
+    if skips_without(test, &["mkfs.ext4", "losetup"]) {
+        return None;
+    }
     // One cut is tried first, so that a kernel without it skips the test instead of failing.
     let usable = Image::new().and_then(|mut image| {
         image.cut_power()?;
@@ -163,15 +167,7 @@ fn image_or_skip(test: &str) -> Option<Image> {
         image.mount()?;
         Ok(image)
     });
-    usable
-        .inspect_err(|error| {
-            // Written past libtest's capture, which hides the output of passing tests.
-            drop(std::io::Write::write_fmt(
-                &mut std::io::stderr(),
-                format_args!("SKIPPED: {test}: {error:#}\n"),
-            ))
-        })
-        .ok()
+    usable.inspect_err(|error| skip(test, format!("{error:#}"))).ok()
 }
 
 /// Loads a store, cuts the power, and checks what is left.

@@ -17,6 +17,7 @@ use holm_raft::{
     Config, Handle, NewNode, Timing, init_closed_cluster, init_cluster, join, join_by_token, join_cluster,
     start,
 };
+use holm_testing::Wait;
 use holm_trust::token::{Invitation, new_secret};
 use tempfile::TempDir;
 use uuid::Uuid;
@@ -214,11 +215,10 @@ impl Cluster {
     /// Hands leadership to the node at `to`. Tries again if a busy machine kept nodes from answering in time, even if yet
     /// another node was elected then.
     pub async fn hand_over(&self, to: usize) {
-        let (to, begun) = (self.node(to), Instant::now());
+        let (to, mut wait) = (self.node(to), Wait::up_to(PATIENCE));
         while !to.status().borrow().leading {
             let asked = self.node(self.leader().await).transfer_leadership(Some(id(to))).await;
-            assert!(begun.elapsed() < PATIENCE, "{asked:?}");
-            tokio::time::sleep(Duration::from_millis(10)).await;
+            assert!(wait.pause_async().await, "{asked:?}");
         }
     }
 
@@ -272,12 +272,11 @@ impl Cluster {
     }
 }
 
-/// Waits until `condition` holds.
+/// Waits until `condition` holds. Some tests measure that moment, or act in it.
 pub async fn eventually(what: &str, condition: impl Fn() -> bool) {
-    let begun = Instant::now();
+    let mut wait = Wait::up_to(PATIENCE).closely();
     while !condition() {
-        assert!(begun.elapsed() < PATIENCE, "not in {PATIENCE:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        assert!(wait.pause_async().await, "not in {PATIENCE:?}: {what}");
     }
 }
 

@@ -124,7 +124,7 @@ mod tests {
 
     #[tokio::test]
     async fn next_daemon_repeats_the_pause_of_an_old_shim_until_it_succeeds() {
-        let dir = tempfile::tempdir().expect("directory");
+        let dir = tempfile::tempdir_in(holm_testing::short_temp_dir()).expect("directory");
         let (vm, socket) = (VmId(uuid::Uuid::from_u128(1)), dir.path().join("shim.sock"));
         let shim = UnixListener::bind(&socket).expect("socket");
 

@@ -129,8 +129,7 @@ mod tests {
         write(&path, &Seed::default(), VmId(uuid::Uuid::from_u128(7)), "web", &[], None).expect("written");
         let output = std::process::Command::new("blkid").args(["-p", "-o", "export"]).arg(&path).output();
         let Ok(output) = output else {
-            // Written past libtest's capture, which hides the output of passing tests.
-            drop(io::stderr().write_all(b"SKIPPED: label of the seed disk: there is no blkid\n"));
+            holm_testing::skip("label of the seed disk", "blkid is not installed");
             return;
         };
         let found = String::from_utf8_lossy(&output.stdout);

@@ -1,6 +1,5 @@
 //! Validates every form of seed against cloud-init's own schema. `HOLM_CLOUD_INIT` can name the folder of its Python package.
 
-use std::io::Write;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -18,13 +17,13 @@ fn schema() -> Result<PathBuf, String> {
         std::env::var("HOLM_CLOUD_INIT").unwrap_or("/usr/lib/python3/dist-packages/cloudinit".into());
     let schema = PathBuf::from(package).join("config/schemas/schema-network-config-v2.json");
     if !schema.is_file() {
-        return Err(format!("there is no {}", schema.display()));
+        return Err(format!("cloud-init is not installed with {}", schema.display()));
     }
     let imported = Command::new(PYTHON).args(["-c", "import jsonschema"]).output();
     imported
         .is_ok_and(|output| output.status.success())
         .then_some(schema)
-        .ok_or("Python lacks jsonschema".into())
+        .ok_or("python3-jsonschema is not installed".into())
 }
 
 /// A seed without an interface, and one with each kind of interface.
@@ -47,7 +46,7 @@ fn network_configs() -> Vec<String> {
 fn every_seed_passes_the_schema_of_cloud_init() {
     let schema = match schema() {
         Ok(schema) => schema,
-        Err(why) => return drop(writeln!(std::io::stderr(), "SKIPPED: the schema of cloud-init: {why}")),
+        Err(why) => return holm_testing::skip("the schema of cloud-init", why),
     };
     let validate = |configs: &[String]| {
         Command::new(PYTHON).args(["-c", VALIDATE]).arg(&schema).args(configs).output().unwrap()

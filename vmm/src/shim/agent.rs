@@ -182,7 +182,7 @@ mod tests {
 
     impl Rig {
         fn freezing() -> Self {
-            let dir = tempfile::tempdir().unwrap();
+            let dir = tempfile::tempdir_in(holm_testing::short_temp_dir()).unwrap();
             let (socket, now) = (dir.path().join("vsock"), Instant::now());
             let (listener, mut agent) = (UnixListener::bind(&socket).unwrap(), Agent::new(socket));
             listener.set_nonblocking(true).unwrap();

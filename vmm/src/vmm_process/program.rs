@@ -209,11 +209,7 @@ mod tests {
         };
         if set < 0 {
             let why = io::Error::last_os_error();
-            // Written past libtest's capture, which hides the output of passing tests.
-            drop(io::Write::write_fmt(
-                &mut io::stderr(),
-                format_args!("SKIPPED: file capabilities: they cannot be given here: {why}\n"),
-            ));
+            holm_testing::skip("file capabilities", format!("they cannot be given here: {why}"));
             return;
         }
         let refused = finder.find(Some(&path)).await.expect_err("capabilities");

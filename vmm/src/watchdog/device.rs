@@ -211,11 +211,7 @@ mod tests {
     fn a_software_watchdog_is_set_fed_and_turned_off() {
         let harmless = std::fs::read_to_string("/sys/module/softdog/parameters/soft_noboot");
         if harmless.map_or(true, |value| value.trim() != "1") {
-            // Written past libtest's capture, which hides the output of passing tests.
-            drop(std::io::Write::write_fmt(
-                &mut std::io::stderr(),
-                format_args!("SKIPPED: software watchdog: softdog is not loaded with soft_noboot=1\n"),
-            ));
+            holm_testing::skip("software watchdog", "softdog is not loaded with soft_noboot=1");
             return;
         }
         let mut device = Device::open(Path::new("/dev/watchdog"), 4).expect("opened");

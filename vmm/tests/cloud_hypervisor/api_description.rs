@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use holm_model::vm::{GuestProfile, StopMode};
+use holm_testing::{skip, skips_without};
 use holm_vmm::Hypervisor;
 use holm_vmm::hypervisor::{Boot, DiskFormat, Nic, Seed, StartSpec, VcpuAffinity};
 use holm_vmm::test_guest::Variant;
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::hotplug::{local, reset_guest, shared, until_leaving};
 use crate::migration::pair::Pair;
-use crate::rig::{Rig, script, skipped};
+use crate::rig::{Rig, script};
 
 /// Starts the real VMM on a socket of its own, and appends each request of the shim to `requests`.
 const RELAY: &str = r#"#!/usr/bin/python3
@@ -48,7 +49,7 @@ fn description() -> Option<Value> {
     let beside_checkout = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/cloud-hypervisor.yaml");
     let path = std::env::var_os("HOLM_VMM_OPENAPI").map_or_else(beside_checkout, PathBuf::from);
     let Ok(text) = std::fs::read_to_string(path) else {
-        skipped("API description", "set HOLM_VMM_OPENAPI to the path of cloud-hypervisor.yaml");
+        skip("API description", "set HOLM_VMM_OPENAPI to the path of cloud-hypervisor.yaml");
         return None;
     };
     let yaml: serde_yaml_ng::Value = serde_yaml_ng::from_str(&text).expect("YAML");
@@ -127,11 +128,13 @@ fn unknown_missing_and_mistyped_fields_are_violations() {
 async fn every_request_conforms_to_the_description() {
     const TEST: &str = "requests to the VMM";
     let Some(api) = description() else { return };
-    let (Ok(vmm), true) =
-        (holm_vmm::cloud_hypervisor::detect(None).await, Path::new("/usr/bin/python3").exists())
-    else {
-        return skipped(TEST, "needs Cloud Hypervisor, KVM and Python");
+    let vmm = match holm_vmm::cloud_hypervisor::detect(None).await {
+        Ok(vmm) => vmm,
+        Err(reason) => return skip(TEST, reason),
     };
+    if skips_without(TEST, &["/usr/bin/python3"]) {
+        return;
+    }
     let relay = RELAY.replace("VMM", &vmm.path.to_string_lossy());
     let Some(rig) =
         Rig::fake_with(TEST, |root, settings| settings.vmm_binary = Some(script(root, "relay", &relay)))

@@ -1,6 +1,7 @@
 //! Tests of the console: many readers, one writer, and no client can hold up the guest or other clients.
 
 use holm_model::vm::StopMode;
+use holm_testing::Wait;
 use holm_vmm::Hypervisor;
 use holm_vmm::hypervisor::{Error, InstanceState};
 use holm_vmm::test_guest::Variant;
@@ -22,15 +23,14 @@ async fn a_guest_that_floods_its_console_fills_no_disk() {
     std::fs::create_dir_all(rig.vm_dir(spec.vm)).expect("directory");
     std::fs::write(rig.vm_dir(spec.vm).join("console.log"), vec![b'.'; (1 << 20) - 32 * 1024]).expect("log");
     rig.driver.start(spec.clone()).await.expect("started");
-    let deadline = std::time::Instant::now() + PATIENCE;
+    let mut wait = Wait::up_to(PATIENCE);
     loop {
         let (current, previous) = log_sizes(&rig, spec.vm);
         assert!(current <= 1 << 20 && previous <= 1 << 20, "{current} and {previous} bytes");
         if previous > 0 && current > 16 * 1024 {
             break;
         }
-        assert!(std::time::Instant::now() < deadline, "{current} and {previous} bytes only");
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        assert!(wait.pause_async().await, "{current} and {previous} bytes only");
     }
     assert_eq!(rig.instance(spec.vm).await.state, InstanceState::Running);
     let log = rig.driver.log(spec.vm, 4096).await.expect("log");

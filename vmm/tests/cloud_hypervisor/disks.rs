@@ -3,6 +3,7 @@
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use holm_model::vm::StopMode;
+use holm_testing::skip;
 use holm_vmm::Hypervisor;
 use holm_vmm::cloud_hypervisor::VmmUser;
 use holm_vmm::hypervisor::{
@@ -165,11 +166,7 @@ async fn a_disk_image_needs_a_kernel_or_firmware_and_must_be_what_it_is_said_to_
 async fn a_full_disk_loses_neither_the_guest_nor_how_it_ended() {
     let Some(mut rig) = Rig::real("full disk").await else { return };
     if let Err(e) = rig.shrink_vm_dir("size=1m") {
-        // Written past libtest's capture, which hides the output of passing tests.
-        drop(std::io::Write::write_fmt(
-            &mut std::io::stderr(),
-            format_args!("SKIPPED: full disk: cannot mount a small tmpfs: {e}\n"),
-        ));
+        skip("full disk", format!("cannot mount a small tmpfs: {e}"));
         return;
     }
     let spec = rig.spec(Variant::Echo);
@@ -194,11 +191,7 @@ async fn a_vmm_runs_as_its_own_user_without_privileges() {
     const NOBODY: VmmUser = VmmUser { uid: 65534, gid: 65534 };
     // SAFETY: a plain system call.
     if unsafe { libc::geteuid() } != 0 {
-        // Written past libtest's capture, which hides the output of passing tests.
-        drop(std::io::Write::write_fmt(
-            &mut std::io::stderr(),
-            format_args!("SKIPPED: VMM user: only root can give a process another user\n"),
-        ));
+        skip("VMM user", "only root can give a process another user");
         return;
     }
     let Some(rig) = Rig::real_with("VMM user", |_, settings| settings.vmm_user = Some(NOBODY)).await else {
@@ -208,11 +201,7 @@ async fn a_vmm_runs_as_its_own_user_without_privileges() {
     if kvm.permissions().mode() & 0o006 != 0o006
         && (kvm.gid() == 0 || kvm.permissions().mode() & 0o060 != 0o060)
     {
-        // Written past libtest's capture, which hides the output of passing tests.
-        drop(std::io::Write::write_fmt(
-            &mut std::io::stderr(),
-            format_args!("SKIPPED: VMM user: /dev/kvm is for root only on this host\n"),
-        ));
+        skip("VMM user", "/dev/kvm is for root only on this host");
         return;
     }
     let mut spec = rig.spec(Variant::Banner);

@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use holm_model::VmId;
 use holm_model::vm::StopMode;
+use holm_testing::skip;
 use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, StartSpec};
 use holm_vmm::lease::{Lease, LeaseFile, LeaseId};
 use holm_vmm::test_guest::Variant;
 use holm_vmm::{Hypervisor, host};
 use tokio::io::AsyncWriteExt;
 
-use crate::rig::{Death, Rig, signal, skipped};
+use crate::rig::{Death, Rig, signal};
 
 const LONG: Duration = Duration::from_secs(3600);
 
@@ -44,7 +45,7 @@ impl HeldVcpu {
             }
         });
         if !is_held.recv().expect("the tracer responds") {
-            skipped("failed pause", "ptrace is not permitted");
+            skip("failed pause", "ptrace is not permitted");
             return None;
         }
         Some(Self { _release: release })

@@ -3,10 +3,10 @@
 
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
 use holm_model::vm::{GuestProfile, Obstacle, StopMode};
 use holm_model::{VmId, VolumeId};
+use holm_testing::{Wait, skip};
 use holm_vmm::Hypervisor;
 use holm_vmm::cloud_hypervisor::landlock;
 use holm_vmm::hypervisor::{Error, LocalVolume, Reconfigured, SharedVolume, StartSpec, WantedHardware};
@@ -16,7 +16,7 @@ use holm_vmm::test_guest::{BANNER, Variant};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
-use crate::rig::{PATIENCE, Rig, random_vm, skipped};
+use crate::rig::{PATIENCE, Rig, random_vm};
 
 const GIB: u64 = 1 << 30;
 
@@ -58,10 +58,9 @@ pub async fn of_disks(rig: &Rig, vm: VmId, field: &str) -> Value {
 
 /// Waits until the guest was asked to release the volume.
 pub async fn until_leaving(rig: &Rig, vm: VmId, volume: VolumeId) {
-    let deadline = Instant::now() + PATIENCE;
+    let mut wait = Wait::up_to(PATIENCE);
     while of_disks(rig, vm, "id").await.to_string().contains(&volume.to_string()) {
-        assert!(Instant::now() < deadline, "the volume is still configured");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        assert!(wait.pause_async().await, "the volume is still configured");
     }
 }
 
@@ -278,7 +277,7 @@ async fn volume_stays_attached_until_the_guest_releases_it() {
 async fn vmm_cannot_open_the_volume_of_another_vm() {
     let Some(rig) = Rig::real("volume isolation").await else { return };
     if let Err(why) = landlock::check() {
-        return skipped("volume isolation", &format!("Landlock {why}"));
+        return skip("volume isolation", format!("Landlock {why}"));
     }
     let spec = StartSpec { local_volumes: vec![local("own", 1)], ..current(&rig, Variant::Banner) };
     rig.driver.start(spec.clone()).await.expect("started");

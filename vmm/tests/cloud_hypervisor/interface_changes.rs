@@ -1,8 +1,7 @@
 //! Interfaces that are attached and detached while a guest runs, with real shims and `stand-in-vmm`, which opens no tap.
 
-use std::time::{Duration, Instant};
-
 use holm_model::vm::Obstacle;
+use holm_testing::Wait;
 use holm_vmm::Hypervisor;
 use holm_vmm::hypervisor::{Nic, Reconfigured, WantedHardware};
 use serde_json::{Value, json};
@@ -67,10 +66,9 @@ async fn tap_is_not_reused_until_the_guest_releases_its_interface() {
     assert_eq!(change(&pair, replaced.clone()).await, (vec![1], Some(Obstacle::GuestKeepsDevice)));
     assert_eq!(taps(&pair).await, json!([]));
     pair.type_on_source("r").await;
-    let deadline = Instant::now() + PATIENCE;
+    let mut wait = Wait::up_to(PATIENCE);
     while change(&pair, replaced.clone()).await != (vec![2], None) {
-        assert!(Instant::now() < deadline, "the reboot has not released the interface");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        assert!(wait.pause_async().await, "the reboot has not released the interface");
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use holm_harness::DelayMonitor;
 use holm_model::cluster_policy::MARGIN_MS_MIN;
 use holm_model::vm::StopMode;
+use holm_testing::skip;
 use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, Observation, StartSpec};
 use holm_vmm::lease::{Lease, LeaseFile, LeaseId};
 use holm_vmm::test_guest::Variant;
@@ -400,7 +401,7 @@ async fn a_shim_that_was_asleep_over_the_deadline_kills_before_it_hears_anything
 async fn a_shim_that_is_killed_takes_a_vmm_of_another_user_with_it() {
     // SAFETY: a plain system call.
     if unsafe { libc::geteuid() } != 0 {
-        crate::rig::skipped("shim of a VMM user killed", "only root can give a process another user");
+        skip("shim of a VMM user killed", "only root can give a process another user");
         return;
     }
     let other_user = |root: &std::path::Path, settings: &mut holm_vmm::cloud_hypervisor::Settings| {
@@ -424,7 +425,7 @@ async fn a_shim_that_is_killed_takes_a_vmm_of_another_user_with_it() {
 async fn a_disk_that_hangs_does_not_hold_up_the_kill_and_the_exit_is_recorded_once_the_disk_is_back() {
     let Some(mut rig) = Rig::real("disk hangs").await else { return };
     if let Err(why) = rig.put_vms_on_a_disk() {
-        crate::rig::skipped("disk hangs", &why);
+        skip("disk hangs", why);
         return;
     }
     // One guest prints all the time, so the log is written to all the time; the other echoes its input.

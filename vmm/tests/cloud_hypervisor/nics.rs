@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use holm_model::vm::StopMode;
+use holm_testing::skip;
 use holm_vmm::Hypervisor;
 use holm_vmm::cloud_hypervisor::VmmUser;
 use holm_vmm::hypervisor::{Nic, StartSpec};
@@ -11,7 +12,7 @@ use holm_vmm::test_guest::Variant;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
-use crate::rig::{Rig, skipped};
+use crate::rig::Rig;
 
 const NOBODY: VmmUser = VmmUser { uid: 65534, gid: 65534 };
 
@@ -40,13 +41,13 @@ async fn vm_runs_on_the_tap_that_belongs_to_the_user_of_its_vmm() {
     let user = devices_are_for_everybody().then_some(NOBODY);
     let Some(rig) = Rig::real_with(TEST, |_, settings| settings.vmm_user = user).await else { return };
     if user.is_none() {
-        skipped("network interface without privileges", "/dev/kvm or /dev/net/tun is for root only here");
+        skip("network interface without privileges", "/dev/kvm or /dev/net/tun is for root only here");
     }
     if Command::new("ip").arg("-V").output().is_err() {
-        return skipped(TEST, "there is no `ip` to make a tap with");
+        return skip(TEST, "ip is not installed");
     }
     if let Err(why) = leave_the_machines_network() {
-        return skipped(TEST, &format!("no network namespace of its own: {why}"));
+        return skip(TEST, format!("no network namespace of its own: {why}"));
     }
     ip(&format!("tuntap add dev tap7 mode tap user {}", user.map_or(0, |user| user.uid)));
     ip("link set tap7 mtu 1450 up");

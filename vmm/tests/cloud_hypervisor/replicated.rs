@@ -7,6 +7,7 @@ use std::process::Command;
 
 use holm_model::vm::{GuestProfile, StopMode};
 use holm_model::{DiskId, VmId};
+use holm_testing::skip;
 use holm_vmm::Hypervisor;
 use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, StartSpec, WantedHardware};
 use holm_vmm::lease::{Lease, LeaseFile, LeaseId};
@@ -15,7 +16,7 @@ use nix::sys::stat::{Mode, SFlag, mknod};
 
 use crate::hotplug::local;
 use crate::migration::pair::stand_in;
-use crate::rig::{Death, Rig, signal, skipped};
+use crate::rig::{Death, Rig, signal};
 
 /// A loop device of 1 GiB with a private device node.
 struct Device {
@@ -69,7 +70,7 @@ async fn replicated_run_waits_for_its_devices_and_creates_no_disk_file() {
     assert!(matches!(rig.driver.start(spec.clone()).await, Err(Error::NotYet(_))));
     let root = match Device::new(&rig, vm, DiskId(vm.0)) {
         Ok(root) => root,
-        Err(reason) => return skipped(TEST, &reason),
+        Err(reason) => return skip(TEST, reason),
     };
     rig.driver.start(spec.clone()).await.expect("started");
 

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::vm::GuestProfile;
 use holm_model::{Epoch, Revision, VmId};
+use holm_testing::{Wait, skip};
 use holm_vmm::cloud_hypervisor::{CloudHypervisor, Settings, ShimCommand, detect};
 use holm_vmm::hypervisor::{Boot, HostSize, Instance, InstanceState, Observation, StartSpec};
 use holm_vmm::test_guest::{self, Variant};
@@ -35,7 +36,7 @@ impl Rig {
         match detect(None).await {
             Ok(_) => Some(Self::at(temporary(), change)),
             Err(reason) => {
-                skipped(test, &reason);
+                skip(test, reason);
                 None
             }
         }
@@ -51,7 +52,7 @@ impl Rig {
     /// As [`Rig::fake`], with settings that name the stand-ins.
     pub fn fake_with(test: &str, change: impl FnOnce(&Path, &mut Settings)) -> Option<Self> {
         if let Err(reason) = host::kvm() {
-            skipped(test, &reason);
+            skip(test, reason);
             return None;
         }
         Some(Self::at(temporary(), change))
@@ -114,10 +115,9 @@ impl Rig {
 
     /// Waits until the shim has written down the end and has gone.
     pub async fn until_ended_on_disk(&self, vm: VmId) {
-        let deadline = Instant::now() + PATIENCE;
+        let mut wait = Wait::up_to(PATIENCE);
         while self.run_dir(vm).exists() {
-            assert!(Instant::now() < deadline, "its shim is still there");
-            tokio::time::sleep(Duration::from_millis(5)).await;
+            assert!(wait.pause_async().await, "its shim is still there");
         }
     }
 
@@ -173,7 +173,7 @@ impl Rig {
 
     /// The VM as it is observed once shim and VMM answer, which a busy machine delays.
     pub async fn instance(&self, vm: VmId) -> Instance {
-        let deadline = Instant::now() + PATIENCE;
+        let mut wait = Wait::up_to(PATIENCE);
         loop {
             match self.driver.observe(vm).await {
                 Observation::Known(instance)
@@ -182,20 +182,18 @@ impl Rig {
                     return instance;
                 }
                 Observation::Absent => panic!("{vm} is absent"),
-                other => assert!(Instant::now() < deadline, "{vm} is still {other:?}"),
+                other => assert!(wait.pause_async().await, "{vm} is still {other:?}"),
             }
-            tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
 
     /// Begins a start and gives it up as soon as its VMM runs, as a daemon that dies does.
     pub async fn cut_start_short(&self, spec: &StartSpec) {
         let vmm = || pid_in(&shim_record(&self.vm_dir(spec.vm))?, "vmm");
-        let deadline = Instant::now() + PATIENCE;
+        let mut wait = Wait::up_to(PATIENCE).closely();
         let begun = async {
             while vmm().is_none() {
-                assert!(Instant::now() < deadline, "no VMM was started");
-                tokio::time::sleep(Duration::from_millis(5)).await;
+                assert!(wait.pause_async().await, "no VMM was started");
             }
         };
         tokio::select! {
@@ -206,27 +204,25 @@ impl Rig {
 
     /// Waits until the VM is observed in a state that `wanted` accepts.
     pub async fn until(&self, vm: VmId, wanted: impl Fn(&InstanceState) -> bool) -> InstanceState {
-        let deadline = Instant::now() + PATIENCE;
+        let mut wait = Wait::up_to(PATIENCE);
         loop {
             let observation = self.driver.observe(vm).await;
             match &observation {
                 Observation::Known(instance) if wanted(&instance.state) => return instance.state.clone(),
-                _ => assert!(Instant::now() < deadline, "still {observation:?}"),
+                _ => assert!(wait.pause_async().await, "still {observation:?}"),
             }
-            tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
 
     /// Waits until the console log holds `text`.
     pub async fn until_printed(&self, vm: VmId, text: &str) {
-        let deadline = Instant::now() + PATIENCE;
+        let mut wait = Wait::up_to(PATIENCE);
         loop {
             let log = self.driver.log(vm, 1 << 20).await.expect("log");
             if String::from_utf8_lossy(&log).contains(text) {
                 return;
             }
-            assert!(Instant::now() < deadline, "log holds {:?}", String::from_utf8_lossy(&log));
-            tokio::time::sleep(Duration::from_millis(2)).await;
+            assert!(wait.pause_async().await, "log holds {:?}", String::from_utf8_lossy(&log));
         }
     }
 
@@ -263,10 +259,9 @@ impl Rig {
     pub fn assert_no_process_or_file(&self, vm: VmId) {
         let record = shim_record(&self.vm_dir(vm)).expect("shim.json");
         // The lock is free as soon as the descriptors are closed; the process table takes a moment longer.
-        let deadline = Instant::now() + PATIENCE;
+        let mut wait = Wait::up_to(PATIENCE);
         while let Some((role, process)) = live_processes(&record).first() {
-            assert!(Instant::now() < deadline, "{role} {process} still runs");
-            std::thread::sleep(Duration::from_millis(1));
+            assert!(wait.pause(), "{role} {process} still runs");
         }
         assert!(!self.run_dir(vm).exists(), "sockets are left in {}", self.run_dir(vm).display());
         for entry in std::fs::read_dir(self.vm_dir(vm)).expect("VM directory") {
@@ -311,11 +306,6 @@ fn remove_groups(vm: &std::ffi::OsStr) {
         }
         let _ = std::fs::remove_dir(root);
     }
-}
-
-/// Says that a test could not run, past libtest's capture, which hides the output of passing tests.
-pub fn skipped(test: &str, reason: &str) {
-    drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("SKIPPED: {test}: {reason}\n")));
 }
 
 /// `_IOWR('X', 119, int)` and the next one, see `linux/fs.h`.
@@ -395,10 +385,9 @@ impl Death {
 
 /// Waits until another process has made the file.
 pub async fn until_made(file: &Path) {
-    let deadline = Instant::now() + PATIENCE;
+    let mut wait = Wait::up_to(PATIENCE);
     while !file.exists() {
-        assert!(Instant::now() < deadline, "{} is not there", file.display());
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        assert!(wait.pause_async().await, "{} is not there", file.display());
     }
 }
 
@@ -414,7 +403,7 @@ fn temporary() -> tempfile::TempDir {
     tempfile::Builder::new()
         .prefix("holm")
         .permissions(std::fs::Permissions::from_mode(0o755))
-        .tempdir()
+        .tempdir_in(holm_testing::short_temp_dir())
         .expect("temporary directory")
 }
 

@@ -6,12 +6,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use holm_model::DiskId;
+use holm_testing::skip;
 use holm_vmm::Hypervisor;
 use holm_vmm::hypervisor::{Error, InstanceState};
 use holm_vmm::storage::{self, Progress};
 use holm_vmm::test_guest::Variant;
 
-use crate::rig::{PATIENCE, Rig, signal, skipped};
+use crate::rig::{PATIENCE, Rig, signal};
 
 const LONG: Duration = Duration::from_secs(3600);
 
@@ -97,7 +98,7 @@ async fn snapshot_that_cannot_fit_its_limit_is_refused_before_the_pause() {
     let (storage, disks) = (rig.driver.storage(), [spec.vm.into()]);
     let taken = storage.capture(&rig.driver, spec.vm, spec.epoch, &disks, limit, Arc::clone(&progress)).await;
     match taken {
-        Ok(_) => skipped("pause estimate", "this file system clones files and needs no pause"),
+        Ok(_) => skip("pause estimate", "this file system clones files and needs no pause"),
         Err(storage::Error::WouldTakeTooLong { .. }) => {
             assert!(progress.done_bytes.load(Ordering::Relaxed) <= 1 << 20, "refused after the first piece");
         }
@@ -131,7 +132,7 @@ async fn several_disks_are_captured_in_one_pause_and_a_paused_guest_stays_paused
     for (mkfs, can_reflink) in [("mkfs.ext4", false), ("mkfs.xfs", true)] {
         let Some(mut rig) = Rig::real("several disks").await else { return };
         if let Err(reason) = rig.put_vms_on(mkfs, 320 << 20) {
-            return skipped("several disks", &reason);
+            return skip("several disks", reason);
         }
         let mut spec = rig.spec(Variant::Banner);
         spec.disk_gib = 1;

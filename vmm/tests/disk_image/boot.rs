@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use holm_testing::skips_without;
 use holm_vmm::boot_helper::Grub;
 use holm_vmm::disk_image::{Disk, Iso, Refusal, make_checked};
 
-use super::{run, skipped};
+use super::run;
 
 fn inspect(dir: &Path, name: &str) -> Result<Disk, Refusal> {
     make_checked(&dir.join(name), &dir.join("made"), Some(name)).map(|made| made.disk)
@@ -32,7 +33,7 @@ fn fat_with(directory: &str, file: &str) -> Vec<u8> {
 
 #[test]
 fn disks_get_the_boot_helper_or_a_warning_according_to_their_loader() {
-    if skipped("loaders", &["mke2fs"]) {
+    if skips_without("loaders", &["mke2fs"]) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
@@ -64,7 +65,7 @@ fn disks_get_the_boot_helper_or_a_warning_according_to_their_loader() {
 #[test]
 fn boot_helper_is_a_disk_with_the_default_loader() {
     let Ok(grub) = Grub::find() else {
-        assert!(skipped("the boot helper", &["/usr/lib/grub/x86_64-efi/kernel.img"]));
+        assert!(skips_without("the boot helper", &["grub-mkimage", "/usr/lib/grub/x86_64-efi/kernel.img"]));
         return;
     };
     let dir = tempfile::tempdir().unwrap();
@@ -79,7 +80,7 @@ fn boot_helper_is_a_disk_with_the_default_loader() {
 
 #[test]
 fn iso_is_recognised_and_damage_is_refused_with_the_cause() {
-    if skipped("ISOs", &["xorriso"]) {
+    if skips_without("ISOs", &["xorriso"]) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

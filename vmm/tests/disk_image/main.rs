@@ -9,22 +9,11 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use holm_testing::skips_without;
 use holm_vmm::disk_image::{Format, Packing, Refusal, guest_os, make};
 use sha2::{Digest, Sha256};
 
 const MIB: u64 = 1 << 20;
-
-fn skipped(test: &str, programs: &[&str]) -> bool {
-    let missing = programs.iter().find(|program| Command::new(program).arg("--version").output().is_err());
-    if let Some(program) = missing {
-        // Written past libtest's capture, which hides the output of passing tests.
-        drop(std::io::Write::write_fmt(
-            &mut std::io::stderr(),
-            format_args!("SKIPPED: {test}: there is no `{program}`\n"),
-        ));
-    }
-    missing.is_some()
-}
 
 fn run(dir: &Path, command: &str) {
     let output = Command::new("sh").args(["-euc", command]).current_dir(dir).output().expect("sh");
@@ -58,7 +47,7 @@ fn sha256(path: &Path) -> String {
 
 #[test]
 fn each_format_gives_the_disk_that_qemu_img_reads() {
-    if skipped("each format gives the disk that qemu-img reads", &["qemu-img"]) {
+    if skips_without("each format gives the disk that qemu-img reads", &["qemu-img"]) {
         return;
     }
     let dir = tempfile::tempdir().expect("temporary directory");
@@ -112,7 +101,7 @@ fn each_format_gives_the_disk_that_qemu_img_reads() {
 #[test]
 fn each_packing_gives_the_disk_inside() {
     let programs = ["qemu-img", "gzip", "xz", "zstd", "bzip2", "zip", "tar"];
-    if skipped("each packing gives the disk inside", &programs) {
+    if skips_without("each packing gives the disk inside", &programs) {
         return;
     }
     let dir = tempfile::tempdir().expect("temporary directory");
@@ -192,7 +181,7 @@ fn refusal(dir: &Path, image: &str) -> String {
 
 #[test]
 fn disks_that_need_other_files_or_a_key_are_refused_by_their_name() {
-    if skipped("disks that need other files are refused", &["qemu-img", "tar", "zip"]) {
+    if skips_without("disks that need other files are refused", &["qemu-img", "tar", "zip"]) {
         return;
     }
     let dir = tempfile::tempdir().expect("temporary directory");
@@ -238,7 +227,10 @@ fn disks_that_need_other_files_or_a_key_are_refused_by_their_name() {
 
 #[test]
 fn files_that_are_cut_short_are_refused_and_damage_never_hangs_or_panics() {
-    if skipped("files that are cut short are refused", &["qemu-img", "gzip", "xz", "zstd", "bzip2", "zip"]) {
+    if skips_without(
+        "files that are cut short are refused",
+        &["qemu-img", "gzip", "xz", "zstd", "bzip2", "zip"],
+    ) {
         return;
     }
     let dir = tempfile::tempdir().expect("temporary directory");
@@ -291,7 +283,7 @@ fn files_that_are_cut_short_are_refused_and_damage_never_hangs_or_panics() {
 
 #[test]
 fn the_login_of_a_disk_is_read_from_its_file_system() {
-    if skipped("the login of a disk is read from its file system", &["mkfs.ext4"]) {
+    if skips_without("the login of a disk is read from its file system", &["mkfs.ext4"]) {
         return;
     }
     let dir = tempfile::tempdir().expect("temporary directory");

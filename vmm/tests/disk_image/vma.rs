@@ -3,10 +3,11 @@
 use std::fs::{self, File};
 use std::path::Path;
 
+use holm_testing::skips_without;
 use holm_vmm::disk_image::{Appliance, Refusal, make, make_checked, open_vm_archive};
 
 use super::vma_writer::{HEADER_BYTES, archive, seal};
-use super::{disk, run, sha256, skipped};
+use super::{disk, run, sha256};
 
 const CONFIG: &str = "#a note: with a colon
 boot: order=ide2;virtio1;net0
@@ -45,7 +46,7 @@ fn small_archive() -> Vec<u8> {
 
 #[test]
 fn archive_gives_its_disks_and_its_vm_with_each_compression() {
-    if skipped("vzdump archives", &["qemu-img", "gzip", "zstd", "lzop"]) {
+    if skips_without("vzdump archives", &["qemu-img", "gzip", "zstd", "lzop"]) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

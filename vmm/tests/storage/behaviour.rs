@@ -1,12 +1,12 @@
 //! Snapshots, restores and volumes without faults.
 
-use std::io::Write;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::sync::Arc;
 
 use holm_harness::disk::FileSystem;
 use holm_model::vm::StopMode;
 use holm_model::{Epoch, Revision};
+use holm_testing::{skip, skips_without};
 use holm_vmm::Hypervisor;
 use holm_vmm::hypervisor::{DiskFormat, StartSpec};
 use holm_vmm::storage::{Captured, Error, Placement, Progress, Target};
@@ -50,13 +50,16 @@ async fn snapshot_copies_a_disk_that_cannot_be_reflinked() {
     let root = host.storage.root_path(VM);
     std::fs::remove_file(&root).expect("removed");
     std::fs::File::create(&root).expect("created");
+    if skips_without("snapshot without a reflink", &["chattr"]) {
+        return;
+    }
     if !std::process::Command::new("chattr")
         .arg("+C")
         .arg(&root)
         .status()
         .is_ok_and(|status| status.success())
     {
-        let _ = writeln!(std::io::stderr(), "SKIPPED: snapshot without a reflink: chattr +C does not work");
+        skip("snapshot without a reflink", "chattr +C does not work");
         return;
     }
     host.storage.grow_root(VM, 1).expect("grown");

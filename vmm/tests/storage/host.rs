@@ -1,13 +1,13 @@
 //! A host with one VM that has a root disk and a local volume, and a file system of its own.
 
 use std::fs::OpenOptions;
-use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use holm_harness::disk::{Disk, FileSystem};
 use holm_model::{ClusterId, DiskId, Epoch, Revision, SnapshotId, VmId};
+use holm_testing::skip;
 use holm_vmm::storage::{Captured, Error, Placement, Progress, Target};
 use holm_vmm::{Simulated, Storage};
 use uuid::Uuid;
@@ -32,8 +32,7 @@ impl Mounted {
     /// `None`, and a visible line, where the file system cannot be made.
     pub fn new(test: &str, file_system: FileSystem) -> Option<Self> {
         if let Some(reason) = file_system.missing() {
-            // Written past the test harness, which hides the output of tests that pass.
-            let _ = writeln!(std::io::stderr(), "SKIPPED: {test}: {reason}");
+            skip(test, reason);
             return None;
         }
         // In memory, thousands of syncs cost no time.

@@ -8,6 +8,7 @@ use std::process::Command;
 
 use holm_harness::disk::FileSystem;
 use holm_model::{DiskId, VmId};
+use holm_testing::Sweep;
 use holm_vmm::Hypervisor;
 use holm_vmm::storage::{Placement, Progress, Target};
 use uuid::Uuid;
@@ -141,12 +142,12 @@ async fn interrupt_every_step(test: &str, file_system: FileSystem, fault: Fault)
     let calls = if matches!(fault, Fault::PowerCut) { SYNCS } else { CHANGES };
     for (number, change) in ALL.into_iter().enumerate() {
         let (before, after) = change.before_and_after();
-        for step in 1.. {
+        let attempt = async |step: u32| {
             change.prepare(&root).await;
             let mut command = Command::new(std::env::current_exe().expect("this program"));
             command.args(["--exact", "--nocapture", &format!("storage::interruptions::{test}")]);
             command.env(JOB, format!("{number} {}", root.display()));
-            let was_interrupted = stepper::interrupt(command, calls, step, &|| match fault {
+            let was_interrupted = stepper::interrupt(command, calls, step as usize, &|| match fault {
                 Fault::Kill => {}
                 Fault::PowerCut => mounted.disk.cut().expect("power cut"),
                 Fault::PowerCutAfterJournal => mounted.disk.cut_after_journal().expect("power cut"),
@@ -163,11 +164,9 @@ async fn interrupt_every_step(test: &str, file_system: FileSystem, fault: Fault)
             change.make(&host).await;
             assert_eq!(Disks::of(&host), after, "{change:?}, repeated after step {step}");
             std::fs::remove_dir_all(&root).expect("removed");
-            if !was_interrupted {
-                assert!(step > 1, "{change:?} was never interrupted");
-                break;
-            }
-        }
+            was_interrupted
+        };
+        Sweep::of_at_least(1).every(1).run(attempt).await;
     }
     // Mounting completes the deletions that the file system has deferred. One leaked copy would take 512 KiB.
     mounted.disk.unmount().and_then(|()| mounted.disk.mount()).expect("mounted again");

@@ -7,6 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
+use holm_testing::skip;
+
 use super::guest::{FAILED, HOSTS, MODULES_DIR, PASSED, ROLE, SAYS};
 use super::initramfs::{self, Archive};
 use super::target;
@@ -26,7 +28,7 @@ struct Kernel {
 pub fn main() {
     match kernel() {
         Ok(kernel) => test(&kernel),
-        Err(why) => println!("SKIPPED: {NAME}: {why}"),
+        Err(why) => skip(NAME, why),
     }
 }
 

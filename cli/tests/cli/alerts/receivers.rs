@@ -5,26 +5,14 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 
 use holm_api::{Alert, AlertNotice, AlertState};
 use holm_harness::address;
+use holm_testing::{skip, until_some};
 use tempfile::TempDir;
 
 /// Debian's own interpreter, which has the package `python3-aiosmtpd`.
 const PYTHON: &str = "/usr/bin/python3";
-
-#[track_caller]
-pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let begun = Instant::now();
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(begun.elapsed() < Duration::from_secs(180), "timed out waiting for {what}");
-        std::thread::sleep(Duration::from_millis(200));
-    }
-}
 
 /// Stores the head and the body of each request that it accepts.
 #[derive(Clone)]
@@ -77,7 +65,7 @@ impl Hook {
     /// Waits for the first message that has this alert.
     #[track_caller]
     pub fn wait(&self, kind: &str, name: &str, state: AlertState) -> (AlertNotice, Alert) {
-        until(&format!("{kind} of {name} {state}"), || {
+        until_some(&format!("{kind} of {name} {state}"), || {
             self.accepted.lock().unwrap().iter().find_map(|(_, notice)| {
                 let alert = notice
                     .alerts
@@ -100,7 +88,7 @@ impl MailServer {
     pub fn start(test: &str) -> Option<Self> {
         let import = Command::new(PYTHON).args(["-c", "import aiosmtpd"]).output();
         if !import.is_ok_and(|import| import.status.success()) {
-            drop(writeln!(std::io::stderr(), "SKIPPED: {test}: python3-aiosmtpd is not installed"));
+            skip(test, "python3-aiosmtpd is not installed");
             return None;
         }
         let (address, dir) = (address::pick(1).unwrap()[0].api, tempfile::tempdir().unwrap());
@@ -108,14 +96,14 @@ impl MailServer {
         command.args(["-m", "aiosmtpd", "-n", "-l", &address.to_string(), "-c", "aiosmtpd.handlers.Mailbox"]);
         let process = command.arg(dir.path().join("mail")).stdin(Stdio::null()).spawn().unwrap();
         let server = Self { address, dir, process };
-        until("the SMTP server", || TcpStream::connect(address).ok());
+        until_some("the SMTP server", || TcpStream::connect(address).ok());
         Some(server)
     }
 
     /// Waits for an email that contains all `parts`, and returns it without its transfer encoding.
     #[track_caller]
     pub fn wait(&self, parts: &[&str]) -> String {
-        until(&format!("an email with {parts:?}"), || {
+        until_some(&format!("an email with {parts:?}"), || {
             let files = std::fs::read_dir(self.dir.path().join("mail/new")).ok()?.flatten();
             let texts = files.filter_map(|file| std::fs::read_to_string(file.path()).ok());
             let mut texts = texts.map(|text| text.replace("=\n", "").replace("=3D", "="));

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 
 use holm_api::AlertState::{Firing, Resolved};
 use holm_harness::disk::Disk;
+use holm_testing::{skip, until_some};
 
-use super::{Site, skip};
-use crate::alerts::receivers::{Hook, until};
+use super::Site;
+use crate::alerts::receivers::Hook;
 
 /// A site with one backup, whose disk is also returned.
 fn watched(prepare: impl FnOnce(&Site)) -> Option<(Site, Hook, String, Vec<u8>)> {
@@ -91,7 +92,7 @@ fn wrong_passphrase_is_refused_and_a_lost_key_raises_an_alert() {
 #[test]
 fn full_store_and_unmounted_share_are_reported_and_lose_nothing() {
     if let Some(reason) = Disk::missing() {
-        return skip("full_store_and_unmounted_share_are_reported_and_lose_nothing", &reason);
+        return skip("full_store_and_unmounted_share_are_reported_and_lose_nothing", reason);
     }
     let (dir, mut share) = (tempfile::tempdir().unwrap(), None);
     let mount = |site: &Site| {
@@ -116,7 +117,7 @@ fn full_store_and_unmounted_share_are_reported_and_lose_nothing() {
     for line in ["backup create db", "backup prune", "backup check", "backup restore db --name copy"] {
         site.bad(line, &["there is no repository in", "mounted"]);
     }
-    until("the alert names the share", || {
+    until_some("the alert names the share", || {
         site.good("alert list").contains("there is no repository in").then_some(())
     });
     assert_eq!(fs::read_dir(site.path("nas")).unwrap().count(), 0);

@@ -2,10 +2,10 @@
 
 use std::process::Stdio;
 
+use holm_testing::{is_full_run, until_some};
 use nix::sys::signal::{Signal, kill};
 
 use super::{Site, used};
-use crate::alerts::receivers::until;
 use crate::s3::minio::Minio;
 use crate::s3::proxy::{Fault, Proxy};
 
@@ -28,7 +28,7 @@ impl Setup {
         let (site, plan) = (&self.site, &self.proxy.plan);
         *plan.lock() = vec![(words, if kills { Fault::Hang } else { Fault::Cut })];
         let mut command = site.command(line).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-        until(words, || (plan.lock().is_empty() || command.try_wait().unwrap().is_some()).then_some(()));
+        until_some(words, || (plan.lock().is_empty() || command.try_wait().unwrap().is_some()).then_some(()));
         assert_eq!(*plan.lock(), [], "{line}: {:?}", command.wait_with_output());
         if kills {
             kill(site.dev.pid(0), Signal::SIGKILL).unwrap();
@@ -59,12 +59,17 @@ fn both_faults<const N: usize>(steps: [&'static str; N]) -> impl Iterator<Item =
     steps.into_iter().flat_map(|words| [(words, true), (words, false)])
 }
 
+/// Every third case, in which kills and cuts alternate. A full run has all cases.
+fn sample<const N: usize>(steps: [&'static str; N]) -> impl Iterator<Item = (&'static str, bool)> {
+    let (first, stride) = if is_full_run() { (0, 1) } else { (2, 3) };
+    both_faults(steps).skip(first).step_by(stride)
+}
+
 #[test]
-#[ignore = "takes minutes, and slows the other tests down"]
 fn backup_can_be_interrupted_at_each_step() {
     let Some(setup) = Setup::new("backup_can_be_interrupted_at_each_step") else { return };
     let (site, mut disks) = (&setup.site, Vec::new());
-    for (words, kills) in both_faults([
+    for (words, kills) in sample([
         "PUT /locks/",
         "GET %2Fdata%2F",
         "PUT /data/",
@@ -80,14 +85,13 @@ fn backup_can_be_interrupted_at_each_step() {
 }
 
 #[test]
-#[ignore = "takes minutes, and slows the other tests down"]
 fn prune_can_be_interrupted_at_each_step() {
     let Some(setup) = Setup::new("prune_can_be_interrupted_at_each_step") else { return };
     let site = &setup.site;
     site.good("backup create db");
     let mut disks = vec![(site.backups("db").remove(0), used(&site.disk("db")))];
     for (words, kills) in
-        both_faults(["PUT /data/", "PUT /index/", "DELETE /snapshots/", "DELETE /index/", "DELETE /data/"])
+        sample(["PUT /data/", "PUT /index/", "DELETE /snapshots/", "DELETE /index/", "DELETE /data/"])
     {
         // The second backup needs half of a pack of the first.
         for length in [512 << 10, 256 << 10] {
@@ -121,13 +125,13 @@ fn slow_backup_does_not_hold_the_guest_and_can_be_cancelled() {
     site.good("backup repository set nas --bandwidth 1K");
     site.write("db", 1 << 20, 8 << 20);
     let id = site.good("backup create db --no-wait -o name").trim().to_owned();
-    until("the upload runs", || {
+    until_some("the upload runs", || {
         (site.json(&format!("operation show {id}"))["progress"]["step"] == "uploading").then_some(())
     });
     assert_eq!(site.json("vm show db")["status"], "ACTIVE");
     site.good("snapshot create db");
     site.good(&format!("operation cancel {id}"));
-    until("the lock is gone", || {
+    until_some("the lock is gone", || {
         std::fs::read_dir(site.path("nas/locks")).unwrap().next().is_none().then_some(())
     });
     assert_eq!(site.backups("db"), [""; 0]);

@@ -5,10 +5,10 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use holm_harness::disk::{Disk, FileSystem};
+use holm_testing::{skip, skips_without, until_some};
 use nix::sys::signal::{Signal, kill};
 
-use super::{PASSPHRASE, Site, noise, skip, used};
-use crate::alerts::receivers::until;
+use super::{PASSPHRASE, Site, noise, used};
 use crate::s3::minio::{self, Minio};
 
 /// The time of day in UTC that many minutes from now.
@@ -79,7 +79,7 @@ fn planned_run_outlives_the_leader_waits_for_its_window_and_names_its_omissions(
         .unwrap();
     kill(site.dev.pid(leader), Signal::SIGKILL).unwrap();
     site.good("dev up");
-    let id = until("the run has begun", || {
+    let id = until_some("the run has begun", || {
         site.json("backup schedule show soon")["last_run"].as_str().map(str::to_owned)
     });
     assert_eq!(site.json(&format!("operation show {id}"))["progress"]["step"], "waiting_for_repository");
@@ -102,7 +102,7 @@ fn drill_boots_a_copy_with_its_volumes_and_leaves_nothing() {
     site.use_directory();
     site.good("backup schedule create nightly --at 02:00");
     site.good("backup schedule run nightly");
-    let drilled = until("the drill has passed", || {
+    let drilled = until_some("the drill has passed", || {
         site.list("backup status")[0]["last_drill_at"].as_str().map(str::to_owned)
     });
     site.good("vm set db --metadata drill-expect=READY --metadata drill-timeout=1s");
@@ -118,7 +118,7 @@ fn drill_boots_a_copy_with_its_volumes_and_leaves_nothing() {
     site.good("vm set db --tag no-drill");
     assert!(!check().contains("the drill of VM db failed"));
     let names = || ["vm", "volume", "trash"].map(|noun| site.good(&format!("{noun} list -o name")));
-    until("the temporary VMs are gone", || (names() == ["db\n", "data\n", ""]).then_some(()));
+    until_some("the temporary VMs are gone", || (names() == ["db\n", "data\n", ""]).then_some(()));
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn scheduled_drill_stays_in_the_project_of_its_vm() {
     site.create_vm("till --project shop");
     site.good("backup schedule create nightly --at 02:00 --only-project shop");
     site.good("backup schedule run nightly");
-    let drill = until("the drill has ended", || {
+    let drill = until_some("the drill has ended", || {
         let mut operations = site.list("operation list --project shop").into_iter();
         operations.find(|it| it["kind"] == "backup-drill" && it["state"] != "running")
     });
@@ -149,6 +149,9 @@ fn single_files_come_from_a_partition_with_ext4() {
         "backup extract db /etc/fstab",
         &["no ext4 file system", "holm backup restore", "--name db-copy"],
     );
+    if skips_without("single_files_come_from_a_partition_with_ext4", &["sfdisk", "mkfs.ext4"]) {
+        return;
+    }
     let script = "echo start=2048 | sfdisk -q \"$1\" && mkfs.ext4 -qF -E offset=1048576,nodiscard -d \"$2\" \"$1\" 64M";
     let made = Command::new("sh")
         .args(["-c", script, "sh"])
@@ -156,9 +159,7 @@ fn single_files_come_from_a_partition_with_ext4() {
         .arg(site.path("root"))
         .output()
         .unwrap();
-    if !made.status.success() {
-        return skip("single_files_come_from_a_partition_with_ext4", &String::from_utf8_lossy(&made.stderr));
-    }
+    assert!(made.status.success(), "{made:?}");
     site.good("backup create db");
     assert_eq!(site.good("backup extract db /etc/fstab"), "LABEL=root / ext4\n");
     assert_eq!(site.good("backup extract db /"), "etc/\nlarge\nlost+found/\n");
@@ -173,7 +174,7 @@ fn single_files_come_from_a_partition_with_ext4() {
 fn only_changed_blocks_are_read_on_xfs_and_btrfs() {
     for file_system in [FileSystem::Xfs, FileSystem::Btrfs] {
         if let Some(reason) = file_system.missing() {
-            skip("only_changed_blocks_are_read_on_xfs_and_btrfs", &reason);
+            skip("only_changed_blocks_are_read_on_xfs_and_btrfs", reason);
             continue;
         }
         let (dir, mut disk) = (tempfile::tempdir().unwrap(), None);
@@ -215,7 +216,9 @@ fn only_changed_blocks_are_read_on_xfs_and_btrfs() {
         site.assert_restores("db", &used(&site.disk("db")));
         let baselines = site.data_dir(&"n1".into()).join("vms/backup-baselines");
         site.good("vm delete db --purge");
-        until("the baseline is gone", || fs::read_dir(&baselines).unwrap().next().is_none().then_some(()));
+        until_some("the baseline is gone", || {
+            fs::read_dir(&baselines).unwrap().next().is_none().then_some(())
+        });
         kill(site.dev.pid(0), Signal::SIGKILL).unwrap();
         drop(disk);
     }
@@ -281,10 +284,10 @@ fn top_shows_the_age_of_a_cells_backups_and_does_not_make_them() {
     ));
     top.create_vm("till --cell berlin");
     let shown = || top.list("cell list").remove(0);
-    until("the top knows both VMs", || (shown()["vms_without_backup"] == 2).then_some(()));
+    until_some("the top knows both VMs", || (shown()["vms_without_backup"] == 2).then_some(()));
     top.bad("backup create till", &["each cell makes its own backups"]);
     assert!(top.good("backup create --all").contains("Not saved: the VMs of cells"));
     cell.good("backup create --all");
-    until("the top knows the backups", || (shown()["vms_without_backup"] == 0).then_some(()));
+    until_some("the top knows the backups", || (shown()["vms_without_backup"] == 0).then_some(()));
     assert!(shown()["oldest_backup_at"].is_string());
 }

@@ -5,9 +5,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use holm_store::{Bucket, BucketSettings, Store};
+use holm_testing::until_some;
 
 use super::{Site, succeeded, used};
-use crate::alerts::receivers::until;
 use crate::s3::minio::Minio;
 
 struct NewNode(Child);
@@ -40,7 +40,7 @@ fn new_node(site: &mut Site) -> NewNode {
     assert!(succeeded(&init, holmd(&init).output().unwrap()).contains("holm backup restore --all"));
     let node = NewNode(holmd("run --hypervisor simulated").stderr(Stdio::null()).spawn().unwrap());
     site.variables.push(("HOLM_ENDPOINTS", addresses.api.to_string()));
-    until("the new node is up", || {
+    until_some("the new node is up", || {
         site.command("node show new1 -o json")
             .output()
             .ok()
@@ -72,7 +72,7 @@ fn site_returns_on_a_new_machine_and_writes_only_after_the_takeover() {
     let till = site.write("shop/till", 2 << 20, 5000);
     site.good("backup schedule run nightly");
     site.good("vm delete retired");
-    until("the VM is gone", || (!site.good("vm list").contains("retired")).then_some(()));
+    until_some("the VM is gone", || (!site.good("vm list").contains("retired")).then_some(()));
     site.good("backup schedule run nightly");
     site.until_idle();
     // The saved state does not list this backup.

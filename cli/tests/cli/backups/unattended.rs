@@ -2,10 +2,10 @@
 
 use std::fs;
 
+use holm_testing::until_some;
 use serde_json::{Value, json};
 
 use super::{Site, used};
-use crate::alerts::receivers::until;
 
 impl Site {
     /// Sends one request to the first node, and returns the status and the body.
@@ -32,7 +32,7 @@ impl Site {
     }
 
     fn until_restored(&self, name: &str, status: &str) -> Value {
-        until("the restore is closed", || {
+        until_some("the restore is closed", || {
             Some(self.json(&format!("vm show {name}")))
                 .filter(|vm| vm["restore"].is_null() && vm["status"] == status)
         })
@@ -102,7 +102,7 @@ fn failed_restore_keeps_the_disk_and_names_the_cause() {
     let largest = walk(&site.path("nas/data")).into_iter().max_by_key(|file| file.metadata().unwrap().len());
     fs::remove_file(largest.unwrap()).unwrap();
     let operation = site.restore(backup, &replace).1["id"].as_str().unwrap().to_owned();
-    let ended = until("the restore has ended", || {
+    let ended = until_some("the restore has ended", || {
         Some(site.json(&format!("operation show {operation}"))).filter(|it| it["state"] != "running")
     });
     let message = ended["result"]["message"].as_str().unwrap();
@@ -132,7 +132,7 @@ fn restore_outlasts_an_outage_of_the_repository_and_can_be_repeated() {
 
     let (_, begun) = site.restore_with_key(backup, &body, "once");
     fs::rename(site.path("nas"), site.path("away")).unwrap();
-    until("the restore needs the repository, or has its disks", || {
+    until_some("the restore needs the repository, or has its disks", || {
         let operation = site.json(&format!("operation show {}", begun["id"].as_str().unwrap()));
         (operation["state"] != "running" || operation.to_string().contains("waiting_for_repository"))
             .then_some(())

@@ -2,10 +2,11 @@
 
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use base64::Engine;
 use holm_harness::address;
+use holm_testing::{Wait, skips_without};
 use md5::Digest;
 use rusty_s3::{Bucket, Credentials, S3Action, UrlStyle};
 
@@ -24,6 +25,9 @@ pub struct Minio {
 
 impl Minio {
     pub fn start(test: &str) -> Option<Self> {
+        if skips_without(test, &["minio"]) {
+            return None;
+        }
         let dir = tempfile::tempdir().expect("there is a temporary directory");
         let address = address::pick(1).expect("there are free addresses")[0].api;
         let process = Command::new("minio")
@@ -35,15 +39,8 @@ impl Minio {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
-            .spawn();
-        let process = match process {
-            Ok(process) => process,
-            Err(error) => {
-                let skipped = format!("SKIPPED: {test}: `minio` cannot be started: {error}\n");
-                drop(std::io::Write::write_all(&mut std::io::stderr(), skipped.as_bytes()));
-                return None;
-            }
-        };
+            .spawn()
+            .expect("minio starts");
         let endpoint = format!("http://{address}").parse().expect("it is a URL");
         let bucket = Bucket::new(endpoint, UrlStyle::Path, "backups", REGION).expect("it is an HTTP URL");
         let minio = Self { address, process, bucket, credentials: Credentials::new(KEY, SECRET), _dir: dir };
@@ -55,10 +52,9 @@ impl Minio {
         let lock = "x-amz-bucket-object-lock-enabled";
         let mut create = self.bucket.create_bucket(&self.credentials);
         create.headers_mut().insert(lock, "true");
-        let begin = Instant::now();
+        let mut wait = Wait::up_to(Duration::from_secs(120));
         while let Err(error) = direct().put(create.sign(VALID).as_str()).header(lock, "true").send_empty() {
-            assert!(begin.elapsed() < Duration::from_secs(120), "no bucket: {error}");
-            std::thread::sleep(Duration::from_millis(100));
+            assert!(wait.pause(), "no bucket: {error}");
         }
         let rule = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
             <Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";

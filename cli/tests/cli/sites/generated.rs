@@ -1,5 +1,6 @@
 //! Generated files on two clusters, of which one is interrupted. `HOLM_SITE_FILES` sets their number.
 
+use holm_testing::{is_full_run, until_some};
 use nix::sys::signal::{Signal, kill};
 
 use super::ALLOWED;
@@ -52,14 +53,15 @@ fn revisions(cluster: &Cluster) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "takes minutes, and slows the other tests down"]
 fn second_application_changes_nothing_and_an_interrupted_one_gives_the_same_result() {
     let (Some(whole), Some(cut)) = (Cluster::up(1), Cluster::up(1)) else { return };
     for image in ["v1.raw", "v2.raw"] {
         std::fs::copy(whole.path(image), cut.path(image)).unwrap();
     }
     let apply = format!("apply -f @/site.yaml {ALLOWED}");
-    for seed in 1..=std::env::var("HOLM_SITE_FILES").map_or(5, |count| count.parse().unwrap()) {
+    // Two files cover all three kinds of interruption.
+    let files = if is_full_run() { 5 } else { 2 };
+    for seed in 1..=std::env::var("HOLM_SITE_FILES").map_or(files, |count| count.parse().unwrap()) {
         let file = generate(seed);
         println!("{file}");
         [&whole, &cut].iter().for_each(|cluster| cluster.put("site.yaml", &file));
@@ -75,7 +77,7 @@ fn second_application_changes_nothing_and_an_interrupted_one_gives_the_same_resu
                 0 => drop(cut.run("site cancel shop")),
                 1 => {
                     kill(cut.dev.pid(0), Signal::SIGKILL).unwrap();
-                    crate::alerts::receivers::until("the daemon runs again", || {
+                    until_some("the daemon runs again", || {
                         (cut.run("dev up").status.success() && cut.run("vm list").status.success())
                             .then_some(())
                     });

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::SystemTime;
 
+use holm_testing::{skip, skips_without, until_some};
 use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 
 use super::slow_link::SlowLink;
-use crate::alerts::receivers::until;
-use crate::cluster::{Cluster, noise, skip};
+use crate::cluster::{Cluster, noise};
 
 const TILL: &str = "version: 1
 name: shop
@@ -34,16 +34,21 @@ fn join(top: &Cluster, name: &str, namespace: Option<std::fs::File>) -> Cluster 
 fn join_slowly(top: &Cluster, name: &str) -> Option<(Cluster, Arc<SlowLink>)> {
     let addresses: Vec<String> =
         top.dev.nodes().iter().map(|node| node["api"].as_str().unwrap().to_owned()).collect();
-    let (link, namespace) = SlowLink::start(&addresses).map_err(|error| skip("slow link", &error)).ok()?;
+    if skips_without("slow link", &["ip"]) {
+        return None;
+    }
+    let (link, namespace) = SlowLink::start(&addresses).map_err(|error| skip("slow link", error)).ok()?;
     Some((join(top, name, Some(namespace)), link))
 }
 
 fn until_link(top: &Cluster, cell: &str, up: bool) {
-    until("the top sees the link", || (top.json(&format!("cell show {cell}"))["up"] == up).then_some(()));
+    until_some("the top sees the link", || {
+        (top.json(&format!("cell show {cell}"))["up"] == up).then_some(())
+    });
 }
 
 fn until_stage(top: &Cluster, cell: &str, stage: &str) -> Value {
-    until(&format!("{cell} is {stage}"), || {
+    until_some(&format!("{cell} is {stage}"), || {
         let status = top.json("rollout status");
         let row = status["cells"].as_array().unwrap().iter().find(|it| it["cell"] == cell).unwrap().clone();
         assert!(stage == "failed" || row["stage"] != "failed", "{row}");
@@ -109,7 +114,7 @@ fn cell_applies_its_file_in_its_window_while_its_link_is_down() {
     until_stage(&top, "ship", "waiting");
     link.is_down.store(true, SeqCst);
     assert!(cell.list("vm list").is_empty());
-    until("the cell has applied the file", || {
+    until_some("the cell has applied the file", || {
         (cell.json("site show shop")["stage"] == "succeeded").then_some(())
     });
     until_stage(&top, "ship", "waiting");

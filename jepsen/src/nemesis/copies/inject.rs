@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::Attack;
 use super::aim::Disturbance;
-use crate::harness::wait::wait_patiently;
+use crate::harness::wait::wait_for;
 use crate::history::{Fault, FaultKind};
 use crate::nemesis::UnverifiedFault;
 use crate::workload::copies::LIMIT;
@@ -80,7 +80,7 @@ impl Attack<'_> {
             let (stint, _) = self.workload.last_write()?;
             self.site.hosts[self.index(&stint.node)?].kill_shim(stint.pid).await.map(Some)
         };
-        wait_patiently("a shim to kill", LIMIT, kill).await
+        wait_for("a shim to kill", LIMIT, kill).await
     }
 
     /// Ends a fault, without waiting for the cluster to recover.

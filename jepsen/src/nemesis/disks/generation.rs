@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::Attack;
 use crate::harness::client::Call;
-use crate::harness::wait::wait_patiently;
+use crate::harness::wait::wait_for;
 use crate::harness::{Daemon, Setup, address, binary};
 use crate::history::FaultKind;
 use crate::workload::disks::Cli;
@@ -34,7 +34,7 @@ impl Attack<'_> {
         }
         self.took_hold(&mut fault);
         let daemon = &self.cluster.daemons[survivor];
-        wait_patiently("`holmd recover`", LIMIT, async || run(daemon, &words).await.map(Some)).await?;
+        wait_for("`holmd recover`", LIMIT, async || run(daemon, &words).await.map(Some)).await?;
         let words = follow(daemon);
         self.rejoin(&lost, &words).await?;
         self.wait_reported().await?;
@@ -73,7 +73,7 @@ impl Attack<'_> {
         let [backup, passphrase] = self.backup_files();
         restored.restore(&backup, &passphrase)?;
         restored.start()?;
-        wait_patiently("the restored node", LIMIT, async || {
+        wait_for("the restored node", LIMIT, async || {
             restored.client().get::<Value>("/v1/cluster").await.map(Some)
         })
         .await?;
@@ -81,7 +81,7 @@ impl Attack<'_> {
         self.rejoin(&nodes, &words).await?;
         self.took_hold(&mut fault);
         let old = &self.cluster.daemons[0];
-        wait_patiently("the removal of the restored node", LIMIT, async || {
+        wait_for("the removal of the restored node", LIMIT, async || {
             let nodes: Value = old.client().get("/v1/nodes").await?;
             let nodes = nodes["items"].as_array().context("there is no list of nodes")?;
             if nodes.iter().all(|node| node["name"] != name) {
@@ -124,7 +124,7 @@ impl Attack<'_> {
 
     async fn wait_reported(&self) -> Result<()> {
         self.wait_healthy().await?;
-        wait_patiently("all nodes to report after the recovery", LIMIT, async || {
+        wait_for("all nodes to report after the recovery", LIMIT, async || {
             let cluster: Value = self.cluster.daemons[0].client().get("/v1/cluster").await?;
             Ok(cluster["recovery"]["unreported_nodes"].as_array().is_none_or(Vec::is_empty).then_some(()))
         })

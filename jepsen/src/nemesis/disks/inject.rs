@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::Attack;
 use crate::checker::disk_contents::Model;
 use crate::harness::client::Call;
-use crate::harness::wait::wait_patiently;
+use crate::harness::wait::wait_for;
 use crate::history::disks::{Change, Disk};
 use crate::history::{Fault, FaultKind};
 use crate::workload::disks::files;
@@ -50,7 +50,7 @@ impl Attack<'_> {
         self.cluster.daemons[node].start()?;
         self.cluster.wait_ready(node).await?;
         let is_reported = async || Ok(self.has_condition(node, UNRECOGNISED).await?.then_some(()));
-        Ok(wait_patiently(UNRECOGNISED, LIMIT, is_reported).await.is_ok())
+        Ok(wait_for(UNRECOGNISED, LIMIT, is_reported).await.is_ok())
     }
 
     /// Returns the file system to the running daemon. Lists the disks that the daemon has made without it.
@@ -72,7 +72,7 @@ impl Attack<'_> {
             let read = self.cluster.daemons[node].client().raw(Call::get(format!("/v1/vms/{vm}"))).await;
             Ok(read.is_err_and(|error| error.code() == Some(Code::NotFound)).then_some(()))
         };
-        wait_patiently("a deletion", LIMIT, is_gone).await.is_ok()
+        wait_for("a deletion", LIMIT, is_gone).await.is_ok()
     }
 
     /// Waits until all nodes are up and accept VMs.
@@ -81,7 +81,7 @@ impl Attack<'_> {
     /// If that takes too long.
     pub async fn wait_healthy(&self) -> Result<()> {
         self.cluster.wait_whole().await?;
-        wait_patiently("the conditions of all nodes to clear", LIMIT, async || {
+        wait_for("the conditions of all nodes to clear", LIMIT, async || {
             for node in 0..self.cluster.daemons.len() {
                 let conditions = self.node(node).await?.conditions;
                 let is_obstacle =
@@ -172,7 +172,7 @@ impl Attack<'_> {
                 }
                 Ok(path.exists().then_some(()))
             };
-            wait_patiently(&format!("a new {file}"), LIMIT, is_back).await?;
+            wait_for(&format!("a new {file}"), LIMIT, is_back).await?;
         }
         self.wait_healthy().await?;
         self.healed(fault);

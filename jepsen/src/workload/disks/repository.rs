@@ -21,7 +21,7 @@ pub(super) async fn takes(backup: &str) -> bool {
         let help = Command::new("restic").args(["restore", "--help"]).output().await;
         let is_usable = help.is_ok_and(|help| String::from_utf8_lossy(&help.stdout).contains("--sparse"));
         if !is_usable {
-            eprintln!("SKIPPED: backups to a repository: there is no restic 0.15 or later");
+            holm_testing::skip("backups to a repository", "restic is not installed in version 0.15 or later");
         }
         is_usable
     };

@@ -23,7 +23,7 @@ fn settings(guest: &Guest) -> String {
 
 #[test]
 fn guest_follows_the_prefix_of_its_network() {
-    if !is_possible("guest_follows_the_prefix_of_its_network") {
+    if !is_possible("guest_follows_the_prefix_of_its_network", &[]) {
         return;
     }
     let (mut node, dir) = (Node::new("192.0.2.1"), tempfile::tempdir().expect("a directory"));
@@ -62,7 +62,7 @@ fn guest_follows_the_prefix_of_its_network() {
 
 #[test]
 fn starting_guest_solicits_its_advertisement() {
-    if !is_possible("starting_guest_solicits_its_advertisement") {
+    if !is_possible("starting_guest_solicits_its_advertisement", &["nft", "ping"]) {
         return;
     }
     let (mut node, dir) = (Node::new("192.0.2.1"), tempfile::tempdir().expect("a directory"));

@@ -8,8 +8,9 @@ use holm_net::desired::{DesiredState, Port};
 use holm_net::tap_name;
 
 use crate::guest::Guest;
+use crate::namespace::is_possible;
 use crate::node::{Node, nat, port};
-use crate::running::{Running, is_possible_with};
+use crate::running::Running;
 
 fn limited(ingress_bits_per_s: Option<u64>, egress_bits_per_s: Option<u64>) -> DesiredState {
     let options = PortOptions { ingress_bits_per_s, egress_bits_per_s, ..PortOptions::default() };
@@ -36,7 +37,7 @@ fn configuration(node: &Node) -> String {
 
 #[test]
 fn limits_are_changed_repaired_and_removed() {
-    if !is_possible_with("tc", "limits_are_changed_repaired_and_removed") {
+    if !is_possible("limits_are_changed_repaired_and_removed", &["tc"]) {
         return;
     }
     for is_multi_queue in [false, true] {
@@ -84,7 +85,7 @@ fn limits_are_changed_repaired_and_removed() {
 
 #[test]
 fn limit_that_cannot_be_set_is_reported_and_the_guest_stays_connected() {
-    if !is_possible_with("tc", "limit_that_cannot_be_set_is_reported_and_the_guest_stays_connected") {
+    if !is_possible("limit_that_cannot_be_set_is_reported_and_the_guest_stays_connected", &["ping", "tc"]) {
         return;
     }
     let (mut node, dir) = (Node::new("192.0.2.1"), tempfile::tempdir().expect("a directory"));
@@ -130,7 +131,7 @@ fn transfer(from: &Guest, to: &Guest, address: &str) -> (u64, Duration) {
 
 #[test]
 fn traffic_stays_below_the_limit_of_its_direction() {
-    if !is_possible_with("tc", "traffic_stays_below_the_limit_of_its_direction") {
+    if !is_possible("traffic_stays_below_the_limit_of_its_direction", &["ping"]) {
         return;
     }
     let (mut node, dir) = (Node::new("192.0.2.1"), tempfile::tempdir().expect("a directory"));

@@ -12,7 +12,7 @@ use crate::node::{Node, nat, port};
 
 #[test]
 fn a_guest_is_heard_with_its_own_mac_and_address_only() {
-    if !is_possible("a_guest_is_heard_with_its_own_mac_and_address_only") {
+    if !is_possible("a_guest_is_heard_with_its_own_mac_and_address_only", &["ping"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -43,7 +43,7 @@ fn a_guest_is_heard_with_its_own_mac_and_address_only() {
 
 #[test]
 fn a_guest_answers_no_dhcp() {
-    if !is_possible("a_guest_answers_no_dhcp") {
+    if !is_possible("a_guest_answers_no_dhcp", &["udhcpc"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -66,7 +66,7 @@ fn a_guest_answers_no_dhcp() {
 
 #[test]
 fn networks_are_apart_but_for_published_ports() {
-    if !is_possible("networks_are_apart_but_for_published_ports") {
+    if !is_possible("networks_are_apart_but_for_published_ports", &["ping", "udhcpc"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -94,7 +94,7 @@ fn networks_are_apart_but_for_published_ports() {
 
 #[test]
 fn a_guest_reaches_no_daemon_of_the_cluster() {
-    if !is_possible("a_guest_reaches_no_daemon_of_the_cluster") {
+    if !is_possible("a_guest_reaches_no_daemon_of_the_cluster", &["udhcpc"]) {
         return;
     }
     let node = Node::new("192.0.2.1");

@@ -8,7 +8,7 @@ use crate::node::port;
 
 #[test]
 fn detached_interface_neither_sends_nor_receives() {
-    if !is_possible("detached_interface_neither_sends_nor_receives") {
+    if !is_possible("detached_interface_neither_sends_nor_receives", &["ping"]) {
         return;
     }
     let (nodes, _site) = nodes(0);

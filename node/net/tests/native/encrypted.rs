@@ -68,7 +68,8 @@ fn ping(guest: &Guest, mtu: usize, seconds: u8) -> bool {
 
 #[test]
 fn full_size_packets_are_readable_only_without_encryption() {
-    let Some(meshed) = MeshedNodes::new("full_size_packets_are_readable_only_without_encryption") else {
+    let Some(meshed) = MeshedNodes::new("full_size_packets_are_readable_only_without_encryption", &["ping"])
+    else {
         return;
     };
     let [guest, _other] = guests(&meshed, false);
@@ -89,7 +90,9 @@ fn full_size_packets_are_readable_only_without_encryption() {
 
 #[test]
 fn plain_frames_of_a_member_do_not_enter_an_encrypted_network() {
-    let Some(meshed) = MeshedNodes::new("plain_frames_of_a_member_do_not_enter_an_encrypted_network") else {
+    let Some(meshed) =
+        MeshedNodes::new("plain_frames_of_a_member_do_not_enter_an_encrypted_network", &["ping"])
+    else {
         return;
     };
     let [guest, _other] = guests(&meshed, true);
@@ -107,7 +110,10 @@ fn plain_frames_of_a_member_do_not_enter_an_encrypted_network() {
 
 #[test]
 fn frames_stay_on_the_node_when_the_mesh_is_gone() {
-    let Some(meshed) = MeshedNodes::new("frames_stay_on_the_node_when_the_mesh_is_gone") else { return };
+    let Some(meshed) = MeshedNodes::new("frames_stay_on_the_node_when_the_mesh_is_gone", &["nft", "ping"])
+    else {
+        return;
+    };
     let [guest, _other] = guests(&meshed, true);
     let node = &meshed.nodes[0].namespace;
     assert!(node.run(|| Mesh::new(meshed.scopes[0]).remove()).expect("removed"));

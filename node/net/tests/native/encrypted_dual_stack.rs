@@ -24,7 +24,7 @@ fn config(own: u8) -> Config {
 #[test]
 fn encrypted_network_waits_for_the_mesh_and_carries_both_ip_versions() {
     let name = "encrypted_network_waits_for_the_mesh_and_carries_both_ip_versions";
-    if !is_possible(name) {
+    if !is_possible(name, &["nft", "ping", "udhcpc"]) {
         return;
     }
     let (nodes, switch) = nodes(0);

@@ -33,7 +33,7 @@ fn take_over(guest: &Guest, mac: &str) {
 
 #[test]
 fn shared_address_moves_between_guests_on_different_nodes() {
-    if !is_possible("shared_address_moves_between_guests_on_different_nodes") {
+    if !is_possible("shared_address_moves_between_guests_on_different_nodes", &["ping"]) {
         return;
     }
     for (filters_bridges, mac) in [(0, None), (1, None), (0, Some(VRRP_MAC))] {
@@ -82,7 +82,7 @@ fn shared_address_moves_between_guests_on_different_nodes() {
 
 #[test]
 fn guest_routes_a_subnet_for_guests_of_other_nodes() {
-    if !is_possible("guest_routes_a_subnet_for_guests_of_other_nodes") {
+    if !is_possible("guest_routes_a_subnet_for_guests_of_other_nodes", &["ping"]) {
         return;
     }
     for filters_bridges in [0, 1] {
@@ -110,7 +110,7 @@ fn guest_routes_a_subnet_for_guests_of_other_nodes() {
 
 #[test]
 fn widest_extra_addresses_exclude_the_gateway_and_stay_in_the_network() {
-    if !is_possible("widest_extra_addresses_exclude_the_gateway_and_stay_in_the_network") {
+    if !is_possible("widest_extra_addresses_exclude_the_gateway_and_stay_in_the_network", &["ping"]) {
         return;
     }
     let (nodes, site) = nodes(0);

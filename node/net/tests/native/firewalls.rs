@@ -1,6 +1,5 @@
 //! Firewalls of other programs are reported with commands that open them.
 
-use std::io::Write;
 use std::net::{TcpListener, TcpStream};
 
 use holm_net::desired::{DesiredState, Inbound, Port, Protocol, Publish, PublishedElsewhere};
@@ -79,7 +78,7 @@ END";
 
 #[test]
 fn advice_opens_plain_nftables() {
-    if is_possible("advice_opens_plain_nftables") {
+    if is_possible("advice_opens_plain_nftables", &["nft"]) {
         let found = follow_advice(str::to_owned, CLOSED, "true");
         assert!(found.iter().all(|problem| problem.contains("/etc/nftables.conf")), "{found:#?}");
     }
@@ -87,7 +86,7 @@ fn advice_opens_plain_nftables() {
 
 #[test]
 fn advice_opens_the_ports_of_replication() {
-    if !is_possible("advice_opens_the_ports_of_replication") {
+    if !is_possible("advice_opens_the_ports_of_replication", &["nft"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -120,11 +119,7 @@ pub fn with_own_ufw(dir: &std::path::Path) -> impl Fn(&str) -> String {
 #[test]
 fn advice_opens_ufw_across_a_reboot() {
     let name = "advice_opens_ufw_across_a_reboot";
-    if !is_possible(name) {
-        return;
-    }
-    if !std::path::Path::new("/usr/sbin/ufw").exists() {
-        drop(writeln!(std::io::stderr(), "SKIPPED: {name}: needs the program ufw"));
+    if !is_possible(name, &["nft", "ufw"]) {
         return;
     }
     let dir = tempfile::tempdir().expect("a directory");
@@ -137,7 +132,7 @@ fn advice_opens_ufw_across_a_reboot() {
 
 #[test]
 fn rules_that_admit_the_tunnel_in_other_ways_are_not_reported() {
-    if !is_possible("rules_that_admit_the_tunnel_in_other_ways_are_not_reported") {
+    if !is_possible("rules_that_admit_the_tunnel_in_other_ways_are_not_reported", &["nft"]) {
         return;
     }
     let (nodes, _site) = Node::connected(["192.0.2.1", "192.0.2.2"]);
@@ -161,7 +156,7 @@ fn rules_that_admit_the_tunnel_in_other_ways_are_not_reported() {
 
 #[test]
 fn advice_uses_the_permanent_configuration_of_docker_and_firewalld() {
-    if !is_possible("advice_uses_the_permanent_configuration_of_docker_and_firewalld") {
+    if !is_possible("advice_uses_the_permanent_configuration_of_docker_and_firewalld", &["nft"]) {
         return;
     }
     let (nodes, _site) = Node::connected(["192.0.2.1", "192.0.2.2"]);

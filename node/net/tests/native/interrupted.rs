@@ -27,7 +27,7 @@ fn begin(node: &Node, wanted: &DesiredState, count: usize) -> bool {
 
 #[test]
 fn networks_are_finished_or_removed_after_a_kill_at_any_step() {
-    if !is_possible("networks_are_finished_or_removed_after_a_kill_at_any_step") {
+    if !is_possible("networks_are_finished_or_removed_after_a_kill_at_any_step", &[]) {
         return;
     }
     let node = Node::new("192.0.2.1");

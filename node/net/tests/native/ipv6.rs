@@ -11,7 +11,7 @@ use crate::node::port;
 
 #[test]
 fn guests_reach_each_other_their_gateway_and_the_site() {
-    if !is_possible("guests_reach_each_other_their_gateway_and_the_site") {
+    if !is_possible("guests_reach_each_other_their_gateway_and_the_site", &["ping"]) {
         return;
     }
     for filters_bridges in [0, 1] {
@@ -41,7 +41,7 @@ fn guests_reach_each_other_their_gateway_and_the_site() {
 
 #[test]
 fn network_loses_ipv6_with_its_subnet() {
-    if !is_possible("network_loses_ipv6_with_its_subnet") {
+    if !is_possible("network_loses_ipv6_with_its_subnet", &["nft", "ping"]) {
         return;
     }
     let (nodes, _site) = nodes(0);
@@ -60,7 +60,7 @@ fn network_loses_ipv6_with_its_subnet() {
 
 #[test]
 fn published_ports_answer_at_the_ipv6_address_of_every_node() {
-    if !is_possible("published_ports_answer_at_the_ipv6_address_of_every_node") {
+    if !is_possible("published_ports_answer_at_the_ipv6_address_of_every_node", &["nft", "ping"]) {
         return;
     }
     for filters_bridges in [0, 1] {
@@ -117,7 +117,7 @@ fn published_ports_answer_at_the_ipv6_address_of_every_node() {
 
 #[test]
 fn networks_and_daemons_are_closed_to_ipv6() {
-    if !is_possible("networks_and_daemons_are_closed_to_ipv6") {
+    if !is_possible("networks_and_daemons_are_closed_to_ipv6", &["ping"]) {
         return;
     }
     let (nodes, _site) = nodes(0);
@@ -153,7 +153,7 @@ fn networks_and_daemons_are_closed_to_ipv6() {
 
 #[test]
 fn guests_of_several_daemons_on_one_host_have_ipv6() {
-    if !is_possible("guests_of_several_daemons_on_one_host_have_ipv6") {
+    if !is_possible("guests_of_several_daemons_on_one_host_have_ipv6", &["ping"]) {
         return;
     }
     let ([host, ..], _site) = &nodes(0);

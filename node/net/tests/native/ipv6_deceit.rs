@@ -9,7 +9,7 @@ use crate::node::port;
 
 #[test]
 fn guest_is_heard_only_with_its_own_ipv6_addresses() {
-    if !is_possible("guest_is_heard_only_with_its_own_ipv6_addresses") {
+    if !is_possible("guest_is_heard_only_with_its_own_ipv6_addresses", &["ping"]) {
         return;
     }
     let (nodes, _site) = nodes(0);
@@ -32,7 +32,7 @@ fn guest_is_heard_only_with_its_own_ipv6_addresses() {
 
 #[test]
 fn neighbour_discovery_names_only_the_sender() {
-    if !is_possible("neighbour_discovery_names_only_the_sender") {
+    if !is_possible("neighbour_discovery_names_only_the_sender", &["ping"]) {
         return;
     }
     let (nodes, _site) = nodes(0);
@@ -70,7 +70,7 @@ fn neighbour_discovery_names_only_the_sender() {
 
 #[test]
 fn guest_cannot_make_another_give_up_its_address() {
-    if !is_possible("guest_cannot_make_another_give_up_its_address") {
+    if !is_possible("guest_cannot_make_another_give_up_its_address", &["ping"]) {
         return;
     }
     let (nodes, _site) = nodes(0);

@@ -3,8 +3,8 @@
 use holm_net::desired::{Protocol, PublishedElsewhere};
 
 use crate::dual_stack::{guest, listen, nodes, seen_as, wanted};
+use crate::namespace::is_possible;
 use crate::node::port;
-use crate::running::is_possible_with;
 use crate::trouble::problems;
 
 /// Starts a firewall on the first node, and follows the advice. `run` prepares a script for the node's shell.
@@ -29,7 +29,7 @@ fn follow_advice(run: impl Fn(&str) -> String, start: &str) -> String {
 
 #[test]
 fn advice_opens_nftables_for_ipv6() {
-    if is_possible_with("nft", "advice_opens_nftables_for_ipv6") {
+    if is_possible("advice_opens_nftables_for_ipv6", &["nft"]) {
         let closed = "nft -f - <<END
             table ip6 closed {
                 chain input { type filter hook input priority 0; policy drop; iifname eth0 accept; }
@@ -41,7 +41,7 @@ fn advice_opens_nftables_for_ipv6() {
 
 #[test]
 fn advice_opens_ip6tables() {
-    if is_possible_with("ip6tables", "advice_opens_ip6tables") {
+    if is_possible("advice_opens_ip6tables", &["ip6tables"]) {
         let closed =
             "ip6tables -P FORWARD DROP; ip6tables -P INPUT DROP; ip6tables -A INPUT -i eth0 -j ACCEPT";
         assert!(follow_advice(str::to_owned, closed).contains("-p ipv6-icmp"));
@@ -50,7 +50,7 @@ fn advice_opens_ip6tables() {
 
 #[test]
 fn advice_opens_ufw_for_ipv6() {
-    if !is_possible_with("ufw", "advice_opens_ufw_for_ipv6") {
+    if !is_possible("advice_opens_ufw_for_ipv6", &["ufw"]) {
         return;
     }
     let dir = tempfile::tempdir().expect("a directory");

@@ -12,7 +12,7 @@ const SETTINGS: &str =
 
 #[test]
 fn host_keeps_the_default_route_from_router_advertisements() {
-    if !is_possible("host_keeps_the_default_route_from_router_advertisements") {
+    if !is_possible("host_keeps_the_default_route_from_router_advertisements", &["nft"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -42,7 +42,7 @@ fn host_keeps_the_default_route_from_router_advertisements() {
 
 #[test]
 fn host_routes_for_others_only_if_it_did_before() {
-    if !is_possible("host_routes_for_others_only_if_it_did_before") {
+    if !is_possible("host_routes_for_others_only_if_it_did_before", &["ping"]) {
         return;
     }
     for was_router in [false, true] {
@@ -68,7 +68,7 @@ fn host_routes_for_others_only_if_it_did_before() {
 
 #[test]
 fn last_daemon_of_a_host_switches_forwarding_off() {
-    if !is_possible("last_daemon_of_a_host_switches_forwarding_off") {
+    if !is_possible("last_daemon_of_a_host_switches_forwarding_off", &[]) {
         return;
     }
     let one = Node::new("192.0.2.1");
@@ -83,7 +83,7 @@ fn last_daemon_of_a_host_switches_forwarding_off() {
 
 #[test]
 fn host_that_cannot_serve_ipv6_reports_it_and_serves_ipv4() {
-    if !is_possible("host_that_cannot_serve_ipv6_reports_it_and_serves_ipv4") {
+    if !is_possible("host_that_cannot_serve_ipv6_reports_it_and_serves_ipv4", &["ping"]) {
         return;
     }
     let (nodes, _site) = nodes(0);
@@ -106,7 +106,7 @@ fn host_that_cannot_serve_ipv6_reports_it_and_serves_ipv4() {
 
 #[test]
 fn node_is_known_by_a_lasting_ipv6_address_of_its_interface() {
-    if !is_possible("node_is_known_by_a_lasting_ipv6_address_of_its_interface") {
+    if !is_possible("node_is_known_by_a_lasting_ipv6_address_of_its_interface", &[]) {
         return;
     }
     let node = Node::new("192.0.2.1");

@@ -63,7 +63,10 @@ fn connections(node: &Node) -> Vec<String> {
 
 #[test]
 fn the_host_answers_throughout_while_its_interface_goes_into_a_bridge_and_back() {
-    if !is_possible("the_host_answers_throughout_while_its_interface_goes_into_a_bridge_and_back") {
+    if !is_possible(
+        "the_host_answers_throughout_while_its_interface_goes_into_a_bridge_and_back",
+        &["ping", "udhcpc"],
+    ) {
         return;
     }
     // The last question may still be on its way when the pings end. A busy processor may stop us in the middle of a move: then the
@@ -109,7 +112,7 @@ fn lost_while_moving() -> u32 {
 
 #[test]
 fn a_kill_at_any_step_of_a_move_leaves_the_host_its_addresses() {
-    if !is_possible("a_kill_at_any_step_of_a_move_leaves_the_host_its_addresses") {
+    if !is_possible("a_kill_at_any_step_of_a_move_leaves_the_host_its_addresses", &["ping"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -150,7 +153,10 @@ fn a_kill_at_any_step_of_a_move_leaves_the_host_its_addresses() {
 
 #[test]
 fn a_bridge_that_is_there_is_used_as_it_is_and_the_site_gives_the_addresses() {
-    if !is_possible("a_bridge_that_is_there_is_used_as_it_is_and_the_site_gives_the_addresses") {
+    if !is_possible(
+        "a_bridge_that_is_there_is_used_as_it_is_and_the_site_gives_the_addresses",
+        &["ping", "udhcpc"],
+    ) {
         return;
     }
     let node = Node::new("192.0.2.1");

@@ -1,5 +1,5 @@
 //! Networks of nodes at native speed: each node, the site and each guest is a network namespace, and a process has a
-//! guest's tap open like a VM. Needs root, and `ip`, `ping` and `udhcpc`; the tests report a missing one and pass.
+//! guest's tap open like a VM. The tests need root and `ip`, and each one names the other programs that it runs.
 
 mod advertisements;
 mod bandwidth;

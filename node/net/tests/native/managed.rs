@@ -38,7 +38,7 @@ const NETWORK_MANAGER: &str = "run/NetworkManager/devices/N";
 
 #[test]
 fn managed_interface_is_left_alone_unless_the_network_is_older_or_forced() {
-    if !is_possible("managed_interface_is_left_alone_unless_the_network_is_older_or_forced") {
+    if !is_possible("managed_interface_is_left_alone_unless_the_network_is_older_or_forced", &[]) {
         return;
     }
     for (file, manager) in [
@@ -59,7 +59,7 @@ fn managed_interface_is_left_alone_unless_the_network_is_older_or_forced() {
 
 #[test]
 fn unmanaged_interface_and_existing_bridge_need_no_configuration() {
-    if !is_possible("unmanaged_interface_and_existing_bridge_need_no_configuration") {
+    if !is_possible("unmanaged_interface_and_existing_bridge_need_no_configuration", &[]) {
         return;
     }
     let files = [(NETWORKD, "ADMIN_STATE=unmanaged\n"), (NETWORK_MANAGER, "[device]\nmanaged=false\n")];
@@ -74,7 +74,7 @@ fn unmanaged_interface_and_existing_bridge_need_no_configuration() {
 
 #[test]
 fn bridge_configuration_keeps_addresses_routes_and_dns() {
-    if !is_possible("bridge_configuration_keeps_addresses_routes_and_dns") {
+    if !is_possible("bridge_configuration_keeps_addresses_routes_and_dns", &[]) {
         return;
     }
     let file = "[Match]\nName=eth0\n\n[Network]\nAddress=192.0.2.1/24\nGateway=192.0.2.100\nDNS=192.0.2.53\n";

@@ -22,7 +22,7 @@ fn guarded_node() -> (Node, Namespace) {
 
 #[test]
 fn route_and_table_each_prevent_plain_text() {
-    if !is_possible("route_and_table_each_prevent_plain_text") {
+    if !is_possible("route_and_table_each_prevent_plain_text", &["nft", "ping"]) {
         return;
     }
     for damage in ["nft flush ruleset", "ip route flush type unreachable"] {
@@ -37,7 +37,7 @@ fn route_and_table_each_prevent_plain_text() {
 
 #[test]
 fn guard_stays_until_the_last_inner_socket_closes() {
-    if !is_possible("guard_stays_until_the_last_inner_socket_closes") {
+    if !is_possible("guard_stays_until_the_last_inner_socket_closes", &["nft", "ping"]) {
         return;
     }
     let (node, _site) = guarded_node();
@@ -53,7 +53,8 @@ fn guard_stays_until_the_last_inner_socket_closes() {
 
 #[test]
 fn tunnel_serves_only_members_across_restarts_and_new_keys() {
-    let Some(meshed) = MeshedNodes::new("tunnel_serves_only_members_across_restarts_and_new_keys") else {
+    let Some(meshed) = MeshedNodes::new("tunnel_serves_only_members_across_restarts_and_new_keys", &["ping"])
+    else {
         return;
     };
     let MeshedNodes { nodes, switch: site, scopes, .. } = &meshed;

@@ -144,7 +144,7 @@ impl Connection {
 
 #[test]
 fn tcp_connections_survive_migrations_across_three_nodes_and_back() {
-    if !is_possible("tcp_connections_survive_migrations_across_three_nodes_and_back") {
+    if !is_possible("tcp_connections_survive_migrations_across_three_nodes_and_back", &[]) {
         return;
     }
     let extra = ExtraAddress { subnet: "10.86.1.0/24".parse().expect("a subnet"), mac: None };
@@ -174,7 +174,7 @@ fn tcp_connections_survive_migrations_across_three_nodes_and_back() {
 
 #[test]
 fn connection_is_reset_when_its_first_node_is_gone() {
-    if !is_possible("connection_is_reset_when_its_first_node_is_gone") {
+    if !is_possible("connection_is_reset_when_its_first_node_is_gone", &["nft"]) {
         return;
     }
     let mut cluster = Cluster::new(0);
@@ -192,7 +192,7 @@ fn connection_is_reset_when_its_first_node_is_gone() {
 
 #[test]
 fn lan_learns_the_new_node_from_the_announcement_of_the_vmm() {
-    if !is_possible("lan_learns_the_new_node_from_the_announcement_of_the_vmm") {
+    if !is_possible("lan_learns_the_new_node_from_the_announcement_of_the_vmm", &["ping"]) {
         return;
     }
     let (nodes, switch) = Node::connected(["192.0.2.1", "192.0.2.2"]);

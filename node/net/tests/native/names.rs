@@ -14,7 +14,7 @@ use crate::guest::Guest;
 use crate::lan::{lan, lan_port};
 use crate::namespace::{PATIENCE, is_possible};
 use crate::node::{Node, nat, port};
-use crate::running::{Running, is_possible_with, wait_for};
+use crate::running::{Running, wait_for};
 use crate::several_nodes::wanted;
 
 /// Gives the network its default domain, and the names of `ports`.
@@ -56,7 +56,7 @@ fn resolves(guest: &Guest, arguments: &str, expected: &str) {
 
 #[test]
 fn guests_of_three_nodes_resolve_the_vms_of_their_project() {
-    if !is_possible_with("dig", "guests_of_three_nodes_resolve_the_vms_of_their_project") {
+    if !is_possible("guests_of_three_nodes_resolve_the_vms_of_their_project", &["dig", "ping"]) {
         return;
     }
     let (mut nodes, _switch) = Node::connected(["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
@@ -91,7 +91,7 @@ fn guests_of_three_nodes_resolve_the_vms_of_their_project() {
 
 #[test]
 fn names_follow_changes_and_survive_a_restart_with_an_older_replica() {
-    if !is_possible_with("dig", "names_follow_changes_and_survive_a_restart_with_an_older_replica") {
+    if !is_possible("names_follow_changes_and_survive_a_restart_with_an_older_replica", &["dig"]) {
         return;
     }
     let (mut node, dir) = (Node::new("192.0.2.1"), tempfile::tempdir().expect("a directory"));
@@ -111,7 +111,7 @@ fn names_follow_changes_and_survive_a_restart_with_an_older_replica() {
 
 #[test]
 fn other_names_go_to_the_resolvers_of_the_network_or_the_host() {
-    if !is_possible_with("dig", "other_names_go_to_the_resolvers_of_the_network_or_the_host") {
+    if !is_possible("other_names_go_to_the_resolvers_of_the_network_or_the_host", &["dig"]) {
         return;
     }
     let (mut node, dir) = (Node::new("192.0.2.1"), tempfile::tempdir().expect("a directory"));
@@ -147,7 +147,7 @@ fn other_names_go_to_the_resolvers_of_the_network_or_the_host() {
 
 #[test]
 fn guest_resolves_outside_names_while_the_daemon_is_down() {
-    if !is_possible_with("dig", "guest_resolves_outside_names_while_the_daemon_is_down") {
+    if !is_possible("guest_resolves_outside_names_while_the_daemon_is_down", &["dig", "nft", "ping"]) {
         return;
     }
     for (is_filtered, bridges_call_netfilter) in [(false, 0), (true, 0), (true, 1)] {
@@ -192,7 +192,7 @@ fn guest_resolves_outside_names_while_the_daemon_is_down() {
 
 #[test]
 fn guest_that_overloads_its_gateway_does_not_lock_out_its_neighbour() {
-    if !is_possible_with("dig", "guest_that_overloads_its_gateway_does_not_lock_out_its_neighbour") {
+    if !is_possible("guest_that_overloads_its_gateway_does_not_lock_out_its_neighbour", &["dig"]) {
         return;
     }
     let (mut node, dir) = (Node::new("192.0.2.1"), tempfile::tempdir().expect("a directory"));
@@ -222,7 +222,7 @@ fn guest_that_overloads_its_gateway_does_not_lock_out_its_neighbour() {
 
 #[test]
 fn dhcp_announces_the_resolvers_and_the_domain() {
-    if !is_possible("dhcp_announces_the_resolvers_and_the_domain") {
+    if !is_possible("dhcp_announces_the_resolvers_and_the_domain", &["udhcpc"]) {
         return;
     }
     let on_lan = lan(vec![lan_port(2, true)], Some("192.0.2.0/24"));

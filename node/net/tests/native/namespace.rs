@@ -5,8 +5,9 @@ use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use holm_testing::{Wait, missing_program, skip};
 use nix::sched::{CloneFlags, setns, unshare};
 
 /// Longest wait for something that has to happen: long enough for a busy machine, and hardly ever reached.
@@ -14,12 +15,8 @@ pub const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Waits until the condition holds, and fails the test if that takes too long.
 #[track_caller]
-pub fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !condition() {
-        assert!(begun.elapsed() < PATIENCE, "waited in vain until {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+pub fn until(what: &str, condition: impl FnMut() -> bool) {
+    holm_testing::until(what, PATIENCE, condition);
 }
 
 /// A host of the test, in a network namespace of its own.
@@ -72,7 +69,10 @@ impl Namespace {
     }
 
     pub fn succeeds(&self, script: &str) -> bool {
-        self.output(script).status.success()
+        let output = self.output(script);
+        // Otherwise a missing `ping` would prove that a host is cut off.
+        assert_ne!(output.status.code(), Some(127), "name the program in `is_possible`: {output:?}");
+        output.status.success()
     }
 
     /// Whether one ping of `address` gets an answer within `seconds`.
@@ -83,12 +83,11 @@ impl Namespace {
     /// Whether a ping of `address` gets an answer. Some frames pass through threads of the tests and may be late, so it
     /// tries again.
     pub fn reaches(&self, address: &str) -> bool {
-        let begun = Instant::now();
+        let mut wait = Wait::up_to(PATIENCE);
         while !self.pings(address, 1) {
-            if begun.elapsed() > PATIENCE {
+            if !wait.pause() {
                 return false;
             }
-            std::thread::sleep(Duration::from_millis(10));
         }
         true
     }
@@ -113,25 +112,18 @@ impl Namespace {
     }
 }
 
-/// Whether these tests can run here; reports why not.
-pub fn is_possible(test: &str) -> bool {
-    let missing = ["ip", "ping", "udhcpc", "nft"].into_iter().find(|program| {
-        !Command::new("sh")
-            .args(["-c", &format!("command -v {program}")])
-            .output()
-            .is_ok_and(|it| it.status.success())
-    });
+/// Whether a test that runs `ip` and `programs` can run here. Reports why not.
+pub fn is_possible(test: &str, programs: &[&str]) -> bool {
     let why = if !nix::unistd::geteuid().is_root() {
         "needs root".to_owned()
-    } else if let Some(program) = missing {
-        format!("needs the program {program}")
+    } else if let Some(reason) = missing_program(&[&["ip"], programs].concat()) {
+        reason
     } else if std::thread::spawn(|| unshare(CloneFlags::CLONE_NEWNET)).join().is_ok_and(|made| made.is_err())
     {
         "no network namespace can be made".to_owned()
     } else {
         return true;
     };
-    // Writes past the test harness, which hides the output of tests that pass.
-    drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("SKIPPED: {test}: {why}\n")));
+    skip(test, why);
     false
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use holm_model::VmId;
 use holm_net::desired::{DesiredState, Kind, Network, Port};
@@ -14,6 +13,7 @@ use holm_net::netlink::Netlink;
 use holm_net::resolvers::Resolvers;
 use holm_net::servers::Servers;
 use holm_net::{Networks, Settings};
+use holm_testing::Wait;
 use tokio::sync::oneshot;
 
 use crate::guest::Guest;
@@ -97,7 +97,7 @@ impl Node {
     /// test starts at the same moment inherits open taps, until it executes its program.
     #[track_caller]
     pub fn settle(&self, wanted: &DesiredState, when: &str) {
-        let begun = Instant::now();
+        let mut wait = Wait::up_to(PATIENCE);
         loop {
             let HostPlan { steps, moves, observed, .. } = self.reconcile(wanted);
             let mut open_taps = observed.devices.iter().filter(|(_, device)| device.is_in_use);
@@ -105,8 +105,7 @@ impl Node {
             if steps.is_empty() && moves.is_empty() && blocking.is_none() {
                 return;
             }
-            assert!(begun.elapsed() < PATIENCE, "{when}: {steps:?}, {moves:?} and {blocking:?} remain");
-            std::thread::sleep(Duration::from_millis(10));
+            assert!(wait.pause(), "{when}: {steps:?}, {moves:?} and {blocking:?} remain");
         }
     }
 

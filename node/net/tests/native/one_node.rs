@@ -15,7 +15,7 @@ use crate::node::{Node, nat, port};
 
 #[test]
 fn a_second_look_changes_nothing_and_the_last_leaves_nothing() {
-    if !is_possible("a_second_look_changes_nothing_and_the_last_leaves_nothing") {
+    if !is_possible("a_second_look_changes_nothing_and_the_last_leaves_nothing", &["nft"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -28,7 +28,7 @@ fn a_second_look_changes_nothing_and_the_last_leaves_nothing() {
 
 #[test]
 fn tap_is_replaced_only_when_a_start_requests_other_queues() {
-    if !is_possible("tap_is_replaced_only_when_a_start_requests_other_queues") {
+    if !is_possible("tap_is_replaced_only_when_a_start_requests_other_queues", &[]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -41,7 +41,7 @@ fn tap_is_replaced_only_when_a_start_requests_other_queues() {
 
 #[test]
 fn start_does_not_wait_for_the_removal_of_other_taps() {
-    if !is_possible("start_does_not_wait_for_the_removal_of_other_taps") {
+    if !is_possible("start_does_not_wait_for_the_removal_of_other_taps", &[]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -61,7 +61,10 @@ fn start_does_not_wait_for_the_removal_of_other_taps() {
 
 #[test]
 fn a_guest_gets_its_address_and_reaches_the_site_behind_the_address_of_its_node() {
-    if !is_possible("a_guest_gets_its_address_and_reaches_the_site_behind_the_address_of_its_node") {
+    if !is_possible(
+        "a_guest_gets_its_address_and_reaches_the_site_behind_the_address_of_its_node",
+        &["ping", "udhcpc"],
+    ) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -83,7 +86,10 @@ fn a_guest_gets_its_address_and_reaches_the_site_behind_the_address_of_its_node(
 
 #[test]
 fn a_published_port_leads_to_its_guest_from_the_site_the_node_and_other_guests() {
-    if !is_possible("a_published_port_leads_to_its_guest_from_the_site_the_node_and_other_guests") {
+    if !is_possible(
+        "a_published_port_leads_to_its_guest_from_the_site_the_node_and_other_guests",
+        &["udhcpc"],
+    ) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -112,7 +118,7 @@ fn a_published_port_leads_to_its_guest_from_the_site_the_node_and_other_guests()
 
 #[test]
 fn a_port_that_a_program_of_the_host_listens_on_stays_the_hosts() {
-    if !is_possible("a_port_that_a_program_of_the_host_listens_on_stays_the_hosts") {
+    if !is_possible("a_port_that_a_program_of_the_host_listens_on_stays_the_hosts", &[]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -127,7 +133,7 @@ fn a_port_that_a_program_of_the_host_listens_on_stays_the_hosts() {
 
 #[test]
 fn a_host_routes_for_its_guests_only_and_as_long_as_it_has_any() {
-    if !is_possible("a_host_routes_for_its_guests_only_and_as_long_as_it_has_any") {
+    if !is_possible("a_host_routes_for_its_guests_only_and_as_long_as_it_has_any", &["ping"]) {
         return;
     }
     let node = Node::new("192.0.2.1");

@@ -1,9 +1,9 @@
 //! Published ports as seen by the guest itself, and by UDP senders that never pause.
 
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::time::{Duration, Instant};
 
 use holm_net::desired::{DesiredState, Port, Protocol, Publish, PublishedElsewhere};
+use holm_testing::Wait;
 
 use crate::guest::Guest;
 use crate::namespace::{PATIENCE, is_possible};
@@ -11,7 +11,7 @@ use crate::node::{Node, nat, port};
 
 #[test]
 fn guest_reaches_its_own_published_port_at_every_node() {
-    if !is_possible("guest_reaches_its_own_published_port_at_every_node") {
+    if !is_possible("guest_reaches_its_own_published_port_at_every_node", &["ping"]) {
         return;
     }
     // Docker and Kubernetes switch on the filtering of bridged packets, which changes their path through the host.
@@ -51,18 +51,17 @@ fn received(socket: &UdpSocket) -> usize {
 /// Sends from the same address and port until `server` receives a datagram.
 #[track_caller]
 fn send_until_heard(sender: &UdpSocket, to: &str, server: &UdpSocket, when: &str) {
-    let begun = Instant::now();
+    let mut wait = Wait::up_to(PATIENCE);
     received(server);
     while received(server) == 0 {
-        assert!(begun.elapsed() < PATIENCE, "no datagram arrives {when}");
+        assert!(wait.pause(), "no datagram arrives {when}");
         sender.send_to(b"x", to).expect("the datagram is sent");
-        std::thread::sleep(Duration::from_millis(10));
     }
 }
 
 #[test]
 fn steady_udp_sender_follows_a_port_to_another_vm() {
-    if !is_possible("steady_udp_sender_follows_a_port_to_another_vm") {
+    if !is_possible("steady_udp_sender_follows_a_port_to_another_vm", &["ping"]) {
         return;
     }
     let (nodes, site) = Node::connected(["192.0.2.1", "192.0.2.2"]);

@@ -1,11 +1,11 @@
 //! The networks of a daemon that keeps running while the desired state changes.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use holm_net::desired::DesiredState;
 use holm_net::resolvers::Resolvers;
 use holm_net::{Networks, Outcome, Scope, Settings};
+use holm_testing::Wait;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::namespace::{Namespace, PATIENCE};
@@ -51,26 +51,12 @@ impl Running {
 /// Waits until `observe` returns `expected`.
 #[track_caller]
 pub fn wait_for(expected: &str, mut observe: impl FnMut() -> String) {
-    let begun = Instant::now();
+    let mut wait = Wait::up_to(PATIENCE);
     loop {
         let observed = observe();
         if observed.trim() == expected {
             return;
         }
-        assert!(begun.elapsed() < PATIENCE, "expected {expected:?}, but found {observed:?}");
-        std::thread::sleep(Duration::from_millis(50));
+        assert!(wait.pause(), "expected {expected:?}, but found {observed:?}");
     }
-}
-
-/// Whether the test can run here with one more program. Reports why not.
-pub fn is_possible_with(program: &str, test: &str) -> bool {
-    if !crate::namespace::is_possible(test) {
-        return false;
-    }
-    let is_installed = Namespace::new().succeeds(&format!("command -v {program}"));
-    if !is_installed {
-        let line = format!("SKIPPED: {test}: needs the program {program}\n");
-        drop(std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes()));
-    }
-    is_installed
 }

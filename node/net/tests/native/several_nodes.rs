@@ -25,7 +25,7 @@ pub fn wanted<const N: usize>(nodes: &[Node; N], ports: &[Vec<Port>; N]) -> [Des
 
 #[test]
 fn guests_of_three_nodes_reach_each_other_and_each_its_own_gateway() {
-    if !is_possible("guests_of_three_nodes_reach_each_other_and_each_its_own_gateway") {
+    if !is_possible("guests_of_three_nodes_reach_each_other_and_each_its_own_gateway", &["ping", "udhcpc"]) {
         return;
     }
     let (nodes, _switch) = Node::connected(["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
@@ -51,7 +51,7 @@ fn guests_of_three_nodes_reach_each_other_and_each_its_own_gateway() {
 
 #[test]
 fn a_guest_that_moves_keeps_its_address_and_its_connections_find_it() {
-    if !is_possible("a_guest_that_moves_keeps_its_address_and_its_connections_find_it") {
+    if !is_possible("a_guest_that_moves_keeps_its_address_and_its_connections_find_it", &["ping"]) {
         return;
     }
     let (nodes, _switch) = Node::connected(["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
@@ -78,7 +78,7 @@ fn a_guest_that_moves_keeps_its_address_and_its_connections_find_it() {
 
 #[test]
 fn a_published_port_leads_to_its_guest_from_every_node() {
-    if !is_possible("a_published_port_leads_to_its_guest_from_every_node") {
+    if !is_possible("a_published_port_leads_to_its_guest_from_every_node", &["udhcpc"]) {
         return;
     }
     let (nodes, switch) = Node::connected(["192.0.2.1", "192.0.2.2"]);
@@ -102,7 +102,10 @@ fn a_published_port_leads_to_its_guest_from_every_node() {
 
 #[test]
 fn guests_of_several_daemons_on_one_host_reach_each_other_and_the_site() {
-    if !is_possible("guests_of_several_daemons_on_one_host_reach_each_other_and_the_site") {
+    if !is_possible(
+        "guests_of_several_daemons_on_one_host_reach_each_other_and_the_site",
+        &["ping", "udhcpc"],
+    ) {
         return;
     }
     let one = Node::new("192.0.2.1");
@@ -128,7 +131,10 @@ fn guests_of_several_daemons_on_one_host_reach_each_other_and_the_site() {
 
 #[test]
 fn two_hundred_guests_on_one_node_and_two_thousand_elsewhere_are_ready_within_seconds() {
-    if !is_possible("two_hundred_guests_on_one_node_and_two_thousand_elsewhere_are_ready_within_seconds") {
+    if !is_possible(
+        "two_hundred_guests_on_one_node_and_two_thousand_elsewhere_are_ready_within_seconds",
+        &["ping", "udhcpc"],
+    ) {
         return;
     }
     let node = Node::new("192.0.2.1");

@@ -22,7 +22,7 @@ pub fn problems(node: &Node, wanted: &DesiredState) -> Vec<String> {
 
 #[test]
 fn a_subnet_that_the_host_is_in_is_left_to_the_host() {
-    if !is_possible("a_subnet_that_the_host_is_in_is_left_to_the_host") {
+    if !is_possible("a_subnet_that_the_host_is_in_is_left_to_the_host", &["ping"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -36,7 +36,7 @@ fn a_subnet_that_the_host_is_in_is_left_to_the_host() {
 
 #[test]
 fn a_published_port_that_is_taken_is_named() {
-    if !is_possible("a_published_port_that_is_taken_is_named") {
+    if !is_possible("a_published_port_that_is_taken_is_named", &[]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -49,7 +49,7 @@ fn a_published_port_that_is_taken_is_named() {
 
 #[test]
 fn a_daemon_that_may_not_make_networks_says_so() {
-    if !is_possible("a_daemon_that_may_not_make_networks_says_so") {
+    if !is_possible("a_daemon_that_may_not_make_networks_says_so", &[]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -65,7 +65,7 @@ fn a_daemon_that_may_not_make_networks_says_so() {
 
 #[test]
 fn a_program_that_has_the_port_of_tunnels_is_named() {
-    if !is_possible("a_program_that_has_the_port_of_tunnels_is_named") {
+    if !is_possible("a_program_that_has_the_port_of_tunnels_is_named", &[]) {
         return;
     }
     let node = Node::new("192.0.2.1");

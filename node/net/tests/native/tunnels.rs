@@ -38,7 +38,7 @@ pub fn next(socket: &UdpSocket) -> u8 {
 
 #[test]
 fn tunnel_accepts_frames_from_current_members_only() {
-    if !is_possible("tunnel_accepts_frames_from_current_members_only") {
+    if !is_possible("tunnel_accepts_frames_from_current_members_only", &["ping"]) {
         return;
     }
     for (prefix, suffix) in [("192.0.2.", "/24"), ("2001:db8::", "/64 nodad")] {
@@ -69,7 +69,7 @@ fn tunnel_accepts_frames_from_current_members_only() {
 
 #[test]
 fn tunnel_of_another_program_on_the_same_port_keeps_working() {
-    if !is_possible("tunnel_of_another_program_on_the_same_port_keeps_working") {
+    if !is_possible("tunnel_of_another_program_on_the_same_port_keeps_working", &["ping"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -86,7 +86,7 @@ fn tunnel_of_another_program_on_the_same_port_keeps_working() {
 
 #[test]
 fn guest_cannot_send_frames_with_the_address_of_its_node() {
-    if !is_possible("guest_cannot_send_frames_with_the_address_of_its_node") {
+    if !is_possible("guest_cannot_send_frames_with_the_address_of_its_node", &["ping"]) {
         return;
     }
     let node = Node::new("192.0.2.1");

@@ -1,12 +1,12 @@
 //! A WireGuard mesh of two nodes. On a kernel without WireGuard, `wireguard-go` provides the interfaces.
 
-use std::io::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Stdio};
 
 use holm_net::Scope;
 use holm_net::mesh::{Config, Mesh, Peer, PrivateKey};
+use holm_testing::skips_without;
 
 use crate::namespace::{Namespace, is_possible, until};
 use crate::node::Node;
@@ -22,8 +22,8 @@ pub struct MeshedNodes {
 
 impl MeshedNodes {
     /// None if `test` cannot run here.
-    pub fn new(test: &str) -> Option<Self> {
-        if !is_possible(test) {
+    pub fn new(test: &str, programs: &[&str]) -> Option<Self> {
+        if !is_possible(test, programs) {
             return None;
         }
         let (nodes, switch) = Node::connected(["192.0.2.1", "192.0.2.2"]);
@@ -46,8 +46,7 @@ impl MeshedNodes {
 pub fn prepare<const N: usize>(test: &str, nodes: &[Node; N]) -> Option<([Scope; N], Vec<Userspace>)> {
     let probe = Namespace::new();
     let has_module = probe.succeeds("ip link add probe type wireguard");
-    if !probe.succeeds("command -v wg") || !(has_module || probe.succeeds("command -v wireguard-go")) {
-        drop(writeln!(std::io::stderr(), "SKIPPED: {test}: needs wg, and WireGuard or wireguard-go"));
+    if skips_without(test, if has_module { &["wg"] } else { &["wg", "wireguard-go"] }) {
         return None;
     }
     // All namespaces share the sockets of `wireguard-go`, so the interfaces need different names.

@@ -1,9 +1,8 @@
 //! Requests to a daemon of a test.
 
-use std::time::{Duration, Instant};
-
 use bytes::Bytes;
 use holm_harness::http;
+use holm_testing::Wait;
 use hyper::body::Incoming;
 use hyper::{Method, Response};
 use serde_json::Value;
@@ -46,7 +45,7 @@ impl Daemon {
         headers: &[(&str, &str)],
         body: Bytes,
     ) -> HttpResponse {
-        let (begun, key) = (Instant::now(), uuid::Uuid::new_v4().to_string());
+        let (mut wait, key) = (Wait::up_to(PATIENCE), uuid::Uuid::new_v4().to_string());
         let mut headers = headers.to_vec();
         if headers.iter().all(|(name, _)| *name != "idempotency-key") {
             headers.push(("idempotency-key", &key));
@@ -55,10 +54,9 @@ impl Daemon {
             let answer = self.try_send(method.clone(), path, &headers, body.clone()).await;
             let answer = answer.expect("the daemon answers");
             let is_open = answer.json["code"] == "unavailable" || answer.json["code"] == "outcome_unknown";
-            if !is_open || begun.elapsed() > PATIENCE {
+            if !is_open || !wait.pause_async().await {
                 return answer;
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 

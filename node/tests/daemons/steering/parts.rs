@@ -1,6 +1,6 @@
 //! Dedicated CPUs and PCI devices: offered by `holmd.toml`, assigned when a VM is placed, shown with VM and node.
 
-use std::io::Write;
+use holm_testing::skip;
 
 use super::*;
 
@@ -14,7 +14,7 @@ fn device() -> Option<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn dedicated_cpu_and_pci_device_belong_to_one_vm() {
     let Some(address) = device() else {
-        let _ = writeln!(std::io::stderr(), "SKIPPED: parts: this machine has no PCI device");
+        skip("parts", "this machine has no PCI device");
         return;
     };
     let mut daemon = one_node(8).await;

@@ -1,5 +1,7 @@
 //! The daemon is killed before each durable step of a change. The change then completes, and no file or space is left over.
 
+use holm_testing::Sweep;
+
 use super::*;
 use crate::killed_at_steps::{finish, write as send};
 
@@ -20,7 +22,7 @@ async fn attachment_and_deletion_survive_a_kill_at_any_step() {
     let mut daemon = with_vm(Daemon::first_with_steps().await).await;
     daemon.count_removals();
     let mut kills = [0, 0];
-    for step in 1.. {
+    let attempt = async |step: u32| {
         let file = create(&daemon, "data", 10).await;
         daemon.kill_before_step(step);
         let attach = async |daemon: &Daemon| {
@@ -49,9 +51,8 @@ async fn attachment_and_deletion_survive_a_kill_at_any_step() {
         let was_killed_deleting = finish(&mut daemon, delete).await;
         assert_eq!((files(&daemon), allocated_gib(&daemon).await), (0, 0), "step {step}");
         kills = [kills[0] + u32::from(was_killed_attaching), kills[1] + u32::from(was_killed_deleting)];
-        if !was_killed_attaching && !was_killed_deleting {
-            break;
-        }
-    }
+        was_killed_attaching || was_killed_deleting
+    };
+    Sweep::of_at_least(3).every(1).run(attempt).await;
     assert!(kills.iter().all(|kills| *kills >= 3), "{kills:?}");
 }

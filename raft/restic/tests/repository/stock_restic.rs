@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::process::{Command, Stdio};
 
 use holm_restic::{Error, Folder, Reader};
+use holm_testing::skip;
 
 use crate::interruptions::history;
 use crate::site::{DISK, PASSPHRASE, Site, disk};
@@ -29,7 +30,7 @@ fn has_restic(test: &str) -> bool {
     let help = Command::new("restic").args(["restore", "--help"]).output();
     let is_usable = help.is_ok_and(|help| String::from_utf8_lossy(&help.stdout).contains("--sparse"));
     if !is_usable {
-        drop(writeln!(std::io::stderr(), "SKIPPED: {test}: there is no restic 0.15 or later"));
+        skip(test, "restic is not installed in version 0.15 or later");
     }
     is_usable
 }

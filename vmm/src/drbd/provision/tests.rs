@@ -1,6 +1,5 @@
 //! These tests need `drbdmeta`, but not the kernel module.
 
-use std::io::Write;
 use std::os::unix::fs::FileExt;
 
 use holm_model::{ClusterId, Epoch, Revision, VmId};
@@ -20,10 +19,9 @@ struct Node {
 
 impl Node {
     fn new() -> Option<Self> {
-        if let Err(reason) = Program::Drbdmeta.find() {
-            // Written past libtest's capture, which hides the output of passing tests.
+        if Program::Drbdmeta.find().is_err() {
             let name = std::thread::current().name().unwrap_or_default().to_owned();
-            writeln!(std::io::stderr(), "SKIPPED: {name}: {reason}").expect("written");
+            holm_testing::skip(name, "drbdmeta is not installed");
             return None;
         }
         let dir = tempfile::tempdir().expect("temporary directory");

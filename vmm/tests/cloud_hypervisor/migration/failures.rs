@@ -1,10 +1,11 @@
 //! Whatever fails during a migration, the guest continues on the source or runs nowhere.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use holm_model::vm::StopMode;
 use holm_model::{Epoch, Revision};
+use holm_testing::Wait;
 use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, SendOptions, StartSpec};
 use holm_vmm::lease::{Lease, LeaseFile, LeaseId};
 use holm_vmm::{Hypervisor, host};
@@ -20,19 +21,17 @@ fn has_ended(state: &InstanceState) -> bool {
 }
 
 async fn until_logged(rig: &Rig, pair: &Pair, text: &str) {
-    let (log, deadline) = (rig.vm_dir(pair.vm).join("vmm.log"), Instant::now() + PATIENCE);
+    let (log, mut wait) = (rig.vm_dir(pair.vm).join("vmm.log"), Wait::up_to(PATIENCE));
     while !std::fs::read_to_string(&log).is_ok_and(|log| log.contains(text)) {
-        assert!(Instant::now() < deadline, "the VMM did not log {text:?}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        assert!(wait.pause_async().await, "the VMM did not log {text:?}");
     }
 }
 
 /// Releases the destination's epoch. Like the agent, this tries again while an ending shim still holds the lock.
 async fn release_receiver(pair: &Pair) {
-    let deadline = Instant::now() + PATIENCE;
+    let mut wait = Wait::up_to(PATIENCE);
     while let Err(error) = pair.destination.driver.release(pair.vm, pair.to()).await {
-        assert!(matches!(error, Error::Refused(_)) && Instant::now() < deadline, "not released: {error}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        assert!(matches!(error, Error::Refused(_)) && wait.pause_async().await, "not released: {error}");
     }
 }
 

@@ -3,10 +3,11 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use holm_model::vm::{GuestProfile, StopMode};
 use holm_model::{Epoch, Revision, VmId};
+use holm_testing::{Wait, skip};
 use holm_vmm::Hypervisor;
 use holm_vmm::cloud_hypervisor::VmmUser;
 use holm_vmm::hypervisor::{Error, InstanceState, Outgoing, SendOptions, StartSpec};
@@ -15,7 +16,7 @@ use serde_json::Value;
 use tokio::io::AsyncWriteExt;
 use tokio::task::JoinHandle;
 
-use crate::rig::{PATIENCE, Rig, skipped};
+use crate::rig::{PATIENCE, Rig};
 
 pub type Receiving = JoinHandle<Result<(), Error>>;
 
@@ -32,7 +33,7 @@ pub struct Pair {
 pub fn stand_in(test: &str) -> Option<Rig> {
     let program = Path::new(env!("CARGO_BIN_EXE_holm-vmm-shim")).with_file_name("stand-in-vmm");
     if !program.exists() {
-        skipped(test, "stand-in-vmm is not built. Run the tests with --workspace");
+        skip(test, "stand-in-vmm is not installed beside the tests. Run the tests with --workspace");
         return None;
     }
     Some(Rig::with_settings(|root, settings| {
@@ -69,7 +70,7 @@ impl Pair {
     pub async fn real(test: &str, variant: Variant) -> Option<Self> {
         let (source, destination) = (Rig::real(test).await?, Rig::real(test).await?);
         if !holm_vmm::host::kvm().is_ok_and(|kvm| kvm.nested_state) {
-            skipped(test, "this KVM cannot save the state of a guest");
+            skip(test, "this KVM cannot save the state of a guest");
             return None;
         }
         Some(Self::start(source, destination, variant, None).await)
@@ -174,12 +175,11 @@ impl Pair {
 
     /// Waits for new writes on `rig`, and checks that no write so far was lost or made twice.
     pub async fn until_writes_on(&self, rig: &Rig) {
-        let (seen, deadline) = (self.events().len(), Instant::now() + PATIENCE);
+        let (seen, mut wait) = (self.events().len(), Wait::up_to(PATIENCE));
         let disk = rig.driver.storage().root_path(self.vm);
         let is_write = |event: &&Value| event["event"] == "write" && event["disk"].as_str() == disk.to_str();
         while self.events()[seen..].iter().filter(is_write).count() < 3 {
-            assert!(Instant::now() < deadline, "the guest does not write: {:?}", self.events().last());
-            tokio::time::sleep(Duration::from_millis(5)).await;
+            assert!(wait.pause_async().await, "the guest does not write: {:?}", self.events().last());
         }
         let mut written = 0;
         for event in self.events() {

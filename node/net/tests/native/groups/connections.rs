@@ -109,7 +109,7 @@ fn all_inbound(site: &Site) -> Vec<Connection> {
 
 #[test]
 fn removing_a_rule_ends_only_its_connections() {
-    if !is_possible("removing_a_rule_ends_only_its_connections") {
+    if !is_possible("removing_a_rule_ends_only_its_connections", &[]) {
         return;
     }
     for filters_bridges in [0, 1] {
@@ -142,7 +142,7 @@ fn removing_a_rule_ends_only_its_connections() {
 
 #[test]
 fn leaving_a_group_ends_the_connections_of_that_member() {
-    if !is_possible("leaving_a_group_ends_the_connections_of_that_member") {
+    if !is_possible("leaving_a_group_ends_the_connections_of_that_member", &[]) {
         return;
     }
     let mut site = Site::new(records(), 0);
@@ -155,7 +155,7 @@ fn leaving_a_group_ends_the_connections_of_that_member() {
 
 #[test]
 fn first_group_keeps_the_connections_that_it_allows() {
-    if !is_possible("first_group_keeps_the_connections_that_it_allows") {
+    if !is_possible("first_group_keeps_the_connections_that_it_allows", &[]) {
         return;
     }
     let mut site = Site::new(Records::new(), 0);
@@ -171,7 +171,7 @@ fn first_group_keeps_the_connections_that_it_allows() {
 
 #[test]
 fn connections_survive_a_migration_that_opens_no_port() {
-    if !is_possible("connections_survive_a_migration_that_opens_no_port") {
+    if !is_possible("connections_survive_a_migration_that_opens_no_port", &[]) {
         return;
     }
     for filters_bridges in [0, 1] {
@@ -198,7 +198,7 @@ fn connections_survive_a_migration_that_opens_no_port() {
 
 #[test]
 fn removing_a_rule_ends_connections_that_were_idle_since_a_migration() {
-    if !is_possible("removing_a_rule_ends_connections_that_were_idle_since_a_migration") {
+    if !is_possible("removing_a_rule_ends_connections_that_were_idle_since_a_migration", &[]) {
         return;
     }
     let mut site = Site::new(records(), 0);
@@ -216,7 +216,7 @@ fn removing_a_rule_ends_connections_that_were_idle_since_a_migration() {
 
 #[test]
 fn only_established_connections_are_remembered_for_days() {
-    if !is_possible("only_established_connections_are_remembered_for_days") {
+    if !is_possible("only_established_connections_are_remembered_for_days", &["nft"]) {
         return;
     }
     let site = Site::new(records(), 0);

@@ -42,7 +42,7 @@ fn datagrams() -> Records {
 
 #[test]
 fn guest_with_an_empty_group_gets_an_address_and_names() {
-    if !is_possible("guest_with_an_empty_group_gets_an_address_and_names") {
+    if !is_possible("guest_with_an_empty_group_gets_an_address_and_names", &["ping", "udhcpc"]) {
         return;
     }
     let node = Node::new("192.0.2.1");
@@ -74,7 +74,7 @@ fn guest_with_an_empty_group_gets_an_address_and_names() {
 
 #[test]
 fn fragments_and_icmp_errors_follow_their_flow() {
-    if !is_possible("fragments_and_icmp_errors_follow_their_flow") {
+    if !is_possible("fragments_and_icmp_errors_follow_their_flow", &[]) {
         return;
     }
     for filters_bridges in [0, 1] {
@@ -110,7 +110,7 @@ fn fragments_and_icmp_errors_follow_their_flow() {
 
 #[test]
 fn neighbour_discovery_cannot_carry_data_through_a_router() {
-    if !is_possible("neighbour_discovery_cannot_carry_data_through_a_router") {
+    if !is_possible("neighbour_discovery_cannot_carry_data_through_a_router", &["nft"]) {
         return;
     }
     let site = Site::new(datagrams(), 0);
@@ -140,7 +140,7 @@ fn neighbour_discovery_cannot_carry_data_through_a_router() {
 
 #[test]
 fn networks_with_the_same_addresses_share_no_flows() {
-    if !is_possible("networks_with_the_same_addresses_share_no_flows") {
+    if !is_possible("networks_with_the_same_addresses_share_no_flows", &[]) {
         return;
     }
     let node = Node::new("198.51.100.1");

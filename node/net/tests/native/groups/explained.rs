@@ -133,7 +133,7 @@ fn seeds() -> Range<u64> {
 
 #[test]
 fn explain_agrees_with_real_packets() {
-    if !is_possible("explain_agrees_with_real_packets") {
+    if !is_possible("explain_agrees_with_real_packets", &[]) {
         return;
     }
     let (mut allowed, mut all) = (0, 0);

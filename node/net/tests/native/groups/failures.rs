@@ -68,7 +68,7 @@ fn killed_daemon_leaves_the_old_or_the_new_rules() {
     if let Some(run_dir) = std::env::var_os(AS_DAEMON) {
         act_as_daemon(run_dir.into());
     }
-    if !is_possible("killed_daemon_leaves_the_old_or_the_new_rules") {
+    if !is_possible("killed_daemon_leaves_the_old_or_the_new_rules", &[]) {
         return;
     }
     let mut site = Site::new(shop(), 0);
@@ -104,7 +104,7 @@ fn killed_daemon_leaves_the_old_or_the_new_rules() {
 
 #[test]
 fn rules_that_another_program_removes_are_restored() {
-    if !is_possible("rules_that_another_program_removes_are_restored") {
+    if !is_possible("rules_that_another_program_removes_are_restored", &["nft"]) {
         return;
     }
     let mut site = Site::new(shop(), 0);
@@ -127,7 +127,7 @@ fn rules_that_another_program_removes_are_restored() {
 
 #[test]
 fn flushed_rules_are_noticed_without_a_pass() {
-    if !is_possible("flushed_rules_are_noticed_without_a_pass") {
+    if !is_possible("flushed_rules_are_noticed_without_a_pass", &["nft"]) {
         return;
     }
     let mut site = Site::new(shop(), 0);
@@ -162,7 +162,7 @@ fn occupy_table(site: &Site, node: usize, family: &str) -> Child {
 
 #[test]
 fn node_without_a_guard_neither_forwards_nor_is_trusted() {
-    if !is_possible("node_without_a_guard_neither_forwards_nor_is_trusted") {
+    if !is_possible("node_without_a_guard_neither_forwards_nor_is_trusted", &["nft"]) {
         return;
     }
     let mut site = Site::new(Records::new(), 0);
@@ -183,7 +183,7 @@ fn node_without_a_guard_neither_forwards_nor_is_trusted() {
 
 #[test]
 fn refused_rules_block_only_the_interfaces_with_groups() {
-    if !is_possible("refused_rules_block_only_the_interfaces_with_groups") {
+    if !is_possible("refused_rules_block_only_the_interfaces_with_groups", &["nft"]) {
         return;
     }
     let mut site = Site::new(Records::new(), 0);
@@ -213,7 +213,7 @@ fn refused_rules_block_only_the_interfaces_with_groups() {
 
 #[test]
 fn probe_needs_permission_and_leaves_no_table() {
-    if !is_possible("probe_needs_permission_and_leaves_no_table") {
+    if !is_possible("probe_needs_permission_and_leaves_no_table", &["nft"]) {
         return;
     }
     let host = Namespace::new();

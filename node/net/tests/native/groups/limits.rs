@@ -23,7 +23,7 @@ fn open_flows(site: &Site, from: &str, count: u16) {
 
 #[test]
 fn one_guest_can_add_flows_only_at_a_limited_rate() {
-    if !is_possible("one_guest_can_add_flows_only_at_a_limited_rate") {
+    if !is_possible("one_guest_can_add_flows_only_at_a_limited_rate", &["nft", "ping"]) {
         return;
     }
     let site = Site::new(shop(), 0);
@@ -42,7 +42,7 @@ fn one_guest_can_add_flows_only_at_a_limited_rate() {
 
 #[test]
 fn full_set_of_flows_is_reported() {
-    if !is_possible("full_set_of_flows_is_reported") {
+    if !is_possible("full_set_of_flows_is_reported", &["nft", "ping"]) {
         return;
     }
     let mut site = Site::new(Records::new(), 0);

@@ -96,7 +96,7 @@ pub fn calls(rows: &[Row]) -> Vec<(Call, Result)> {
 
 #[test]
 fn rules_decide_which_connections_pass() {
-    if !is_possible("rules_decide_which_connections_pass") {
+    if !is_possible("rules_decide_which_connections_pass", &[]) {
         return;
     }
     for filters_bridges in [0, 1] {
@@ -108,7 +108,7 @@ fn rules_decide_which_connections_pass() {
 
 #[test]
 fn rules_follow_a_migration_and_a_failover() {
-    if !is_possible("rules_follow_a_migration_and_a_failover") {
+    if !is_possible("rules_follow_a_migration_and_a_failover", &["ping"]) {
         return;
     }
     let mut site = Site::new(shop(), 0);
@@ -127,7 +127,7 @@ fn rules_follow_a_migration_and_a_failover() {
 
 #[test]
 fn host_needs_a_rule_like_any_other_caller() {
-    if !is_possible("host_needs_a_rule_like_any_other_caller") {
+    if !is_possible("host_needs_a_rule_like_any_other_caller", &[]) {
         return;
     }
     let mut site = Site::new(shop(), 0);
@@ -141,7 +141,7 @@ fn host_needs_a_rule_like_any_other_caller() {
 
 #[test]
 fn node_without_groups_has_no_tables_for_them() {
-    if !is_possible("node_without_groups_has_no_tables_for_them") {
+    if !is_possible("node_without_groups_has_no_tables_for_them", &["nft"]) {
         return;
     }
     let mut site = Site::new(shop(), 0);
