@@ -44,6 +44,7 @@ impl Client {
             .middleware(authorize)
             .timeout_global(Some(timeout))
             .timeout_connect(Some(connect))
+            .proxy(None)
             .http_status_as_error(false)
             // The daemons are on this machine, and their authority is known to nobody else.
             .tls_config(TlsConfig::builder().disable_verification(true).build())
