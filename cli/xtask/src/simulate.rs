@@ -3,6 +3,8 @@
 
 use std::process::Command;
 
+use anyhow::Context;
+
 use crate::process;
 use crate::rounds::{self, Arguments};
 use crate::workspace;
@@ -17,7 +19,8 @@ const RAFTS: u64 = 40;
 /// # Errors
 /// At the first violation.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let [cluster, raft] = workspace::programs(["holm-sim", "holm-raft-sim"])?;
+    let [cluster] = workspace::programs(["holm-sim"])?;
+    let raft = workspace::raft_simulation()?;
     rounds::run(arguments, |seed| {
         println!("==> round {seed}");
         let first = |seeds: u64| (seed % 1_000_000_000 * seeds).to_string();
@@ -45,5 +48,6 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             &first(DISKS),
         ]))?;
         simulate(Command::new(&raft).args(["--seeds", &RAFTS.to_string(), "--from", &first(RAFTS)]))
+            .context("repeat the seed before the next build, which turns openraft's assertions off")
     })
 }

@@ -87,6 +87,21 @@ pub fn programs<const N: usize>(names: [&str; N]) -> anyhow::Result<[PathBuf; N]
     built(&arguments, names)
 }
 
+/// Options of Cargo that turn on the checks of Raft's invariants, which are too expensive for the daemons of tests.
+const RAFT_ASSERTIONS: [&str; 2] = [
+    "--config=profile.dev.package.openraft.debug-assertions=true",
+    "--config=profile.dev.package.validit.debug-assertions=true",
+];
+
+/// Builds the simulation of Raft with all of openraft's assertions, and returns its path.
+///
+/// # Errors
+/// When it does not compile.
+pub fn raft_simulation() -> anyhow::Result<PathBuf> {
+    let arguments = [&["build", "--workspace", "--bin", "holm-raft-sim"], &RAFT_ASSERTIONS[..]].concat();
+    built(&arguments, ["holm-raft-sim"]).map(|[path]| path)
+}
+
 fn built<const N: usize>(arguments: &[&str], names: [&str; N]) -> anyhow::Result<[PathBuf; N]> {
     process::show(&mut cargo(arguments))?;
     // Everything is built by now; this only asks for the paths.
