@@ -73,8 +73,8 @@ clean_host() {
     for pid in $(marked_pids "$1"); do kill -KILL "$pid" 2>/dev/null || true; done
     [ -e "$logs/pids-before" ] || return 0
     for pid in $(new_program_pids); do
-        # Tests give their temporary directories these names. A developer's own cluster keeps running.
-        [[ $(command_of "$pid") != *"${TMPDIR:-/tmp}"/@(.tmp|hd|holm|holm-)??????/* ]] || kill -KILL "$pid" 2>/dev/null || true
+        # Only this run uses its TMPDIR, so a developer's own clusters and tests keep running.
+        [[ $(command_of "$pid") != *"${TMPDIR:?}"/* ]] || kill -KILL "$pid" 2>/dev/null || true
     done
     if [ -e "$logs/no-netns-mount-before" ]; then
         # The mount is busy, and stays, while it holds a namespace.

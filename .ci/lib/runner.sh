@@ -29,6 +29,9 @@ begin_run() {
     flock --nonblock 9 || { echo "error: another run is using $logs. Wait until it has finished." >&2 && exit 2; }
     rm -rf "$logs"
     mkdir "$logs"
+    # The path is short, because tests put sockets below it. Some of them run programs as another user.
+    TMPDIR=$(mktemp -d /tmp/ciXXXX) && chmod 1777 "$TMPDIR" || exit
+    export TMPDIR
     trap end_run EXIT
     trap 'exit 129' HUP
     trap 'exit 130' INT
@@ -140,6 +143,7 @@ end_run() {
     # See apt_install.
     flock --wait 600 "$logs/dpkg.lock" true
     clean_host "$run_id"
+    grep -qF " $TMPDIR/" /proc/self/mountinfo || rm -rf "$TMPDIR"
     for name in "${!selected[@]}"; do
         has_succeeded "$name" || status=$((status ? status : 1))
     done

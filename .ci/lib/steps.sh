@@ -26,7 +26,11 @@ step_python() {
 }
 
 # One build gives programs and tests the same features, so later steps compile nothing again.
-step_build() { cargo build --workspace --bins --tests --examples; }
+step_build() {
+    # Cargo does not notice that Node.js was installed after an earlier build.
+    if has npm && [ -x "$programs/holmd" ] && ! "$programs/holmd" web-licenses &>/dev/null; then touch node/web/package.json; fi
+    cargo build --workspace --bins --tests --examples
+}
 
 # A page that does not build is only a warning for Cargo, and HOLM_WEB=required would invalidate a warm build.
 # This command fails if the daemon has no page.
@@ -86,7 +90,11 @@ step_replicated_disks() {
 }
 
 # Usage: ignored_tests PROGRAM [LIBTEST ARGUMENTS]
-ignored_tests() { cargo test --workspace --no-fail-fast --test "$1" -- --ignored "${@:2}"; }
+ignored_tests() {
+    local tests=(cargo test --workspace --no-fail-fast --test "$1" -- --ignored "${@:2}")
+    [[ $("${tests[@]}" --list) == *': test'* ]] || { echo "error: no test matches: ${tests[*]}" && return 1; }
+    "${tests[@]}"
+}
 
 step_slow_cli() { ignored_tests cli; }
 step_slow_daemons() { ignored_tests daemons; }

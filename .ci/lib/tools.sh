@@ -50,6 +50,7 @@ install_promtool() (
     work=$(mktemp -d) || exit
     trap 'rm -rf "$work"' EXIT
     cd "$work" || exit
+    ! can_install_packages || apt-get -qq -o Acquire::Retries=3 update || exit
     timeout --verbose 120 apt-get download '?exact-name(promtool)' '?exact-name(prometheus)' || exit
     for package in *.deb; do dpkg-deb --extract "$package" . || exit; done
     install -D usr/bin/promtool "$tools/promtool"
