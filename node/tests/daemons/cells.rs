@@ -18,7 +18,7 @@ async fn token(top: &Daemon) -> Value {
 }
 
 /// Makes the cluster of `cell` a cell of `top`, and waits until the top has heard of it.
-async fn join(cell: &Daemon, top: &Daemon, name: &str) {
+pub async fn join(cell: &Daemon, top: &Daemon, name: &str) {
     let joined = cell.put("/v1/top", json!({"token": token(top).await, "name": name})).await.expect(200).json;
     assert_eq!((&joined["name"], &joined["cell"]), (&json!("test"), &json!(name)));
     until_cell(top, name, true).await;

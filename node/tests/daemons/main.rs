@@ -7,6 +7,7 @@ mod action_table;
 mod adoption;
 mod allocator;
 mod backup;
+mod cell_clocks;
 mod cell_move_settings;
 mod cell_moves;
 mod cell_news;

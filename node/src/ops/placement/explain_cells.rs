@@ -9,6 +9,7 @@ use holm_wording::Worded;
 use crate::ops::timestamp;
 
 /// The way of a VM of a cell: requested, cell chosen, host chosen as the cell says by `decision`, and its present status.
+/// The times come from the clocks of two clusters, so they must not decide the order.
 pub fn steps(state: &State, vm: &CellVm, decision: Option<&api::Decision>) -> Vec<api::Step> {
     let step = |at: model::Timestamp, what: String| api::Step { at: timestamp(at), what };
     let cell = vm.cell.and_then(|cell| state.cells.cells.get(&cell)).map_or("?", |cell| cell.name.as_str());
@@ -22,8 +23,6 @@ pub fn steps(state: &State, vm: &CellVm, decision: Option<&api::Decision>) -> Ve
     if vm.is_built() || vm.status != VmStatus::Build {
         steps.push(step(vm.updated_at, vm.status.to_string()));
     }
-    // The cell of a VM that has moved was chosen after its first node.
-    steps.sort_by(|one, other| one.at.0.cmp(&other.at.0));
     steps
 }
 
