@@ -182,7 +182,11 @@ fn file_recreates_a_vm_that_is_still_being_deleted() {
     site.good("vm delete db --no-wait");
 
     site.good("apply -f @/site.yaml --no-wait");
-    assert_eq!(site.vm("db")["status"], "DELETING");
+    until_some("the application names its obstacle", || {
+        site.good("site show shop")
+            .contains("the earlier VM `db` is still being deleted on node")
+            .then_some(())
+    });
     fs::rename(&hidden, &storage).unwrap();
     until_some("the new VM runs", || {
         site.list("vm list").into_iter().find(|vm| vm["id"] != earlier["id"] && vm["status"] == "ACTIVE")

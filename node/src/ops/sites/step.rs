@@ -107,7 +107,10 @@ async fn change_vm(
                 .as_ref()
                 .filter(|_| !state.cells.cells.is_empty())
                 .map(|cluster| cluster.name.clone());
-            Box::pin(create::create(app, intent, &CreateVm { cell, ..(**body).clone() })).await?.warnings
+            let created = Box::pin(create::create(app, intent, &CreateVm { cell, ..(**body).clone() })).await;
+            created
+                .map_err(|failure| unfinished_deletion(state, intent, name, &failure).unwrap_or(failure))?
+                .warnings
         }
         VmStep::Delete => vms::delete(app, intent, name, false).await.map(|_| Vec::new())?,
         VmStep::Protect(is_protected) => {
@@ -181,6 +184,18 @@ pub fn is_busy(vm: &Vm) -> bool {
         || vm.task_state.is_some()
         || matches!(vm.status, VmStatus::Build | VmStatus::Deleting | VmStatus::Migrating)
         || vm.pending.as_ref().is_some_and(|pending| pending.obstacle.is_none())
+}
+
+/// Explains a taken name whose VM is being deleted. The usual advice, to choose another name, would be wrong.
+fn unfinished_deletion(state: &State, intent: &Intent, name: &str, failure: &Failure) -> Option<Failure> {
+    let vm = state.find_vm(intent.project.name(), name)?;
+    let node = state.nodes.get(&vm.claim.as_ref()?.node)?;
+    (failure.code == Code::NameTaken && vm.status == VmStatus::Deleting).then(|| {
+        let down = if node.up { "" } else { ", which is down" };
+        let detail = format!("the earlier VM `{name}` is still being deleted on node `{}`{down}", node.name);
+        Failure::new(Code::NameTaken, detail)
+            .hint("repair the node with the help of `holm check`, then apply the file again")
+    })
 }
 
 /// Whether a refusal may only mean that an earlier change is not complete.
