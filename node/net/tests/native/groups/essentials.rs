@@ -74,7 +74,7 @@ fn guest_with_an_empty_group_gets_an_address_and_names() {
 
 #[test]
 fn fragments_and_icmp_errors_follow_their_flow() {
-    if !is_possible("fragments_and_icmp_errors_follow_their_flow", &[]) {
+    if !is_possible("fragments_and_icmp_errors_follow_their_flow", &["nstat"]) {
         return;
     }
     for filters_bridges in [0, 1] {
