@@ -3,8 +3,8 @@
 pub mod receivers;
 
 use holm_api::AlertState::{Firing, Resolved};
-use holm_testing::until_some;
-use nix::sys::signal::{Signal, kill};
+use holm_testing::{send_signal, until_some};
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use self::receivers::{Hook, MailServer};
@@ -37,7 +37,7 @@ fn cluster(nodes: usize) -> Option<Dev> {
 
 fn kill_node(dev: &Dev, name: &str) {
     let node = dev.nodes().iter().position(|node| node["name"] == name).unwrap();
-    kill(dev.pid(node), Signal::SIGKILL).unwrap();
+    send_signal(dev.pid(node), Signal::SIGKILL);
 }
 
 #[test]

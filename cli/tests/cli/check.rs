@@ -7,8 +7,8 @@ use futures::future::join_all;
 use holm_api::check::{CheckReport, Finding, Level};
 use holm_harness::Client;
 use holm_harness::client::Call;
-use holm_testing::Wait;
-use nix::sys::signal::{Signal, kill};
+use holm_testing::{Wait, send_signal};
+use nix::sys::signal::Signal;
 
 use crate::dev::Dev;
 
@@ -73,12 +73,12 @@ async fn route_and_command_agree_while_nodes_fail() {
     ]);
     until_both_report(&dev, ("quorum", Level::Ok, "3 of 3 voters respond")).await;
 
-    kill(dev.pid(2), Signal::SIGKILL).expect("it runs");
+    send_signal(dev.pid(2), Signal::SIGKILL);
     until_both_report(&dev, ("nodes", Level::Wrong, "n3 does not respond at ")).await;
     until_both_report(&dev, ("vms", Level::Note, "on nodes that do not respond: shop/web")).await;
 
     // A suspended node accepts connections and never responds, so this check needs every time limit.
-    kill(dev.pid(1), Signal::SIGSTOP).expect("it runs");
+    send_signal(dev.pid(1), Signal::SIGSTOP);
     let begun = Instant::now();
     let is_lost =
         |finding: &Finding| finding.message.starts_with("1 of 3 voters respond, but a quorum needs 2");
@@ -90,5 +90,5 @@ async fn route_and_command_agree_while_nodes_fail() {
         }
         assert!(begun.elapsed() < PATIENCE, "callers share no report of the lost quorum: {reports:#?}");
     }
-    kill(dev.pid(1), Signal::SIGKILL).expect("it runs");
+    send_signal(dev.pid(1), Signal::SIGKILL);
 }

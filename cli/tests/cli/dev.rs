@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use holm_testing::{DaemonSlot, Wait, skip};
+use holm_testing::{DaemonSlot, Wait, send_signal, skip};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -148,7 +148,7 @@ fn a_local_cluster_comes_up_works_loses_a_daemon_comes_back_and_goes_without_a_t
     dev.check();
 
     let first = [dev.pid(0), dev.pid(1), dev.pid(2)];
-    kill(first[1], Signal::SIGKILL).expect("it runs");
+    send_signal(first[1], Signal::SIGKILL);
     dev.good(&["vm", "create", "web2", "--flavor", "tiny", "--image", "guest", "--no-wait"]);
     assert_eq!(dev.holm(&["check"]).status.code(), Some(1));
     dev.good(&up);

@@ -5,8 +5,8 @@ use std::io::Read;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use holm_testing::until_some;
-use nix::sys::signal::{Signal, kill};
+use holm_testing::{send_signal, until_some};
+use nix::sys::signal::Signal;
 
 use crate::cluster::Cluster;
 use crate::s3::minio::{self, Minio};
@@ -105,7 +105,7 @@ fn bundle_has_no_planted_secret_also_without_a_quorum() {
     assert_clean(&text);
     assert!(text.contains("nodes/n3/holmd.log") && !messages.contains("lacks"), "{messages}");
 
-    [1, 2].into_iter().for_each(|node| kill(site.dev.pid(node), Signal::SIGKILL).unwrap());
+    [1, 2].into_iter().for_each(|node| send_signal(site.dev.pid(node), Signal::SIGKILL));
     let (text, messages) = bundle(&site, "");
     assert_clean(&text);
     assert!(

@@ -7,9 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{SinkExt, StreamExt};
 use holm_harness::http::{self, Endpoint, HttpResponse};
+use holm_testing::send_signal;
 use http_body_util::BodyExt;
 use hyper::Method;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 use sha2::{Digest, Sha256};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpStream;
@@ -160,9 +161,9 @@ async fn proxy_ends_the_streams_of_a_silent_node_and_switches_to_another() {
     let first = dev.nodes()[0]["api"].as_str().expect("an address").to_owned();
     let page = Page::open(holm(&["ui", "--endpoint", &first])).await;
     let events = page.events().await;
-    kill(dev.pid(0), Signal::SIGSTOP).expect("the daemon runs");
+    send_signal(dev.pid(0), Signal::SIGSTOP);
     let (ended, health) = tokio::join!(timeout(PATIENCE, events.collect()), page.get("/health"));
-    kill(dev.pid(0), Signal::SIGCONT).expect("the daemon runs");
+    send_signal(dev.pid(0), Signal::SIGCONT);
     assert!(ended.expect("the stream ends").is_err());
     assert!(health.json["node"] == "n2" || health.json["node"] == "n3", "{}", health.json);
 }

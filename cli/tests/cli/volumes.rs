@@ -1,7 +1,7 @@
 //! The commands about local volumes, against a real daemon.
 
-use holm_testing::until_some;
-use nix::sys::signal::{Signal, kill};
+use holm_testing::{send_signal, until_some};
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use crate::dev::Dev;
@@ -55,7 +55,7 @@ fn deleting_a_vm_does_not_call_its_lost_volume_kept() {
     dev.good(&["image", "import", guest.to_str().unwrap()]);
     good("volume create data --size 1G");
     good("vm create db --image guest --memory 64 --volume data --node n3");
-    kill(dev.pid(2), Signal::SIGKILL).unwrap();
+    send_signal(dev.pid(2), Signal::SIGKILL);
     until_some("n3 to be down", || {
         let shown = dev.holm_with(&["node", "show", "n3", "-o", "json"], &[]).stdout;
         serde_json::from_slice::<Value>(&shown).ok().filter(|node| node["up"] == false)

@@ -5,7 +5,8 @@ use std::os::unix::fs::FileExt;
 use std::process::Stdio;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
+use holm_testing::send_signal;
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use crate::dev::Dev;
@@ -55,7 +56,7 @@ fn evacuated_vm_gets_the_volume_of_its_backup_as_a_new_one() {
     file.write_all_at(b"orders", 0).unwrap();
     let share = tempfile::tempdir().unwrap();
     let folder = run(&dev, &format!("vm backup web --to {} -o name", share.path().display()));
-    kill(dev.pid(2), Signal::SIGKILL).unwrap();
+    send_signal(dev.pid(2), Signal::SIGKILL);
     until("the node is down", || show(&dev, "vm", "web")["node_up"] == false);
     run(&dev, "vm detach web data --no-wait");
     run(&dev, "vm evacuate web --confirm-node-off");
@@ -75,12 +76,12 @@ fn evacuated_vm_gets_the_volume_of_its_backup_as_a_new_one() {
 #[test]
 fn resize_succeeds_if_the_vm_is_deleted_meanwhile() {
     let Some(dev) = cluster() else { return };
-    kill(dev.pid(2), Signal::SIGSTOP).unwrap();
+    send_signal(dev.pid(2), Signal::SIGSTOP);
     let mut resize = dev.command(&["volume", "resize", "data", "--size", "2G"], &[]);
     let resize = resize.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     until("the resize is accepted", || show(&dev, "volume", "data")["size_gib"] == 2);
     run(&dev, "vm delete web --no-wait");
-    kill(dev.pid(2), Signal::SIGCONT).unwrap();
+    send_signal(dev.pid(2), Signal::SIGCONT);
     let output = resize.wait_with_output().unwrap();
     assert!(output.status.success(), "{}", stderr(&output));
     assert!(stdout(&output).starts_with("volume data has 2"), "{}", stdout(&output));

@@ -1,11 +1,13 @@
 //! How the tests of all crates wait, skip, take samples and share the machine.
 
+mod signal;
 mod skip;
 mod slot;
 mod sockets;
 mod sweep;
 mod wait;
 
+pub use signal::send_signal;
 pub use skip::{find_program, missing_program, skip, skips_without};
 pub use slot::DaemonSlot;
 pub use sockets::short_temp_dir;

@@ -135,7 +135,7 @@ async fn a_daemon_that_slept_through_its_lease_starts_nothing_it_lost() -> Resul
     let leader = cluster.leader().await?;
     let lost = (leader + 1) % cluster.daemons.len();
     let [pinned, failover] = place(&cluster, lost).await?;
-    let asleep = Stopped::new(cluster.daemons[lost].pid().expect("it runs"))?;
+    let asleep = cluster.daemons[lost].pid().and_then(Process::find).expect("it runs").stop()?;
     wait_for("the VM to run elsewhere", LIMIT, || async {
         let vm: Vm = cluster.daemons[leader].client().get("/v1/vms/moves").await?;
         assert!(vm.status != VmStatus::Build || !failover.is_alive(), "placed anew while its VMM lived");
@@ -164,10 +164,10 @@ async fn the_daemon_ends_what_a_shim_that_hangs_does_not_and_starts_it_again() -
     let at = cluster.leader().await?;
     let [pinned, failover] = place(&cluster, at).await?;
     let shim = process::parent(failover.pid).expect("a VMM has a shim");
-    let hangs = Stopped::new(shim.pid)?;
+    let hangs = shim.stop()?;
     let others = (0..cluster.daemons.len()).filter(|other| *other != at);
     let asleep: Vec<_> = others
-        .map(|other| Stopped::new(cluster.daemons[other].pid().expect("it runs")))
+        .map(|other| cluster.daemons[other].pid().and_then(Process::find).expect("it runs").stop())
         .collect::<Result<_>>()?;
     // No node grants a lease now; the daemon checks every few seconds, and gives a shim some time.
     wait_for("the daemon to end the VM", LONGEST + Duration::from_secs(15), || async {
@@ -185,23 +185,6 @@ async fn the_daemon_ends_what_a_shim_that_hangs_does_not_and_starts_it_again() -
     assert_eq!(vm.run, 1, "its lease ended, which is nobody's failure: {vm:#?}");
     assert!(pinned.is_alive());
     end(cluster).await
-}
-
-/// A process under SIGSTOP, which continues when this is dropped.
-struct Stopped(nix::unistd::Pid);
-
-impl Stopped {
-    fn new(pid: i32) -> Result<Self> {
-        let pid = nix::unistd::Pid::from_raw(pid);
-        nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGSTOP)?;
-        Ok(Self(pid))
-    }
-}
-
-impl Drop for Stopped {
-    fn drop(&mut self) {
-        let _ = nix::sys::signal::kill(self.0, nix::sys::signal::Signal::SIGCONT);
-    }
 }
 
 /// Deletes the VMs, stops the cluster, and checks that nothing is left.

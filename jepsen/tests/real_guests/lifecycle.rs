@@ -156,7 +156,7 @@ async fn a_vmm_that_does_not_answer_is_not_restarted_for_that() -> Result<()> {
     client.create_vm("a", "guest").await?;
     client.wait_status("a", VmStatus::Active, LIMIT).await?;
     let before = cluster.vmms();
-    let stopped = Stopped::new(before[0].pid)?;
+    let stopped = before[0].stop()?;
     let daemon = &cluster.daemons[0];
     let observed = |wanted: ObservedState| async move {
         wait_for(&format!("the node to say {wanted:?}"), LIMIT, || async {
@@ -225,21 +225,4 @@ async fn takes_no_vms(cluster: Cluster, mut client: Client, words: &[&str]) -> R
     let vm = wait_ended(&cluster, "a", VmStatus::Error).await?;
     assert!(vm.refusals.iter().any(|refusal| refusal.message.contains(words[0])), "{:?}", vm.refusals);
     end(cluster, client).await
-}
-
-/// A process under SIGSTOP, which continues when this is dropped.
-struct Stopped(nix::unistd::Pid);
-
-impl Stopped {
-    fn new(pid: i32) -> Result<Self> {
-        let pid = nix::unistd::Pid::from_raw(pid);
-        nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGSTOP)?;
-        Ok(Self(pid))
-    }
-}
-
-impl Drop for Stopped {
-    fn drop(&mut self) {
-        let _ = nix::sys::signal::kill(self.0, nix::sys::signal::Signal::SIGCONT);
-    }
 }

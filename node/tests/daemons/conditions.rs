@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use holm_harness::binary;
-use holm_testing::skip;
+use holm_testing::{send_signal, skip};
 use holm_vmm::{host, test_guest};
 use hyper::Method;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -190,7 +190,7 @@ async fn condition_of_a_host_shows_since_when_and_ends_with_its_cause() {
     ip("link set cable down");
     replace(&program);
     let watchdog = Watchdog::start(&daemon);
-    kill(guest.vmm, Signal::SIGSTOP).expect("it lives");
+    send_signal(guest.vmm, Signal::SIGSTOP);
     let told = until_told(&daemon, &CAUSED).await;
     for (name, words) in [
         ("NicDown", "uplink with the address 10.178.0.1 has no carrier"),
@@ -210,7 +210,7 @@ async fn condition_of_a_host_shows_since_when_and_ends_with_its_cause() {
         assert_eq!(later[name]["since"], told[name]["since"], "{name} began when it began");
     }
 
-    kill(guest.vmm, Signal::SIGCONT).expect("it lives");
+    send_signal(guest.vmm, Signal::SIGCONT);
     drop((over, watchdog));
     ip("link set cable up");
     let mended = CAUSED.iter().copied().filter(|name| *name != "BinaryReplaced").collect::<Vec<_>>();

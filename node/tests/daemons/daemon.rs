@@ -296,15 +296,7 @@ impl Daemon {
     /// Sends a signal to the running daemon. After `SIGSTOP` its connections stay open and silent, as those of a cut link do.
     pub fn signal(&self, signal: nix::sys::signal::Signal) {
         let pid = nix::unistd::Pid::from_raw(self.process.pid().expect("the daemon runs"));
-        nix::sys::signal::kill(pid, signal).expect("our child can get signals");
-        // The other threads keep running until the one that takes the signal is scheduled.
-        let (process, mut wait) =
-            (holm_harness::Process::find(pid.as_raw()), Wait::up_to(Duration::from_secs(60)));
-        while signal == nix::sys::signal::Signal::SIGSTOP
-            && process.as_ref().is_some_and(|it| !it.is_stopped())
-        {
-            assert!(wait.pause(), "the daemon does not stop");
-        }
+        holm_testing::send_signal(pid, signal);
     }
 
     /// Stops the daemon as a service manager does.

@@ -1,6 +1,7 @@
 """A development cluster with simulated guests, and its OpenStack users."""
 
 import contextlib
+import glob
 import itertools
 import json
 import os
@@ -23,6 +24,19 @@ def until(what, condition, seconds=120):
         assert time.monotonic() < deadline, f"timed out waiting until {what}"
         time.sleep(0.2)
     return result
+
+
+def thread_states(pid):
+    states = set()
+    for path in glob.glob(f"/proc/{pid}/task/*/stat"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(path) as stat:
+            states.add(stat.read().rpartition(") ")[2][0])
+    return states
+
+
+def signal_and_wait(pid, number, final_states):
+    os.kill(pid, number)
+    until(f"{number.name} takes effect", lambda: thread_states(pid) <= set(final_states))
 
 
 def run(command, env, fails=False, **options):
@@ -78,7 +92,7 @@ class Site:
     @contextlib.contextmanager
     def killed(self, *nodes):
         for node in nodes:
-            os.kill(node["process"]["pid"], signal.SIGKILL)
+            signal_and_wait(node["process"]["pid"], signal.SIGKILL, "ZX")
         try:
             yield
         finally:
@@ -86,7 +100,7 @@ class Site:
 
     @contextlib.contextmanager
     def frozen(self, node):
-        os.kill(node["process"]["pid"], signal.SIGSTOP)
+        signal_and_wait(node["process"]["pid"], signal.SIGSTOP, "TZX")
         try:
             yield
         finally:

@@ -437,8 +437,7 @@ fn live_processes(record: &serde_json::Value) -> Vec<(&'static str, u32)> {
 
 /// Sends a signal to one process.
 pub fn signal(pid: u32, signal: i32) {
-    // SAFETY: a plain system call.
-    assert_eq!(unsafe { libc::kill(pid as i32, signal) }, 0, "signal {signal} to {pid}");
+    holm_testing::send_signal(nix::unistd::Pid::from_raw(pid as i32), signal.try_into().expect("a signal"));
 }
 
 /// Reads from a console until it has said `text`.

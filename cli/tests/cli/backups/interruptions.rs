@@ -2,8 +2,8 @@
 
 use std::process::Stdio;
 
-use holm_testing::{is_full_run, until_some};
-use nix::sys::signal::{Signal, kill};
+use holm_testing::{is_full_run, send_signal, until_some};
+use nix::sys::signal::Signal;
 
 use super::{Site, used};
 use crate::s3::minio::Minio;
@@ -31,7 +31,7 @@ impl Setup {
         until_some(words, || (plan.lock().is_empty() || command.try_wait().unwrap().is_some()).then_some(()));
         assert_eq!(*plan.lock(), [], "{line}: {:?}", command.wait_with_output());
         if kills {
-            kill(site.dev.pid(0), Signal::SIGKILL).unwrap();
+            send_signal(site.dev.pid(0), Signal::SIGKILL);
             site.good("dev up");
         }
         let output = command.wait_with_output().unwrap();

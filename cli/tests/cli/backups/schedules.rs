@@ -5,8 +5,8 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use holm_harness::disk::{Disk, FileSystem};
-use holm_testing::{skip, skips_without, until_some};
-use nix::sys::signal::{Signal, kill};
+use holm_testing::{send_signal, skip, skips_without, until_some};
+use nix::sys::signal::Signal;
 
 use super::{PASSPHRASE, Site, noise, used};
 use crate::s3::minio::{self, Minio};
@@ -77,7 +77,7 @@ fn planned_run_outlives_the_leader_waits_for_its_window_and_names_its_omissions(
         .iter()
         .position(|node| node["name"] == site.json("cluster status")["leader"]["name"])
         .unwrap();
-    kill(site.dev.pid(leader), Signal::SIGKILL).unwrap();
+    send_signal(site.dev.pid(leader), Signal::SIGKILL);
     site.good("dev up");
     let id = until_some("the run has begun", || {
         site.json("backup schedule show soon")["last_run"].as_str().map(str::to_owned)
@@ -179,7 +179,7 @@ fn only_changed_blocks_are_read_on_xfs_and_btrfs() {
         }
         let (dir, mut disk) = (tempfile::tempdir().unwrap(), None);
         let site = Site::with(1, |site| {
-            kill(site.dev.pid(0), Signal::SIGKILL).unwrap();
+            send_signal(site.dev.pid(0), Signal::SIGKILL);
             let (vms, mounted) = (site.data_dir(&"n1".into()).join("vms"), dir.path().join("mount"));
             let disk =
                 disk.insert(Disk::with(file_system, 32 << 30, dir.path().join("disk"), mounted).unwrap());
@@ -210,7 +210,7 @@ fn only_changed_blocks_are_read_on_xfs_and_btrfs() {
             .arg(site.disk("db"))
             .status();
         assert!(punch.unwrap().success());
-        kill(site.dev.pid(0), Signal::SIGKILL).unwrap();
+        send_signal(site.dev.pid(0), Signal::SIGKILL);
         site.good("dev up");
         assert_eq!((back_up(), back_up()), (128, 0), "{file_system:?}");
         site.assert_restores("db", &used(&site.disk("db")));
@@ -219,7 +219,7 @@ fn only_changed_blocks_are_read_on_xfs_and_btrfs() {
         until_some("the baseline is gone", || {
             fs::read_dir(&baselines).unwrap().next().is_none().then_some(())
         });
-        kill(site.dev.pid(0), Signal::SIGKILL).unwrap();
+        send_signal(site.dev.pid(0), Signal::SIGKILL);
         drop(disk);
     }
 }

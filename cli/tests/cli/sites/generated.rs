@@ -1,7 +1,7 @@
 //! Generated files on two clusters, of which one is interrupted. `HOLM_SITE_FILES` sets their number.
 
-use holm_testing::{is_full_run, until_some};
-use nix::sys::signal::{Signal, kill};
+use holm_testing::{is_full_run, send_signal, until_some};
+use nix::sys::signal::Signal;
 
 use super::ALLOWED;
 use crate::cluster::Cluster;
@@ -76,7 +76,7 @@ fn second_application_changes_nothing_and_an_interrupted_one_gives_the_same_resu
             match interruption % 3 {
                 0 => drop(cut.run("site cancel shop")),
                 1 => {
-                    kill(cut.dev.pid(0), Signal::SIGKILL).unwrap();
+                    send_signal(cut.dev.pid(0), Signal::SIGKILL);
                     until_some("the daemon runs again", || {
                         (cut.run("dev up").status.success() && cut.run("vm list").status.success())
                             .then_some(())

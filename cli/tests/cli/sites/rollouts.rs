@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::SystemTime;
 
-use holm_testing::{skip, skips_without, until_some};
-use nix::sys::signal::{Signal, kill};
+use holm_testing::{send_signal, skip, skips_without, until_some};
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use super::slow_link::SlowLink;
@@ -73,13 +73,13 @@ fn ten_cells_converge_once_despite_a_bad_link_an_absent_cell_and_the_loss_of_the
     top.put("site.yaml", TILL);
     let rows: String = (0..10).rev().map(|n| format!("shop{n};Store {n}\r\n")).collect();
     top.put("sites.csv", format!("\u{feff}cell;store\r\n{rows}"));
-    kill(cells[9].dev.pid(0), Signal::SIGKILL).unwrap();
+    send_signal(cells[9].dev.pid(0), Signal::SIGKILL);
     until_link(&top, "shop9", false);
 
     top.good("rollout start -f @/site.yaml --cells @/sites.csv --waves 1,50%,100% --soak 2s");
     until_stage(&top, "shop8", "succeeded");
     let leader = top.list("node list").iter().position(|node| node["role"] == "leader").unwrap();
-    kill(top.dev.pid(leader), Signal::SIGKILL).unwrap();
+    send_signal(top.dev.pid(leader), Signal::SIGKILL);
     (0..9).for_each(|n| drop(until_stage(&top, &format!("shop{n}"), "succeeded")));
     assert!(top.good("rollout wait").contains("9 of 10 succeeded, 1 away"));
 
