@@ -28,7 +28,10 @@ impl Icmpv6 {
             let this =
                 Self { socket, interface: nix::net::if_::if_nametoindex("eth0").expect("an interface") };
             socket::setsockopt(&this.socket, sockopt::Ipv6Ttl, &255).expect("a hop limit");
-            socket::bind(this.socket.as_raw_fd(), &this.address(source)).expect(source);
+            // The kernel's own link-local address is tentative for up to two seconds, while it looks for duplicates.
+            until(&format!("{source} can be bound"), || {
+                socket::bind(this.socket.as_raw_fd(), &this.address(source)).is_ok()
+            });
             this
         })
     }
