@@ -2,8 +2,14 @@
 
 pub mod receivers;
 
+use std::fs::File;
+use std::os::fd::AsRawFd;
+use std::path::Path;
+use std::time::Duration;
+
 use holm_api::AlertState::{Firing, Resolved};
 use holm_testing::{send_signal, until_some};
+use nix::libc;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
@@ -38,6 +44,22 @@ fn cluster(nodes: usize) -> Option<Dev> {
 fn kill_node(dev: &Dev, name: &str) {
     let node = dev.nodes().iter().position(|node| node["name"] == name).unwrap();
     send_signal(dev.pid(node), Signal::SIGKILL);
+}
+
+/// Simulates a slow disk: a lease blocks the next process that opens `path` for writing, for a second.
+fn delay_next_write(path: &Path) {
+    std::fs::write(path, "").unwrap();
+    let file = File::open(path).unwrap();
+    // SAFETY: the descriptor is open, and these commands take plain numbers.
+    let control = move |command, value: i32| unsafe { libc::fcntl(file.as_raw_fd(), command, value) };
+    // A process that another test starts may have inherited the file while it was open for writing.
+    until_some("the lease", || (control(libc::F_SETLEASE, libc::F_RDLCK) == 0).then_some(()));
+    // Without an owner, the kernel sends no SIGIO.
+    assert_eq!(control(libc::F_SETOWN, 0), 0);
+    std::thread::spawn(move || {
+        until_some("a writer waits", || (control(libc::F_GETLEASE, 0) == libc::F_UNLCK).then_some(()));
+        std::thread::sleep(Duration::from_secs(1));
+    });
 }
 
 #[test]
@@ -93,15 +115,15 @@ fn failover_and_the_loss_of_the_quorum_are_reported() {
     assert!(alert.resolution.unwrap().starts_with("VM till runs again, on node "));
 
     let others: Vec<_> = ["n1", "n2", "n3"].into_iter().filter(|node| *node != first).collect();
+    let last = dev.nodes().into_iter().find(|node| node["name"] == others[1]).unwrap();
+    let data_dir = Path::new(last["data_dir"].as_str().unwrap());
+    delay_next_write(&data_dir.join("quorum-lost.tmp"));
     kill_node(&dev, others[0]);
     let (notice, lost) = hook.wait("no-quorum", others[1], Firing);
     assert_eq!(notice.node, others[1]);
     // The notice of recovery must survive a restart of the node.
     kill_node(&dev, others[1]);
-    until_some("the end of the daemons", || {
-        let is_gone = |node| std::fs::read_link(format!("/proc/{}/cwd", dev.pid(node))).is_err();
-        (0..3).all(is_gone).then_some(())
-    });
+    assert!(data_dir.join("quorum-lost.json").exists(), "the alert was sent before it was recorded");
     run(&dev, "dev up");
     assert_eq!(hook.wait("no-quorum", others[1], Resolved).1.since, lost.since);
 }

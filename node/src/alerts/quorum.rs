@@ -10,7 +10,7 @@ use holm_model::command::ReportQuorumLoss;
 use holm_model::{Command, Timestamp};
 use holm_raft::ReadError;
 use holm_vmm::durable::{self, Sync};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::timing::{PERIOD, SEND_TIMEOUT, retry_pauses};
@@ -21,6 +21,7 @@ use crate::propose::propose;
 /// The file in the data directory.
 const FILE: &str = "quorum-lost.json";
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
+const STORE_TIMEOUT: Duration = Duration::from_secs(20);
 /// An election is not a loss of the quorum, even if the policy has no delay.
 const ELECTION_ALLOWANCE: Duration = Duration::from_secs(5);
 
@@ -45,7 +46,7 @@ pub async fn run(app: &App, data_dir: &Path) {
                 && record(app, since).await
             {
                 lost_at = None;
-                store(file.clone(), None);
+                store(file.clone(), None).await;
             }
             continue;
         }
@@ -55,7 +56,8 @@ pub async fn run(app: &App, data_dir: &Path) {
         let delay = ELECTION_ALLOWANCE + Duration::from_secs(alerts.policy.delay_s.into());
         if senders.is_empty() && silent.elapsed() >= delay {
             let since = *lost_at.get_or_insert(since);
-            store(file.clone(), Some(since));
+            // Without this record, a restart would leave the alert firing at its targets permanently.
+            store(file.clone(), Some(since)).await;
             tracing::warn!("this node has no quorum, and reports that to the alert targets");
             let notice = notice::of_quorum_loss(&published.state, app.raft.node_id(), since);
             let start =
@@ -83,9 +85,9 @@ async fn send(target: AlertTarget, outgoing: Outgoing) {
     }
 }
 
-/// Writes or removes the file without waiting, because a disk that hangs can be the cause of the loss.
-fn store(file: PathBuf, lost_at: Option<Timestamp>) {
-    holm_vmm::task::spawn_blocking(move || {
+/// Writes or removes the file. The wait is limited, because a disk that hangs can be the cause of the loss.
+async fn store(file: PathBuf, lost_at: Option<Timestamp>) {
+    let storing = holm_vmm::task::spawn_blocking(move || {
         let stored = match lost_at {
             Some(at) => durable::write_json(&file, &at, Sync::Yes),
             None => std::fs::remove_file(&file),
@@ -94,4 +96,9 @@ fn store(file: PathBuf, lost_at: Option<Timestamp>) {
             tracing::warn!(%error, file = %file.display(), "cannot update the record of a lost quorum");
         }
     });
+    if timeout(STORE_TIMEOUT, storing).await.is_err() {
+        tracing::warn!(
+            "the disk has not stored the record of a lost quorum yet. This node continues without it"
+        );
+    }
 }
