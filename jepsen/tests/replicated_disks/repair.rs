@@ -14,7 +14,8 @@ async fn vm_leaves_a_disk_to_which_nothing_can_be_written() -> Result<()> {
     shop.write_disk(&vm, "late").await?;
     let has_moved = || async {
         let record = shop.get("vms/db").await?;
-        Ok((record["status"] == "ACTIVE" && shop.primary().await? != first).then_some(()))
+        Ok((record["status"] == "ACTIVE" && record["node"] == shop.0.hosts[1 - first].name.as_str())
+            .then_some(()))
     };
     wait_for("the VM to run on its other copy", LIMIT, has_moved).await?;
     assert_eq!(shop.read_disk(1 - first, &vm).await?, "late");
