@@ -178,9 +178,11 @@ impl Machine {
                 nets.push(body);
             }
             "vm.remove-device" => {
+                // A repeated request can arrive after a reboot has released the device.
+                let is_present = disks.iter().chain(&nets).any(|device| device["id"] == body["id"]);
                 disks.retain(|disk| disk["id"] != body["id"]);
                 nets.retain(|net| net["id"] != body["id"]);
-                if self.guest.keeps_devices() {
+                if is_present && self.guest.keeps_devices() {
                     self.kept_devices.push(body["id"].clone());
                 }
             }
