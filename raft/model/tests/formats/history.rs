@@ -22,6 +22,12 @@ fn entries_of_cluster_version_6_change_disks_in_the_same_way() {
     replay("history-6.bin");
 }
 
+/// Half of these entries are about backups, and include failed checks.
+#[test]
+fn entries_of_cluster_version_7_expire_the_same_backups() {
+    replay("history-7.bin");
+}
+
 fn replay(file: &str) {
     #[allow(clippy::disallowed_methods, reason = "a test reads its golden files")]
     let bytes = std::fs::read(golden(file)).unwrap();
