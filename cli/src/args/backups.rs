@@ -1,6 +1,8 @@
 //! `holm backup …` as typed.
 
+mod extract;
 pub mod repository;
+mod restore;
 pub mod schedule;
 
 use std::path::PathBuf;
@@ -8,8 +10,10 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand};
 
+pub use self::extract::Extract;
+pub use self::restore::Restore;
 use super::project::ListOfProject;
-use super::value::{BoundedWait, Wait, bytes, duration};
+use super::value::{Wait, bytes, duration};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -96,51 +100,6 @@ pub struct List {
     /// List the backups of all projects, and those of the cluster state.
     #[arg(long)]
     pub all_projects: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Restore {
-    /// The name of a VM for its newest intact backup, or the id of a backup.
-    #[arg(value_name = "VM|ID", required_unless_present = "all")]
-    pub backup: Option<String>,
-    /// Restore every VM of every project that is missing or has lost its node. The record of a lost VM is replaced.
-    #[arg(long, conflicts_with_all = ["backup", "name", "replace_disk", "node"])]
-    pub all: bool,
-    /// The name of the VM to create, or to overwrite with --replace-disk [default: the name in the backup].
-    #[arg(long, value_name = "NAME")]
-    pub name: Option<String>,
-    /// Overwrite the root disk and the local volumes of the existing VM. The VM must be off.
-    #[arg(long)]
-    pub replace_disk: bool,
-    /// Use only the backups in this repository.
-    #[arg(long, value_name = "NAME")]
-    pub repository: Option<String>,
-    /// Place the VM only on this node, given by name or id.
-    #[arg(long, conflicts_with = "replace_disk")]
-    pub node: Option<String>,
-    /// Do not start the VM after the restore.
-    #[arg(long)]
-    pub off: bool,
-    #[command(flatten)]
-    pub wait: BoundedWait,
-}
-
-#[derive(Debug, Args)]
-pub struct Extract {
-    /// The name of a VM for its newest intact backup, or the id of a backup.
-    #[arg(value_name = "VM|ID")]
-    pub backup: String,
-    /// The absolute path within its file system.
-    pub path: String,
-    /// Read this local volume instead of the root disk.
-    #[arg(long, value_name = "NAME")]
-    pub volume: Option<String>,
-    /// Write to this new file instead of the standard output.
-    #[arg(long, value_name = "FILE")]
-    pub to: Option<PathBuf>,
-    /// Use only the backups in this repository.
-    #[arg(long, value_name = "NAME")]
-    pub repository: Option<String>,
 }
 
 #[derive(Debug, Args)]

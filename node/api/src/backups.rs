@@ -1,17 +1,15 @@
 //! The backups that the cluster makes itself, their repositories and their schedules.
 
 mod catalog;
+mod files;
 mod repository;
+mod restore;
 mod schedule;
 
 pub use holm_model::backup::{Protection, Retention};
 
-pub use self::catalog::{
-    Backup, BackupFileQuery, BackupListQuery, BackupStatus, CreateBackup, DeleteBackupQuery, FetchBackup,
-    FetchProgress, PLACE_PREFIX, RestoreBackup,
-};
-pub use self::repository::{
-    BackupRepository, BackupWindow, CheckRepository, CreateBackupRepository, PASSPHRASE_MIN,
-    PatchBackupRepository, S3Settings,
-};
-pub use self::schedule::{BackupSchedule, CreateBackupSchedule};
+pub use self::catalog::*;
+pub use self::files::*;
+pub use self::repository::*;
+pub use self::restore::*;
+pub use self::schedule::*;

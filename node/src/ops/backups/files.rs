@@ -6,8 +6,8 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use futures::StreamExt;
+use holm_api::Code;
 use holm_api::backups::BackupFileQuery;
-use holm_api::{Code, VmBackup};
 use holm_model::access::AccessRole;
 use holm_model::backup::Backup;
 use holm_model::{Kind, codes, limits};
@@ -17,7 +17,8 @@ use holm_wording::Worded;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use super::catalog::find;
-use super::layout::{self, Description};
+pub use super::description::record;
+use super::layout;
 use super::report_damage;
 use super::store::{Connection, on_thread};
 use crate::app::{App, Shared};
@@ -43,22 +44,6 @@ pub async fn readable(app: &App, caller: &Caller, project: &Project, reference: 
     match backup.content.vm {
         Some(_) => Ok(backup),
         None => Err(Failure::new(Code::WrongState, codes::backup_of_state(&backup.short_id()).worded())),
-    }
-}
-
-/// The settings of the VM in a backup.
-pub async fn record(app: &App, backup: &Backup) -> Result<VmBackup> {
-    let (connection, id) =
-        (Connection::of(app, &app.raft.state().state, backup.repository, false)?, Id(backup.id.0));
-    let _cancel = connection.cancel_on_drop();
-    match on_thread(move || connection.open()?.snapshot(id)).await? {
-        Ok(snapshot) => {
-            Description::of(snapshot).and_then(|(_, description)| description.record).ok_or_else(|| {
-                Failure::new(Code::WrongState, "a later release of Holm has made this backup")
-                    .hint("upgrade this cluster")
-            })
-        }
-        Err(error) => Err(report_damage(app, backup.repository, &error).await),
     }
 }
 

@@ -1,0 +1,23 @@
+//! `holm backup extract` as typed.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+#[derive(Debug, Args)]
+pub struct Extract {
+    /// The name of a VM for its newest intact backup, or the id of a backup.
+    #[arg(value_name = "VM|ID")]
+    pub backup: String,
+    /// The absolute path within its file system.
+    pub path: String,
+    /// Read this local volume instead of the root disk.
+    #[arg(long, value_name = "NAME")]
+    pub volume: Option<String>,
+    /// Write to this new file instead of the standard output.
+    #[arg(long, value_name = "FILE")]
+    pub to: Option<PathBuf>,
+    /// Use only the backups in this repository.
+    #[arg(long, value_name = "NAME")]
+    pub repository: Option<String>,
+}

@@ -1,0 +1,38 @@
+//! Restores from a repository.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+/// Body of `POST /v1/vms/{vm}/restore/fetch`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FetchBackup {
+    /// The id of the backup, or `REPOSITORY:ID`. The restore must have this id as the SHA-256 of each disk.
+    pub backup: String,
+    /// The id of the restore's operation.
+    pub operation: Uuid,
+}
+
+/// How far a node is with the disks of a restore.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FetchProgress {
+    /// Whether the VM has its disks.
+    pub done: bool,
+    pub done_bytes: u64,
+    pub total_bytes: u64,
+}
+
+/// Body of `POST /v1/backups/{backup}/restore`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct RestoreBackup {
+    /// The name of the new VM, or of the existing one with `replace_disk`. The default is the name in the backup.
+    pub name: Option<String>,
+    /// Gives the disks to the existing VM that the backup was made of. It must be off, and its present disks move to the trash.
+    pub replace_disk: bool,
+    /// The only node on which a new VM may run.
+    pub node: Option<String>,
+    /// Leaves the VM off, even if it was running when the backup was made.
+    pub off: bool,
+}
